@@ -44,7 +44,7 @@ public struct ByteWriter: ~Copyable {
     }
 
     @inlinable
-    mutating func room(for extra: Int) -> UnsafeMutableRawPointer {
+    mutating func writePointer(for extra: Int) -> UnsafeMutableRawPointer {
         if written + extra > capacity { grow(by: extra) }
         return unsafe base + written
     }
@@ -67,7 +67,7 @@ public struct ByteWriter: ~Copyable {
     /// A fixed-width big-endian integer.
     @inlinable
     public mutating func integer<T: FixedWidthInteger>(_ value: T) {
-        unsafe room(for: MemoryLayout<T>.size).storeBytes(of: value.bigEndian, as: T.self)
+        unsafe writePointer(for: MemoryLayout<T>.size).storeBytes(of: value.bigEndian, as: T.self)
         written += MemoryLayout<T>.size
     }
 
@@ -132,7 +132,7 @@ public struct ByteWriter: ~Copyable {
     public mutating func raw(_ source: UnsafeRawBufferPointer) {
         guard source.count > 0 else { return }
         let target = unsafe UnsafeMutableRawBufferPointer(
-            start: room(for: source.count), count: source.count)
+            start: writePointer(for: source.count), count: source.count)
         unsafe target.copyMemory(from: source)
         written += source.count
     }
@@ -147,7 +147,7 @@ public struct ByteWriter: ~Copyable {
     /// `count` zero bytes, often to be overwritten once a length is known.
     @inlinable
     public mutating func zeros(_ count: Int) {
-        unsafe room(for: count).initializeMemory(as: UInt8.self, repeating: 0, count: count)
+        unsafe writePointer(for: count).initializeMemory(as: UInt8.self, repeating: 0, count: count)
         written += count
     }
 

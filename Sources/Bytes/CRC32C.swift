@@ -9,15 +9,15 @@ public enum CRC32C {
     }
 
     /// The implementations that this CPU supports. 0 is the table implementation, which tests use as the reference.
-    public static var ways: Range<Int> { 0..<Int(martlet_crc32c_ways()) }
+    public static var implementations: Range<Int> { 0..<Int(martlet_crc32c_ways()) }
 
-    /// Returns the checksum computed with the implementation `way`, which must be in `ways`.
+    /// Returns the checksum computed with the implementation `implementation`, which must be in `implementations`.
     public static func checksum(
-        _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, way: Int
+        _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, implementation: Int
     ) -> UInt32 {
-        precondition(ways.contains(way), "the CPU does not support this implementation")
+        precondition(implementations.contains(implementation), "the CPU does not support this implementation")
         guard let base = bytes.baseAddress else { return from }
-        return unsafe martlet_crc32c_by(Int32(way), from, base, bytes.count)
+        return unsafe martlet_crc32c_by(Int32(implementation), from, base, bytes.count)
     }
 
     /// The checksum of an array's bytes.

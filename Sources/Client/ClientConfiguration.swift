@@ -29,10 +29,10 @@ public struct ClientConfiguration: Hashable, Sendable {
     public var connectTimeout: Duration = .seconds(10)
     /// The timeout of the ApiVersions request that starts every connection. The kernel accepts connections even for a
     /// hung process, so this timeout must be short for the client to try another server in time.
-    public var greetingTimeout: Duration = .seconds(2)
+    public var apiVersionsTimeout: Duration = .seconds(2)
     /// How long a request may be in flight before the client refreshes its metadata. The server may be hung, and
     /// another node may have taken over its role.
-    public var patience: Duration = .seconds(1)
+    public var slowResponseThreshold: Duration = .seconds(1)
     /// The initial backoff before reconnecting to a server. It doubles with each failure [`reconnect.backoff.ms`].
     public var reconnectBackoff: Duration = .milliseconds(50)
     /// The maximum reconnect backoff [`reconnect.backoff.max.ms`].
@@ -44,7 +44,7 @@ public struct ClientConfiguration: Hashable, Sendable {
     /// The age at which the client refreshes its metadata [`metadata.max.age.ms`].
     public var metadataMaxAge: Duration = .minutes(5)
     /// The maximum response size in bytes. The client closes the connection if a response is larger.
-    public var answerBytesMax = Int(Int32.max)
+    public var responseBytesMax = Int(Int32.max)
     /// The maximum number of queued and in-flight requests per server. Further requests fail.
     public var requestsPerServerMax: Int = 1_000
 

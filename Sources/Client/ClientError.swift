@@ -10,19 +10,19 @@ public enum ClientError: Error, Hashable, Sendable {
     /// None of the servers the client knows could be reached within the time limit.
     case unreachable(servers: [String], limit: Duration, cause: String?)
     /// All known servers accept connections but send no response, which is typical of a suspended process.
-    case unanswered(servers: [String], limit: Duration)
+    case unresponsive(servers: [String], limit: Duration)
     /// The connection closed while a request was in flight. The server may or may not have processed the request.
     case disconnected(peer: String, cause: String)
     /// Authentication with the server failed.
-    case notLoggedIn(peer: String, reason: String)
+    case authenticationFailed(peer: String, reason: String)
     /// The client and the server support no common version of the API.
     case unsupportedVersion(api: String, peer: String)
     /// The response could not be decoded.
-    case malformedAnswer(api: String, DecodeError)
+    case malformedResponse(api: String, DecodeError)
     /// A fetched record batch is malformed or corrupt.
-    case damagedBatch(TopicPartition, offset: Offset, reason: String)
+    case corruptBatch(TopicPartition, offset: Offset, reason: String)
     /// The server returned an error code, with its error message if the response had one.
-    case refused(ErrorCode, message: String?)
+    case rejected(ErrorCode, message: String?)
     /// The topic has no such partition.
     case unknownPartition(TopicPartition, partitionCount: Int)
     /// The buffer stayed full for `max.block.ms`.
@@ -32,17 +32,17 @@ public enum ClientError: Error, Hashable, Sendable {
     /// The partition has no such offset and `auto.offset.reset` is `none`.
     case offsetOutOfRange(TopicPartition, offset: Offset)
     /// A limit on concurrent operations was exceeded. `of` names the limit.
-    case tooMany(limit: Int, of: String)
+    case limitExceeded(limit: Int, of: String)
     /// The request cannot be encoded in the API version that the server supports.
-    case notExpressible(api: String, reason: String)
+    case encodingFailed(api: String, reason: String)
     /// The subscription pattern is not a valid regular expression.
     case invalidPattern(String)
     /// The operation needs a group, and the configuration names none.
-    case noGroup
+    case missingGroupID
     /// A share consumer in explicit acknowledgement mode polled while this many records were unacknowledged.
     case unacknowledged(Int)
     /// The record was not delivered to this share consumer, or has already been acknowledged.
-    case notHeld(TopicPartition, offset: Offset)
+    case recordNotAcquired(TopicPartition, offset: Offset)
     /// The client has been closed.
     case closed
 }
@@ -51,11 +51,11 @@ extension ClientError {
     /// True if the failure is transient, so that the same request may be retried.
     public var isRetriable: Bool {
         switch self {
-        case .disconnected, .unreachable, .unanswered: true
-        case .refused(let code, _): code.advice != .fail
-        case .invalidServer, .timedOut, .unsupportedVersion, .malformedAnswer, .damagedBatch,
-            .unknownPartition, .bufferExhausted, .recordTooLarge, .offsetOutOfRange, .tooMany,
-            .notExpressible, .invalidPattern, .noGroup, .unacknowledged, .notHeld, .notLoggedIn,
+        case .disconnected, .unreachable, .unresponsive: true
+        case .rejected(let code, _): code.retryPolicy != .fail
+        case .invalidServer, .timedOut, .unsupportedVersion, .malformedResponse, .corruptBatch,
+            .unknownPartition, .bufferExhausted, .recordTooLarge, .offsetOutOfRange, .limitExceeded,
+            .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired, .authenticationFailed,
             .closed:
             false
         }
@@ -65,9 +65,9 @@ extension ClientError {
 extension ClientError {
     /// True if a retry after a backoff may help. False if the cluster was unreachable for the whole timeout, because
     /// the client has already retried during that time.
-    var isWorthPausing: Bool {
+    var shouldRetryAfterBackoff: Bool {
         switch self {
-        case .unreachable, .unanswered: false
+        case .unreachable, .unresponsive: false
         default: true
         }
     }
@@ -75,15 +75,15 @@ extension ClientError {
 
 extension ClientError {
     /// This error, with an unsupported version reworded to explain that the cluster has share groups disabled.
-    var ofShareGroups: ClientError { asked(of: "share") }
+    var explainingDisabledShareGroups: ClientError { explainingDisabledGroups(of: "share") }
 
     /// This error, with an unsupported version reworded to explain that the cluster has streams groups disabled.
-    var ofStreamsGroups: ClientError { asked(of: "streams") }
+    var explainingDisabledStreamsGroups: ClientError { explainingDisabledGroups(of: "streams") }
 
-    private func asked(of kind: String) -> ClientError {
+    private func explainingDisabledGroups(of kind: String) -> ClientError {
         switch self {
-        case .unsupportedVersion, .refused(.unsupportedVersion, _):
-            .refused(
+        case .unsupportedVersion, .rejected(.unsupportedVersion, _):
+            .rejected(
                 .unsupportedVersion,
                 message: "The cluster has \(kind) groups disabled: \(kind).version is 0.")
         default: self
@@ -97,21 +97,21 @@ extension ClientError: CustomStringConvertible {
         case .invalidServer(let text):
             "'\(text)' is not a valid server address. Use the form host:port."
         case .timedOut(let operation, let limit, let cause):
-            "\(operation) timed out after \(limit.inMilliseconds) ms" + Self.because(cause)
+            "\(operation) timed out after \(limit.inMilliseconds) ms" + Self.causeSuffix(cause)
         case .unreachable(let servers, let limit, let cause):
             "the client could not connect to \(servers.joined(separator: ",")) within "
-                + "\(limit.inMilliseconds) ms" + Self.because(cause)
-        case .unanswered(let servers, let limit):
+                + "\(limit.inMilliseconds) ms" + Self.causeSuffix(cause)
+        case .unresponsive(let servers, let limit):
             "the client connected to \(servers.joined(separator: ",")) but received no response "
                 + "within \(limit.inMilliseconds) ms"
         case .disconnected(let peer, let cause): "connection to \(peer) closed: \(cause)"
-        case .notLoggedIn(let peer, let reason): "authentication with \(peer) failed: \(reason)"
+        case .authenticationFailed(let peer, let reason): "authentication with \(peer) failed: \(reason)"
         case .unsupportedVersion(let api, let peer):
             "\(peer) supports no version of \(api) that this client can use"
-        case .malformedAnswer(let api, let error): "the \(api) response is malformed: \(error)"
-        case .damagedBatch(let partition, let offset, let reason):
+        case .malformedResponse(let api, let error): "the \(api) response is malformed: \(error)"
+        case .corruptBatch(let partition, let offset, let reason):
             "batch at offset \(offset.rawValue) of \(partition) is corrupt: \(reason)"
-        case .refused(let code, let message): message ?? Self.words(for: code)
+        case .rejected(let code, let message): message ?? Self.defaultMessage(for: code)
         case .unknownPartition(let partition, let count):
             "topic \(partition.topic) has \(count) partitions, so partition \(partition.partition) does not exist"
         case .bufferExhausted(let limit):
@@ -120,23 +120,23 @@ extension ClientError: CustomStringConvertible {
             "the record of \(size) bytes exceeds max.request.size (\(limit))"
         case .offsetOutOfRange(let partition, let offset):
             "partition \(partition) has no offset \(offset.rawValue) and auto.offset.reset is none"
-        case .tooMany(let limit, let what): "too many concurrent \(what): the limit is \(limit)"
-        case .notExpressible(let api, let reason): "the \(api) request cannot be encoded: \(reason)"
+        case .limitExceeded(let limit, let what): "too many concurrent \(what): the limit is \(limit)"
+        case .encodingFailed(let api, let reason): "the \(api) request cannot be encoded: \(reason)"
         case .invalidPattern(let text): "'\(text)' is not a valid regular expression"
-        case .noGroup: "This operation requires a consumer group. Set group.id."
+        case .missingGroupID: "This operation requires a consumer group. Set group.id."
         case .unacknowledged(let count):
             "All records must be acknowledged in explicit acknowledgement mode: \(count) are not."
-        case .notHeld(let partition, let offset):
+        case .recordNotAcquired(let partition, let offset):
             "The record cannot be acknowledged: offset \(offset.rawValue) of \(partition) is not "
                 + "held by this consumer."
         case .closed: "the client is closed"
         }
     }
 
-    private static func because(_ cause: String?) -> String { cause.map { ": " + $0 } ?? "" }
+    private static func causeSuffix(_ cause: String?) -> String { cause.map { ": " + $0 } ?? "" }
 
     /// Returns a message for the error codes that the tools show most often, and the code's name for all others.
-    private static func words(for code: ErrorCode) -> String {
+    private static func defaultMessage(for code: ErrorCode) -> String {
         switch code {
         case .unknownTopicOrPartition: "This server does not host this topic-partition."
         case .leaderNotAvailable:

@@ -4,11 +4,11 @@ public import Ports
 /// sockets; the simulator supplies virtual ones.
 public struct ClientRuntime: Sendable {
     /// The loop that owns the client. Several clients may share one.
-    public let loop: any Loop
+    public let loop: any EventLoop
     public let transport: any Transport
-    public let entropy: any Entropy
+    public let entropy: any RandomSource
 
-    public init(loop: any Loop, transport: any Transport, entropy: any Entropy) {
+    public init(loop: any EventLoop, transport: any Transport, entropy: any RandomSource) {
         self.loop = loop
         self.transport = transport
         self.entropy = entropy

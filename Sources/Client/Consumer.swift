@@ -17,23 +17,23 @@ internal import Ports
 /// the consumer does not give up a partition until its returned records are processed. Any task may call the consumer,
 /// but only one poll may be pending at a time.
 public final class Consumer: Sendable {
-    fileprivate let desk: LoopBound<ConsumerDesk>
+    fileprivate let consumerRuntime: LoopBound<ConsumerRuntime>
     fileprivate let unread = UnreadRecords()
 
     public init(
         _ configuration: ClientConfiguration,
         consumer: ConsumerConfiguration = ConsumerConfiguration(), runtime: ClientRuntime
     ) {
-        desk = LoopBound(
-            ConsumerDesk(configuration, consumer, runtime: runtime), on: runtime.loop)
+        consumerRuntime = LoopBound(
+            ConsumerRuntime(configuration, consumer, runtime: runtime), on: runtime.loop)
     }
 
     /// Replaces the consumer's assignment with these partitions.
     public func assign(_ assignment: [(partition: TopicPartition, start: StartPosition)]) async {
-        let unread = unread.takePlaces()
-        await onLoop { desk in
-            desk.driver.giveBack(from: unread)
-            desk.driver.assign(assignment)
+        let unread = unread.takeFirstOffsets()
+        await onLoop { consumerRuntime in
+            consumerRuntime.driver.rewind(from: unread)
+            consumerRuntime.driver.assign(assignment)
         }
     }
 
@@ -41,14 +41,14 @@ public final class Consumer: Sendable {
     /// discovers new topics and partitions at the next metadata refresh, after `metadataMaxAge`.
     ///
     /// - Throws: `invalidPattern`, `closed`.
-    public func follow(_ subscription: Subscription) async throws(ClientError) {
-        try await wish { driver throws(ClientError) in try driver.follow(subscription) }
+    public func subscribeWithoutGroup(_ subscription: Subscription) async throws(ClientError) {
+        try await withDriver { driver throws(ClientError) in try driver.subscribeWithoutGroup(subscription) }
     }
 
     /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
     @discardableResult
     public func seek(_ partition: TopicPartition, to start: StartPosition) async -> Bool {
-        if start != .current { unread.forget(partition) }
+        if start != .current { unread.discard(partition) }
         return await onLoop { $0.driver.seek(partition, to: start) }
     }
 
@@ -67,7 +67,7 @@ public final class Consumer: Sendable {
 
     /// Returns the offset of the next record that the consumer will return, or nil if the position is not known yet.
     public func position(of partition: TopicPartition) async -> Offset? {
-        if let first = unread.places[partition] { return first }
+        if let first = unread.firstOffsets[partition] { return first }
         return await onLoop { $0.driver.position(of: partition) }
     }
 
@@ -84,17 +84,17 @@ public final class Consumer: Sendable {
         var runs: [[ConsumerRecord]] = []
         for (index, chunk) in chunks.enumerated() {
             var run: [ConsumerRecord] = []
-            var damage: ClientError?
+            var corruption: ClientError?
             do throws(ClientError) {
                 try chunk.forEachRecord { run.append($0) }
             } catch {
-                damage = error
+                corruption = error
             }
             if !run.isEmpty { runs.append(run) }
-            guard let damage else { continue }
+            guard let corruption else { continue }
             let next = run.last.map { $0.offset + 1 } ?? chunk.firstOffset
-            await giveBack(chunks[index...], from: next)
-            guard !runs.isEmpty else { throw damage }
+            await rewind(chunks[index...], from: next)
+            guard !runs.isEmpty else { throw corruption }
             break
         }
         return runs
@@ -102,25 +102,25 @@ public final class Consumer: Sendable {
 
     /// Rewinds the consumer over chunks that the application did not process, starting at offset `next` in the first
     /// chunk. Later polls return these records again, and their offsets are not committed.
-    public func giveBack(_ chunks: ArraySlice<FetchedChunk>, from next: Offset) async {
+    public func rewind(_ chunks: ArraySlice<FetchedChunk>, from next: Offset) async {
         guard let first = chunks.first else { return }
-        var places = [first.partition: next]
-        for chunk in chunks.dropFirst() where places[chunk.partition] == nil {
-            places[chunk.partition] = chunk.firstOffset
+        var offsets = [first.partition: next]
+        for chunk in chunks.dropFirst() where offsets[chunk.partition] == nil {
+            offsets[chunk.partition] = chunk.firstOffset
         }
-        let found = places
-        await onLoop { $0.driver.giveBack(from: found) }
+        let found = offsets
+        await onLoop { $0.driver.rewind(from: found) }
     }
 
     /// Like `poll`, but returns about `limit` bytes of fetched batches without decoding their records.
     public func pollChunks(
         atMost limit: Int = 1 << 20, timeout: Duration
     ) async throws(ClientError) -> [FetchedChunk] {
-        let unread = unread.takePlaces()
+        let unread = unread.takeFirstOffsets()
         let result = await withCheckedContinuation { continuation in
-            desk.post { desk in
-                if !unread.isEmpty { desk.driver.giveBack(from: unread) }
-                desk.poll(atMost: limit, timeout: timeout) { continuation.resume(returning: $0) }
+            consumerRuntime.post { consumerRuntime in
+                if !unread.isEmpty { consumerRuntime.driver.rewind(from: unread) }
+                consumerRuntime.poll(atMost: limit, timeout: timeout) { continuation.resume(returning: $0) }
             }
         }
         return try result.get()
@@ -128,25 +128,25 @@ public final class Consumer: Sendable {
 
     /// Closes the consumer. A group member first commits its offsets and leaves the group. A pending poll fails.
     public func close() async {
-        let unread = unread.takePlaces()
+        let unread = unread.takeFirstOffsets()
         await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.driver.giveBack(from: unread)
-                desk.close { continuation.resume() }
+            consumerRuntime.post { consumerRuntime in
+                consumerRuntime.driver.rewind(from: unread)
+                consumerRuntime.close { continuation.resume() }
             }
         }
     }
 
     /// Makes pending and future polls fail with `closed`, so that the polling task can finish its work and close the
     /// consumer. If a close is already in progress, it completes immediately.
-    public func interrupt() { desk.post { $0.interrupt() } }
+    public func interrupt() { consumerRuntime.post { $0.interrupt() } }
 
-    fileprivate func wish(
+    fileprivate func withDriver(
         _ body: @escaping @Sendable (ClientDriver) throws(ClientError) -> Void
     ) async throws(ClientError) {
-        let failure = await onLoop { desk -> ClientError? in
+        let failure = await onLoop { consumerRuntime -> ClientError? in
             do throws(ClientError) {
-                try body(desk.driver)
+                try body(consumerRuntime.driver)
                 return nil
             } catch { return error }
         }
@@ -154,10 +154,10 @@ public final class Consumer: Sendable {
     }
 
     fileprivate func onLoop<R: Sendable>(
-        _ body: @escaping @Sendable (ConsumerDesk) -> R
+        _ body: @escaping @Sendable (ConsumerRuntime) -> R
     ) async -> R {
         await withCheckedContinuation { continuation in
-            desk.post { continuation.resume(returning: body($0)) }
+            consumerRuntime.post { continuation.resume(returning: body($0)) }
         }
     }
 }
@@ -166,22 +166,22 @@ public final class Consumer: Sendable {
 
 extension Consumer {
     /// The default timeout of group operations such as offset commits.
-    public static let operationLimit = Duration.seconds(60)
+    public static let defaultOperationTimeout = Duration.seconds(60)
 
     /// Joins the group with this subscription, or replaces the current subscription.
     ///
-    /// - Throws: `noGroup`, `invalidPattern`, `closed`. `poll` throws the errors that the coordinator returns.
+    /// - Throws: `missingGroupID`, `invalidPattern`, `closed`. `poll` throws the errors that the coordinator returns.
     public func subscribe(_ subscription: Subscription) async throws(ClientError) {
-        try await wish { driver throws(ClientError) in try driver.subscribe(subscription) }
+        try await withDriver { driver throws(ClientError) in try driver.subscribe(subscription) }
     }
 
     /// Commits, gives up all partitions and leaves the group. The consumer may subscribe again.
     public func unsubscribe() async {
-        let unread = unread.takePlaces()
+        let unread = unread.takeFirstOffsets()
         await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.driver.giveBack(from: unread)
-                desk.driver.leave { continuation.resume() }
+            consumerRuntime.post { consumerRuntime in
+                consumerRuntime.driver.rewind(from: unread)
+                consumerRuntime.driver.leave { continuation.resume() }
             }
         }
     }
@@ -199,12 +199,12 @@ extension Consumer {
     ///
     /// - Throws: `refused` if the group has rebalanced without this member, `timedOut`.
     public func commit(
-        _ offsets: [TopicPartition: CommittedOffset]? = nil, within limit: Duration = operationLimit
+        _ offsets: [TopicPartition: CommittedOffset]? = nil, within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) {
-        let unread = unread.places
+        let unread = unread.firstOffsets
         let failure = await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.driver.commit(offsets, before: unread, within: limit) {
+            consumerRuntime.post { consumerRuntime in
+                consumerRuntime.driver.commit(offsets, before: unread, within: limit) {
                     continuation.resume(returning: $0)
                 }
             }
@@ -214,20 +214,20 @@ extension Consumer {
 
     /// Commits offsets without waiting for the result, like Kafka's `commitAsync`. A failure is reported as an event in
     /// `rebalances`.
-    public func commitLater(_ offsets: [TopicPartition: CommittedOffset]? = nil) {
-        let unread = unread.places
-        desk.post { desk in
-            desk.driver.commit(offsets, before: unread, within: Self.operationLimit, then: nil)
+    public func commitAsync(_ offsets: [TopicPartition: CommittedOffset]? = nil) {
+        let unread = unread.firstOffsets
+        consumerRuntime.post { consumerRuntime in
+            consumerRuntime.driver.commit(offsets, before: unread, within: Self.defaultOperationTimeout, then: nil)
         }
     }
 
     /// Returns the group's committed offsets for these partitions. Partitions without a committed offset are omitted.
     public func committed(
-        _ partitions: [TopicPartition], within limit: Duration = operationLimit
+        _ partitions: [TopicPartition], within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
         let result = await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.driver.committed(partitions, within: limit) {
+            consumerRuntime.post { consumerRuntime in
+                consumerRuntime.driver.committed(partitions, within: limit) {
                     continuation.resume(returning: $0)
                 }
             }
@@ -255,9 +255,9 @@ extension Consumer {
             fileprivate init(consumer: Consumer) { self.consumer = consumer }
 
             public func next() async -> RebalanceEvent? {
-                let desk = consumer.desk
+                let consumerRuntime = consumer.consumerRuntime
                 return await withCheckedContinuation { continuation in
-                    desk.post { $0.nextEvent { continuation.resume(returning: $0) } }
+                    consumerRuntime.post { $0.nextEvent { continuation.resume(returning: $0) } }
                 }
             }
 
@@ -265,7 +265,7 @@ extension Consumer {
                 await next()
             }
 
-            deinit { consumer.desk.post { $0.stopListening() } }
+            deinit { consumer.consumerRuntime.post { $0.stopListening() } }
         }
     }
 }
@@ -285,7 +285,7 @@ extension Consumer {
         public struct Iterator: AsyncIteratorProtocol {
             fileprivate let consumer: Consumer
             /// The timeout of each poll. The iterator polls again after a timeout.
-            private static let pollLength = Duration.seconds(60)
+            private static let pollTimeout = Duration.seconds(60)
 
             fileprivate init(consumer: Consumer) { self.consumer = consumer }
 
@@ -298,7 +298,7 @@ extension Consumer {
             ) async throws(ClientError) -> ConsumerRecord? {
                 while true {
                     if let record = consumer.unread.next() { return record }
-                    let runs = try await consumer.pollRuns(timeout: Self.pollLength)
+                    let runs = try await consumer.pollRuns(timeout: Self.pollTimeout)
                     consumer.unread.fill(with: runs)
                 }
             }

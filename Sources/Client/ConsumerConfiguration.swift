@@ -36,7 +36,7 @@ public struct ConsumerConfiguration: Hashable, Sendable {
     /// Whether batches are checked against their checksum [`check.crcs`].
     public var checksCRC: Bool = true
     /// Whether a metadata request for an unknown topic may create the topic [`allow.auto.create.topics`].
-    public var createsTopics: Bool = true
+    public var allowsAutoTopicCreation: Bool = true
     /// The client's rack, used to fetch from the closest replica (KIP-392) [`client.rack`].
     public var rack: Identifier = ""
     /// The consumer group that this consumer joins or commits offsets for.

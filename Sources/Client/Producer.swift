@@ -15,34 +15,34 @@ public final class Producer: Sendable {
     typealias Completion = @Sendable (Result<RecordMetadata, ClientError>) -> Void
 
     /// A record that is being passed from the calling task to the event loop.
-    struct Given: Sendable {
+    struct PendingSend: Sendable {
         let record: ProducerRecord
         /// Called once the record has been appended to the buffer or has failed.
-        var whenTaken: (@Sendable () -> Void)?
+        var onAppended: (@Sendable () -> Void)?
         let completion: Completion
     }
 
     private let runtime: ClientRuntime
-    private let desk: LoopBound<ProducerDesk>
+    private let producerRuntime: LoopBound<ProducerRuntime>
     /// Records that the event loop has not picked up yet. A single task posted to the loop drains all of them.
-    private let inbox = Mutex<[Given]>([])
+    private let inbox = Mutex<[PendingSend]>([])
 
     public init(
         _ configuration: ClientConfiguration,
         producer: ProducerConfiguration = ProducerConfiguration(), runtime: ClientRuntime
     ) {
         self.runtime = runtime
-        let desk = ProducerDesk(configuration, producer, runtime: runtime)
-        self.desk = LoopBound(desk, on: runtime.loop)
+        let producerRuntime = ProducerRuntime(configuration, producer, runtime: runtime)
+        self.producerRuntime = LoopBound(producerRuntime, on: runtime.loop)
     }
 
     /// Sends a record and waits until it is acknowledged as `acks` requires.
     public func send(_ record: ProducerRecord) async throws(ClientError) -> RecordMetadata {
         let result = await withCheckedContinuation { continuation in
-            let given = Given(
-                record: record, whenTaken: nil,
+            let pending = PendingSend(
+                record: record, onAppended: nil,
                 completion: { continuation.resume(returning: $0) })
-            give([given])
+            submit([pending])
         }
         return try result.get()
     }
@@ -56,29 +56,29 @@ public final class Producer: Sendable {
     ) async {
         guard !records.isEmpty else { return }
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
-            var given: [Given] = []
-            given.reserveCapacity(records.count)
+            var pending: [PendingSend] = []
+            pending.reserveCapacity(records.count)
             for (index, record) in records.enumerated() {
-                given.append(
-                    Given(record: record, whenTaken: nil, completion: { onDelivery(index, $0) }))
+                pending.append(
+                    PendingSend(record: record, onAppended: nil, completion: { onDelivery(index, $0) }))
             }
-            given[given.count - 1].whenTaken = { continuation.resume() }
-            give(given)
+            pending[pending.count - 1].onAppended = { continuation.resume() }
+            submit(pending)
         }
     }
 
-    private func give(_ records: [Given]) {
+    private func submit(_ records: [PendingSend]) {
         let isFirst = inbox.withLock { inbox in
             defer { inbox += records }
             return inbox.isEmpty
         }
         guard isFirst else { return }
-        desk.loop.post { [self] in
-            let given = inbox.withLock { inbox in
+        producerRuntime.loop.post { [self] in
+            let pending = inbox.withLock { inbox in
                 defer { inbox = [] }
                 return inbox
             }
-            desk.take().take(given)
+            producerRuntime.take().take(pending)
         }
     }
 
@@ -86,7 +86,7 @@ public final class Producer: Sendable {
     /// failed.
     public func flush() async {
         await withCheckedContinuation { continuation in
-            desk.post { $0.flush { continuation.resume() } }
+            producerRuntime.post { $0.flush { continuation.resume() } }
         }
     }
 
@@ -94,8 +94,8 @@ public final class Producer: Sendable {
     public func close() async {
         await flush()
         await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.close()
+            producerRuntime.post { producerRuntime in
+                producerRuntime.close()
                 continuation.resume()
             }
         }

@@ -46,5 +46,5 @@ public struct ProducerConfiguration: Hashable, Sendable {
     public static let inFlightLimit = 5
 
     /// Whether batches carry a producer id and sequence numbers.
-    public var numbersBatches: Bool { isIdempotent && acks == .all }
+    public var usesSequenceNumbers: Bool { isIdempotent && acks == .all }
 }

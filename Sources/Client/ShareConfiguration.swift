@@ -33,7 +33,7 @@ public struct ShareConfiguration: Hashable, Sendable {
     /// Whether batches are checked against their checksum [`check.crcs`].
     public var checksCRC: Bool = true
     /// Whether a metadata request for an unknown topic may create the topic [`allow.auto.create.topics`].
-    public var createsTopics: Bool = true
+    public var allowsAutoTopicCreation: Bool = true
     /// The client's rack [`client.rack`].
     public var rack: Identifier = ""
     /// The maximum time between two polls before the consumer leaves the group [`max.poll.interval.ms`].

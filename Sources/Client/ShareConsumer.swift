@@ -14,12 +14,12 @@ internal import Ports
 /// In implicit mode, each poll accepts the records of the previous poll. In explicit mode, the application must call
 /// `acknowledge` for each record first. Any task may call the consumer, but only one poll may be pending at a time.
 public final class ShareConsumer: Sendable {
-    private let desk: LoopBound<ShareDesk>
+    private let shareRuntime: LoopBound<ShareConsumerRuntime>
 
     public init(
         _ configuration: ClientConfiguration, share: ShareConfiguration, runtime: ClientRuntime
     ) {
-        desk = LoopBound(ShareDesk(configuration, share, runtime: runtime), on: runtime.loop)
+        shareRuntime = LoopBound(ShareConsumerRuntime(configuration, share, runtime: runtime), on: runtime.loop)
     }
 
     /// Joins the group with a subscription to these topics, or replaces the current subscription. `poll` throws the
@@ -27,7 +27,7 @@ public final class ShareConsumer: Sendable {
     ///
     /// - Throws: `closed`.
     public func subscribe(_ topics: [Identifier]) async throws(ClientError) {
-        try await wish { driver throws(ClientError) in try driver.subscribeShared(topics) }
+        try await withDriver { driver throws(ClientError) in try driver.subscribeShareGroup(topics) }
     }
 
     /// Returns up to `max.poll.records` records, or an empty array if none arrive within `timeout`.
@@ -35,8 +35,8 @@ public final class ShareConsumer: Sendable {
     /// - Throws: `unacknowledged` in explicit mode, or an error returned by the coordinator or a partition leader.
     public func poll(timeout: Duration) async throws(ClientError) -> [ShareRecord] {
         let result = await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.poll(timeout: timeout) { continuation.resume(returning: $0) }
+            shareRuntime.post { shareRuntime in
+                shareRuntime.poll(timeout: timeout) { continuation.resume(returning: $0) }
             }
         }
         return try result.get()
@@ -44,19 +44,19 @@ public final class ShareConsumer: Sendable {
 
     /// Acknowledges a record from the last poll. The next poll or `commit` sends the acknowledgement.
     ///
-    /// - Throws: `notHeld` if the record is not from the last poll or has already been acknowledged.
+    /// - Throws: `recordNotAcquired` if the record is not from the last poll or has already been acknowledged.
     public func acknowledge(
         _ record: ShareRecord, as type: AcknowledgeType = .accept
     ) async throws(ClientError) {
         try await acknowledge([(record, type)])
     }
 
-    /// Acknowledges several records in order. Stops and throws `notHeld` at the first record that the consumer does not
+    /// Acknowledges several records in order. Stops and throws `recordNotAcquired` at the first record that the consumer does not
     /// hold.
     public func acknowledge(
         _ records: [(record: ShareRecord, type: AcknowledgeType)]
     ) async throws(ClientError) {
-        try await wish { driver throws(ClientError) in
+        try await withDriver { driver throws(ClientError) in
             for (shared, type) in records {
                 try driver.acknowledge(shared.record.partition, shared.record.offset, type)
             }
@@ -67,25 +67,25 @@ public final class ShareConsumer: Sendable {
     /// first.
     @discardableResult
     public func commit(
-        within limit: Duration = Consumer.operationLimit
+        within limit: Duration = Consumer.defaultOperationTimeout
     ) async -> [AcknowledgementOutcome] {
         await withCheckedContinuation { continuation in
-            desk.post { desk in
-                desk.driver.commitShared(within: limit) { continuation.resume(returning: $0) }
+            shareRuntime.post { shareRuntime in
+                shareRuntime.driver.commitAcknowledgements(within: limit) { continuation.resume(returning: $0) }
             }
         }
     }
 
     /// Like `commit`, but does not wait. `takeOutcomes` returns the results.
-    public func commitLater() {
-        desk.post { $0.driver.commitShared(within: Consumer.operationLimit) { _ in } }
+    public func commitAsync() {
+        shareRuntime.post { $0.driver.commitAcknowledgements(within: Consumer.defaultOperationTimeout) { _ in } }
     }
 
     /// Returns the acknowledgement results since the previous call. The consumer starts collecting results at the first
     /// call.
     public func takeOutcomes() async -> [AcknowledgementOutcome] {
         await withCheckedContinuation { continuation in
-            desk.post { continuation.resume(returning: $0.takeOutcomes()) }
+            shareRuntime.post { continuation.resume(returning: $0.takeOutcomes()) }
         }
     }
 
@@ -93,18 +93,18 @@ public final class ShareConsumer: Sendable {
     /// fails.
     public func close() async {
         await withCheckedContinuation { continuation in
-            desk.post { $0.close { continuation.resume() } }
+            shareRuntime.post { $0.close { continuation.resume() } }
         }
     }
 
-    private func wish(
+    private func withDriver(
         _ body: @escaping @Sendable (ClientDriver) throws(ClientError) -> Void
     ) async throws(ClientError) {
         let failure = await withCheckedContinuation {
             (continuation: CheckedContinuation<ClientError?, Never>) in
-            desk.post { desk in
+            shareRuntime.post { shareRuntime in
                 do throws(ClientError) {
-                    try body(desk.driver)
+                    try body(shareRuntime.driver)
                     continuation.resume(returning: nil)
                 } catch { continuation.resume(returning: error) }
             }

@@ -32,17 +32,17 @@ final class UnreadRecords: Sendable {
     }
 
     /// The offset of the first buffered record of each partition.
-    var places: [TopicPartition: Offset] { state.withLock { Self.places($0) } }
+    var firstOffsets: [TopicPartition: Offset] { state.withLock { Self.firstOffsets($0) } }
 
-    /// Returns `places` and empties the buffer.
-    func takePlaces() -> [TopicPartition: Offset] {
+    /// Returns `firstOffsets` and empties the buffer.
+    func takeFirstOffsets() -> [TopicPartition: Offset] {
         state.withLock { state in
             defer { state = State() }
-            return Self.places(state)
+            return Self.firstOffsets(state)
         }
     }
 
-    private static func places(_ state: State) -> [TopicPartition: Offset] {
+    private static func firstOffsets(_ state: State) -> [TopicPartition: Offset] {
         var found: [TopicPartition: Offset] = [:]
         for run in state.run..<state.runs.count {
             let first = state.runs[run][run == state.run ? state.index : 0]
@@ -52,7 +52,7 @@ final class UnreadRecords: Sendable {
     }
 
     /// Discards the buffered records of a partition after a seek.
-    func forget(_ partition: TopicPartition) {
+    func discard(_ partition: TopicPartition) {
         state.withLock { state in
             guard state.run < state.runs.count else { return }
             var left = Array(state.runs[state.run...])

@@ -45,14 +45,14 @@ enum Gzip {
             unsafe stream.next_in = UnsafeMutablePointer(
                 mutating: input.bindMemory(to: UInt8.self).baseAddress)
             unsafe stream.avail_in = UInt32(input.count)
-            var output = GrowingOutput(codec: .gzip, inputCount: input.count, limit: limit)
+            var output = DecompressionBuffer(codec: .gzip, inputCount: input.count, limit: limit)
             while true {
-                let room = min(try output.room(), Int(UInt32.max))
-                // SAFETY: `GrowingOutput` guarantees `room` writable bytes at `cursor`.
+                let writableBytes = min(try output.writableBytes(), Int(UInt32.max))
+                // SAFETY: `DecompressionBuffer` guarantees `writableBytes` writable bytes at `cursor`.
                 unsafe stream.next_out = output.cursor.assumingMemoryBound(to: UInt8.self)
-                unsafe stream.avail_out = UInt32(room)
+                unsafe stream.avail_out = UInt32(writableBytes)
                 let status = unsafe inflate(&stream, Z_NO_FLUSH)
-                unsafe output.wrote(room - Int(stream.avail_out))
+                unsafe output.wrote(writableBytes - Int(stream.avail_out))
                 switch status {
                 case Z_STREAM_END:
                     if unsafe stream.avail_in == 0 { return try output.finish() }

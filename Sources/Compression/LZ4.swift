@@ -40,13 +40,13 @@ enum LZ4 {
             }
             // SAFETY: the context was created above and is freed exactly once.
             defer { unsafe _ = LZ4F_freeDecompressionContext(context) }
-            var output = GrowingOutput(codec: .lz4, inputCount: input.count, limit: limit)
+            var output = DecompressionBuffer(codec: .lz4, inputCount: input.count, limit: limit)
             var consumed = 0
             // A hint of 0 means that a frame has just ended. Input that ends in any other state is truncated.
             var hint = 1
             while consumed < input.count || hint != 0 {
-                var produced = try output.room()
-                let room = produced
+                var produced = try output.writableBytes()
+                let writableBytes = produced
                 var taken = input.count - consumed
                 // SAFETY: `produced` bytes are writable at `cursor`, and `taken` bytes of input remain.
                 hint = unsafe LZ4F_decompress(
@@ -56,7 +56,7 @@ enum LZ4 {
                 guard LZ4F_isError(hint) == 0 else { throw .corrupt(.lz4) }
                 output.wrote(produced)
                 consumed += taken
-                let isStuck = consumed == input.count && produced < room && hint != 0
+                let isStuck = consumed == input.count && produced < writableBytes && hint != 0
                 if isStuck { throw .truncated(.lz4) }
                 if taken == 0, produced == 0 { throw .corrupt(.lz4) }
             }

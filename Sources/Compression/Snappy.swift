@@ -50,17 +50,17 @@ enum Snappy {
     static func decompress(_ bytes: SharedBytes, limit: Int) throws(CompressionError) -> SharedBytes
     {
         guard hasHeader(bytes) else {
-            let storage = ByteStorage(capacity: try unpackedSize(bytes, limit: limit))
+            let storage = ByteStorage(capacity: try decompressedSize(bytes, limit: limit))
             try decompressBlock(bytes, into: storage, at: 0, count: storage.capacity)
             return SharedBytes(storage, 0..<storage.capacity)
         }
-        let total = try unpackedSizeOfBlocks(bytes, limit: limit)
+        let total = try decompressedSizeOfBlocks(bytes, limit: limit)
         let storage = ByteStorage(capacity: total)
         var written = 0
         var at = headerSize
         while at < bytes.count {
             let block = try block(of: bytes, at: at)
-            let size = try unpackedSize(block, limit: total - written)
+            let size = try decompressedSize(block, limit: total - written)
             try decompressBlock(block, into: storage, at: written, count: size)
             written += size
             at += 4 + block.count
@@ -85,7 +85,7 @@ enum Snappy {
     }
 
     /// Returns the total declared size of all blocks, so that the output needs only one allocation.
-    private static func unpackedSizeOfBlocks(
+    private static func decompressedSizeOfBlocks(
         _ bytes: SharedBytes, limit: Int
     ) throws(CompressionError) -> Int {
         var total = 0
@@ -93,7 +93,7 @@ enum Snappy {
         while at < bytes.count {
             let block = try block(of: bytes, at: at)
             do {
-                total += try unpackedSize(block, limit: limit - total)
+                total += try decompressedSize(block, limit: limit - total)
             } catch .limitExceeded {
                 throw .limitExceeded(.snappy, limit: limit)
             } catch {
@@ -106,7 +106,7 @@ enum Snappy {
 
     /// Returns a block's declared decompressed size. Two bytes of Snappy expand to at most 64, so a larger size is
     /// rejected as corrupt before any memory is allocated.
-    private static func unpackedSize(
+    private static func decompressedSize(
         _ block: SharedBytes, limit: Int
     ) throws(CompressionError) -> Int {
         var size = 0

@@ -28,20 +28,20 @@ enum Zstandard {
             // SAFETY: the context was created above and is freed exactly once.
             defer { unsafe _ = ZSTD_freeDCtx(context) }
             var source = unsafe ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
-            var output = GrowingOutput(codec: .zstd, inputCount: input.count, limit: limit)
+            var output = DecompressionBuffer(codec: .zstd, inputCount: input.count, limit: limit)
             // A hint of 0 means that a frame has just ended. Input that ends in any other state is truncated.
             var hint = 1
             while unsafe source.pos < source.size || hint != 0 {
-                let room = try output.room()
+                let writableBytes = try output.writableBytes()
                 let before = unsafe source.pos
-                // SAFETY: `room` bytes are writable at `cursor`. The library's window is at most 128 MiB, its default,
+                // SAFETY: `writableBytes` bytes are writable at `cursor`. The library's window is at most 128 MiB, its default,
                 // and only the filled part is touched.
-                var target = unsafe ZSTD_outBuffer(dst: output.cursor, size: room, pos: 0)
+                var target = unsafe ZSTD_outBuffer(dst: output.cursor, size: writableBytes, pos: 0)
                 hint = unsafe ZSTD_decompressStream(context, &target, &source)
                 guard ZSTD_isError(hint) == 0 else { throw .corrupt(.zstd) }
                 let produced = unsafe target.pos
                 output.wrote(produced)
-                let isStuck = unsafe source.pos == source.size && produced < room && hint != 0
+                let isStuck = unsafe source.pos == source.size && produced < writableBytes && hint != 0
                 if isStuck { throw .truncated(.zstd) }
                 let hasMoved = unsafe produced > 0 || source.pos > before
                 guard hasMoved else { throw .corrupt(.zstd) }

@@ -9,7 +9,7 @@ public struct BrokerSettings: Sendable {
     /// The canonical values of the dynamic cluster-wide defaults.
     public private(set) var dynamicDefault: [String: String] = [:]
     /// The canonical values of the dynamic per-broker configuration.
-    public private(set) var dynamicOwn: [String: String] = [:]
+    public private(set) var dynamicPerBroker: [String: String] = [:]
 
     /// Creates the configuration from static values that have already been validated.
     public init(fromFile: [String: String] = [:]) {
@@ -19,21 +19,21 @@ public struct BrokerSettings: Sendable {
     /// Replaces both dynamic layers with the values from the cluster metadata. Invalid values and read-only settings are left
     /// out and returned, so that they can be logged. Unknown keys are kept and have no effect.
     public mutating func replaceDynamic(
-        clusterDefault: [String: String], own: [String: String]
-    ) -> [SettingProblem] {
-        var problems: [SettingProblem] = []
+        clusterDefault: [String: String], perBroker: [String: String]
+    ) -> [ConfigError] {
+        var problems: [ConfigError] = []
         dynamicDefault = Self.accepted(clusterDefault, scope: .clusterDefault, &problems)
-        dynamicOwn = Self.accepted(own, scope: .broker, &problems)
+        dynamicPerBroker = Self.accepted(perBroker, scope: .broker, &problems)
         return problems
     }
 
     private static func accepted(
-        _ values: [String: String], scope: DynamicScope, _ problems: inout [SettingProblem]
+        _ values: [String: String], scope: DynamicConfigScope, _ problems: inout [ConfigError]
     ) -> [String: String] {
         var layer: [String: String] = [:]
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
-            do throws(SettingProblem) {
-                layer[name] = try DynamicScope.check(name, value, in: scope)
+            do throws(ConfigError) {
+                layer[name] = try DynamicConfigScope.check(name, value, in: scope)
             } catch {
                 problems.append(error)
             }
@@ -45,36 +45,36 @@ public struct BrokerSettings: Sendable {
     public func resolve(_ name: String) -> ResolvedSetting? {
         guard let row = Settings.broker(withListenerPrefix: name) else { return nil }
         let setting = row.name == name ? row : row.renamed(name)
-        let synonyms = places(of: setting)
+        let synonyms = configSources(of: setting)
         return ResolvedSetting(
             setting: setting, value: synonyms.first.map { Self.converted($0, to: setting) },
-            source: synonyms.first?.source ?? .standard, synonyms: synonyms,
+            source: synonyms.first?.source ?? .defaultConfig, synonyms: synonyms,
             isReadOnly: setting.update == .readOnly)
     }
 
     /// The sorted names of the configured listener-specific settings, such as `listener.name.outside.ssl.client.auth`.
-    public var namesOfListeners: [String] {
-        Set([dynamicOwn, dynamicDefault, fromFile].joined().map(\.key)).filter { name in
+    public var listenerPrefixedNames: [String] {
+        Set([dynamicPerBroker, dynamicDefault, fromFile].joined().map(\.key)).filter { name in
             guard Settings.splitListenerPrefix(name) != nil else { return false }
             return Settings.broker(withListenerPrefix: name) != nil
         }.sorted()
     }
 
     /// Returns every source of a value for `setting` in order of precedence. Each value is in the unit of its own name.
-    func places(of setting: Setting) -> [ResolvedSetting.Synonym] {
-        var places: [ResolvedSetting.Synonym] = []
+    func configSources(of setting: Setting) -> [ResolvedSetting.Synonym] {
+        var configSources: [ResolvedSetting.Synonym] = []
         for name in [setting.name] + setting.synonyms {
             let layers: [(SettingSource, String?)] = [
-                (.dynamicBroker, dynamicOwn[name]), (.dynamicDefault, dynamicDefault[name]),
+                (.dynamicBroker, dynamicPerBroker[name]), (.dynamicDefault, dynamicDefault[name]),
                 (.staticBroker, fromFile[name]),
-                (.standard, Settings.broker(name)?.defaultText),
+                (.defaultConfig, Settings.broker(name)?.defaultText),
             ]
             for (source, value) in layers {
                 guard let value else { continue }
-                places.append(.init(name: name, value: value, source: source))
+                configSources.append(.init(name: name, value: value, source: source))
             }
         }
-        return places
+        return configSources
     }
 
     /// Returns the effective value, or nil if it is unset. Traps if `name` is not in the settings table.
@@ -82,19 +82,19 @@ public struct BrokerSettings: Sendable {
         guard let setting = Settings.broker(name) else {
             preconditionFailure("\(name) is not in the settings table")
         }
-        if let value = given(setting.name) ?? setting.defaultText { return value }
+        if let value = explicitValue(setting.name) ?? setting.defaultText { return value }
         for name in setting.synonyms {
-            if let value = given(name) ?? Settings.broker(name)?.defaultText {
+            if let value = explicitValue(name) ?? Settings.broker(name)?.defaultText {
                 return Self.converted(
-                    .init(name: name, value: value, source: .standard), to: setting)
+                    .init(name: name, value: value, source: .defaultConfig), to: setting)
             }
         }
         return nil
     }
 
     /// Returns the explicitly configured value, ignoring defaults and synonyms.
-    func given(_ name: String) -> String? {
-        dynamicOwn[name] ?? dynamicDefault[name] ?? fromFile[name]
+    func explicitValue(_ name: String) -> String? {
+        dynamicPerBroker[name] ?? dynamicDefault[name] ?? fromFile[name]
     }
 
     /// Converts a synonym's value to the unit of `setting`, for example from `log.retention.hours` to

@@ -2,7 +2,7 @@
 /// (KIP-297, KIP-421, KIP-887). The text before the first colon is a provider name listed in `config.providers`.
 public struct ConfigProvider: Hashable, Sendable {
     /// The provider type. The raw value is the name of Kafka's provider class.
-    public enum Place: String, CaseIterable, Sendable {
+    public enum ProviderType: String, CaseIterable, Sendable {
         case environment = "EnvVarConfigProvider"
         /// A properties file.
         case file = "FileConfigProvider"
@@ -11,26 +11,26 @@ public struct ConfigProvider: Hashable, Sendable {
     }
 
     public let name: String
-    public let place: Place
+    public let providerType: ProviderType
     /// The allowlist: a pattern for environment variable names, or the allowed paths. Nil means no restriction.
     public let limit: String?
 
     static let package = "org.apache.kafka.common.config.provider."
 
     /// Creates the named provider from the `config.providers.<name>.*` properties.
-    init(_ name: String, _ properties: Properties) throws(SettingProblem) {
+    init(_ name: String, _ properties: Properties) throws(ConfigError) {
         let key = "config.providers.\(name)"
         let className = properties[key + ".class"]?.trimmed
-        let place = Place.allCases.first { Self.package + $0.rawValue == className }
-        guard let place else {
-            let known = Place.allCases.map { Self.package + $0.rawValue }
-            throw SettingProblem(
+        let providerType = ProviderType.allCases.first { Self.package + $0.rawValue == className }
+        guard let providerType else {
+            let known = ProviderType.allCases.map { Self.package + $0.rawValue }
+            throw ConfigError(
                 key + ".class", value: className, allowed: "one of " + known.joined(separator: ", ")
             )
         }
         self.name = name
-        self.place = place
-        let limit = place == .environment ? "allowlist.pattern" : "allowed.paths"
+        self.providerType = providerType
+        let limit = providerType == .environment ? "allowlist.pattern" : "allowed.paths"
         self.limit = properties["\(key).param.\(limit)"].flatMap { $0.trimmed.isEmpty ? nil : $0 }
     }
 }
@@ -39,38 +39,38 @@ extension Properties {
     /// Returns the properties with variables replaced by their values. A variable with an unknown provider is
     /// unchanged.
     ///
-    /// - Parameter look: Returns the value for a path and key, or nil if none exists. The path is empty if omitted.
-    public func filled(
-        by look: (
+    /// - Parameter lookUp: Returns the value for a path and key, or nil if none exists. The path is empty if omitted.
+    public func resolvingVariables(
+        by lookUp: (
             _ provider: ConfigProvider, _ path: String, _ key: String
-        ) throws(SettingProblem) -> String?
-    ) throws(SettingProblem) -> Properties {
+        ) throws(ConfigError) -> String?
+    ) throws(ConfigError) -> Properties {
         let names = SettingKind.entries(self["config.providers"] ?? "").filter { !$0.isEmpty }
         guard !names.isEmpty else { return self }
         var providers: [String: ConfigProvider] = [:]
         for name in names { providers[name] = try ConfigProvider(name, self) }
-        var filled = self
+        var resolvingVariables = self
         for setting in keys where !setting.hasPrefix("config.providers") {
             guard let text = self[setting] else { continue }
-            filled[setting] = try Self.replaced(text) { variable throws(SettingProblem) in
+            resolvingVariables[setting] = try Self.replaced(text) { variable throws(ConfigError) in
                 let parts = variable.split(
                     separator: ":", maxSplits: 2, omittingEmptySubsequences: false
                 ).map(String.init)
                 guard parts.count > 1, let provider = providers[parts[0]] else { return nil }
                 let path = parts.count > 2 ? parts[1] : ""
-                if let value = try look(provider, path, parts[parts.count - 1]) { return value }
-                throw SettingProblem(
+                if let value = try lookUp(provider, path, parts[parts.count - 1]) { return value }
+                throw ConfigError(
                     setting, value: text, allowed: "a variable that its config provider can resolve")
             }
         }
-        return filled
+        return resolvingVariables
     }
 
     /// Replaces each `${…}` with the result of `value`, or leaves it if the result is nil. Substitution is not
     /// recursive.
     private static func replaced(
-        _ text: String, by value: (Substring) throws(SettingProblem) -> String?
-    ) throws(SettingProblem) -> String {
+        _ text: String, by value: (Substring) throws(ConfigError) -> String?
+    ) throws(ConfigError) -> String {
         var result = ""
         var rest = text[...]
         while let start = rest.firstRange(of: "${"),

@@ -10,43 +10,43 @@ public enum GroupOverrides {
     public static func check(
         all overrides: [String: String], broker: BrokerSettings
     ) throws(InvalidConfiguration) -> [String: String] {
-        try InvalidConfiguration.accept(overrides) { (name, value) throws(SettingProblem) in
+        try InvalidConfiguration.accept(overrides) { (name, value) throws(ConfigError) in
             try check(name, value, broker)
         } together: {
-            contradictions($0, broker)
+            conflicts($0, broker)
         }
     }
 
     private static func check(
         _ name: String, _ text: String, _ broker: BrokerSettings
-    ) throws(SettingProblem) -> String {
+    ) throws(ConfigError) -> String {
         guard let setting = Settings.group(name) else {
-            throw SettingProblem(
+            throw ConfigError(
                 unknownToGroups: name, nearest: Settings.nearest(to: name, in: Settings.group))
         }
         let value = try setting.check(text)
         // Dead-letter queues (KIP-1191) are not supported. Accepting the setting would wrongly suggest that discarded
         // records are preserved.
         if name.hasPrefix("errors.deadletterqueue."), value != setting.defaultText {
-            throw SettingProblem(
+            throw ConfigError(
                 name, value: value, allowed: "unset, because dead-letter queues are not supported yet")
         }
         guard let number = Int(value) else { return value }
         if let bound = bound("min", of: name), number < broker.int(bound) {
-            throw SettingProblem(
+            throw ConfigError(
                 name, value: value, allowed: "at least \(bound), \(broker.int(bound))")
         }
         if let bound = bound("max", of: name), number > broker.int(bound) {
-            throw SettingProblem(
+            throw ConfigError(
                 name, value: value, allowed: "at most \(bound), \(broker.int(bound))")
         }
         return value
     }
 
     /// Returns an error for each group type whose session timeout is not greater than its heartbeat interval.
-    private static func contradictions(
+    private static func conflicts(
         _ overrides: [String: String], _ broker: BrokerSettings
-    ) -> [SettingProblem] {
+    ) -> [ConfigError] {
         ["consumer", "share", "streams"].compactMap { kind in
             let (session, heartbeat) = (
                 "\(kind).session.timeout.ms", "\(kind).heartbeat.interval.ms"
@@ -55,7 +55,7 @@ public enum GroupOverrides {
                 let most = number(session, overrides, broker),
                 let least = number(heartbeat, overrides, broker), most <= least
             else { return nil }
-            return SettingProblem(
+            return ConfigError(
                 session, value: String(most), allowed: "more than \(heartbeat), \(least)")
         }
     }
@@ -78,13 +78,13 @@ public enum GroupOverrides {
                 .init(name: name, value: capped(name, own, broker), source: .group))
         }
         if let fallback = Settings.broker("group.\(name)") {
-            synonyms += broker.places(of: fallback)
+            synonyms += broker.configSources(of: fallback)
         } else if let standard = setting.defaultText {
-            synonyms.append(.init(name: name, value: standard, source: .standard))
+            synonyms.append(.init(name: name, value: standard, source: .defaultConfig))
         }
         return ResolvedSetting(
             setting: setting, value: synonyms.first?.value,
-            source: synonyms.first?.source ?? .standard, synonyms: synonyms, isReadOnly: false)
+            source: synonyms.first?.source ?? .defaultConfig, synonyms: synonyms, isReadOnly: false)
     }
 
     private static func capped(_ name: String, _ text: String, _ broker: BrokerSettings) -> String {

@@ -13,7 +13,7 @@ public struct LoginModule: Hashable, Sendable {
         case noModule
         case noFlag
         case noValue(option: String)
-        case openText(option: String)
+        case unterminatedString(option: String)
         case noSemicolon
         case secondModule
 
@@ -22,7 +22,7 @@ public struct LoginModule: Hashable, Sendable {
             case .noModule: "the login module name is missing"
             case .noFlag: "the login module name is not followed by a control flag such as required"
             case .noValue(let option): "the option \(option) has no value. Write \(option)=\"…\""
-            case .openText(let option): "the value of \(option) has no closing quote"
+            case .unterminatedString(let option): "the value of \(option) has no closing quote"
             case .noSemicolon: "the entry does not end with a semicolon"
             case .secondModule: "the entry has more than one login module"
             }
@@ -146,7 +146,7 @@ public struct LoginModule: Hashable, Sendable {
                 value.append(scalar)
                 index += 1
             }
-            guard index < text.count else { throw .openText(option: option) }
+            guard index < text.count else { throw .unterminatedString(option: option) }
             index += 1
             return String(value)
         }

@@ -1,12 +1,12 @@
 internal import Model
 
-extension NodeConfiguration.Draft {
+extension NodeConfiguration.ParseState {
     /// Reads and validates the listeners, their security protocols, the advertised listeners, and the inter-broker and
     /// controller listener names.
     mutating func readListeners() {
         controllerListenerNames = settings.list("controller.listener.names").map { $0.uppercased() }
-        if controllerListenerNames.isEmpty, !wasRefused("controller.listener.names") {
-            refuse("controller.listener.names", allowed: "at least one listener name")
+        if controllerListenerNames.isEmpty, !wasRejected("controller.listener.names") {
+            reject("controller.listener.names", allowed: "at least one listener name")
         }
         let protocols = readProtocolMap()
         let addresses = readAddresses("listeners")
@@ -35,7 +35,7 @@ extension NodeConfiguration.Draft {
                     $0.name == parts[1].uppercased()
                 })
             else {
-                refuse(
+                reject(
                     setting,
                     allowed: "NAME:PROTOCOL,… with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
                 break
@@ -52,7 +52,7 @@ extension NodeConfiguration.Draft {
         var addresses: [ListenerAddress] = []
         for entry in settings.list(setting) {
             guard let address = ListenerAddress(entry) else {
-                refuse(setting, allowed: "NAME://host:port,… (\(entry) is malformed)")
+                reject(setting, allowed: "NAME://host:port,… (\(entry) is malformed)")
                 continue
             }
             addresses.append(address)
@@ -64,7 +64,7 @@ extension NodeConfiguration.Draft {
         for (index, address) in addresses.enumerated() {
             let earlier = addresses[..<index]
             if earlier.contains(where: { $0.name == address.name }) {
-                refuse("listeners", allowed: "a list that contains \(address.name) only once")
+                reject("listeners", allowed: "a list that contains \(address.name) only once")
             }
             // An IPv4 and an IPv6 address may share a port. Port 0 never conflicts, because it selects a free port.
             let clash = earlier.first {
@@ -75,7 +75,7 @@ extension NodeConfiguration.Draft {
                         || HostAndPort(host: address.host, port: 0).isWildcard)
             }
             if let clash {
-                refuse(
+                reject(
                     "listeners",
                     allowed:
                         "a list in which \(clash.name) and \(address.name) do not share port \(address.port)")
@@ -89,27 +89,27 @@ extension NodeConfiguration.Draft {
         let controllers = names.filter(isControllerListener)
         if isController {
             for name in controllerListenerNames where !names.contains(name) {
-                refuse(
+                reject(
                     "listeners",
                     allowed:
                         "a list that includes \(name) from controller.listener.names, because this "
                         + "node is a controller")
             }
         } else if let name = controllers.first {
-            refuse(
+            reject(
                 "listeners",
                 allowed:
                     "a list without \(name) from controller.listener.names, because this node is not a controller")
         }
         if isController, !isBroker, let other = names.first(where: { !isControllerListener($0) }) {
-            refuse(
+            reject(
                 "listeners",
                 allowed:
                     "limited to controller.listener.names (without \(other)), because this node is "
                     + "not a broker")
         }
         if isBroker, controllers.count == names.count {
-            refuse(
+            reject(
                 "listeners",
                 allowed: "a list with a listener that is not in controller.listener.names, because this "
                     + "node is a broker")
@@ -131,7 +131,7 @@ extension NodeConfiguration.Draft {
         of listener: String, _ protocols: [String: SecurityProtocol]
     ) -> SecurityProtocol? {
         guard let security = protocols[listener] else {
-            refuse(
+            reject(
                 "listener.security.protocol.map",
                 allowed: "a map with a security protocol for the listener \(listener)")
             return nil
@@ -144,7 +144,7 @@ extension NodeConfiguration.Draft {
         let setting = "early.start.listeners"
         let names = addresses.map(\.name) + controllerListenerNames
         for name in settings.list(setting) where !names.contains(name.uppercased()) {
-            refuse(
+            reject(
                 setting, allowed: "names from listeners or controller.listener.names (\(name) is in neither)")
         }
     }
@@ -158,12 +158,12 @@ extension NodeConfiguration.Draft {
         let explicit = isExplicit ? readAddresses(setting) : []
         for (index, address) in explicit.enumerated()
         where explicit[..<index].contains(where: { $0.name == address.name }) {
-            refuse(setting, allowed: "a list that contains \(address.name) only once")
+            reject(setting, allowed: "a list that contains \(address.name) only once")
         }
         for address in isExplicit ? explicit : addresses
         where isBroker && !isControllerListener(address.name) {
             guard addresses.contains(where: { $0.name == address.name }) else {
-                refuse(setting, allowed: "a subset of listeners, without \(address.name)")
+                reject(setting, allowed: "a subset of listeners, without \(address.name)")
                 continue
             }
             // Kafka starts with a listener on [::] and no advertised.listeners, but not with one on 0.0.0.0.
@@ -194,7 +194,7 @@ extension NodeConfiguration.Draft {
         _ address: ListenerAddress, _ protocols: [String: SecurityProtocol]
     ) {
         guard address.host.isEmpty || !address.isWildcard else {
-            return refuse(
+            return reject(
                 "advertised.listeners",
                 allowed: "a routable host, not the wildcard address \(address.host)")
         }
@@ -210,7 +210,7 @@ extension NodeConfiguration.Draft {
         if settings.fromFile[name] != nil,
             settings.fromFile["security.inter.broker.protocol"] != nil
         {
-            refuse(
+            reject(
                 "security.inter.broker.protocol", allowed: "unset when \(name) is set")
         }
         let chosen = settings.text(name) ?? settings.text("security.inter.broker.protocol")
@@ -218,18 +218,18 @@ extension NodeConfiguration.Draft {
         guard isBroker else { return }
         let names = advertised.map(\.listener).filter { !isControllerListener($0) }
         if isControllerListener(interBrokerListener) {
-            refuse(name, allowed: "a listener that is not in controller.listener.names")
+            reject(name, allowed: "a listener that is not in controller.listener.names")
         } else if names.isEmpty {
             // Do not report a follow-up error if a listener setting was already rejected.
             let sources = ["listeners", "advertised.listeners", "listener.security.protocol.map"]
-            guard !sources.contains(where: wasRefused) else { return }
-            refuse(
+            guard !sources.contains(where: wasRejected) else { return }
+            reject(
                 "advertised.listeners",
                 allowed: "a list with a listener that is not in controller.listener.names, because "
                     + "this node is a broker")
         } else if !names.contains(interBrokerListener) {
             problems.append(
-                SettingProblem(
+                ConfigError(
                     name, value: settings.fromFile[name] ?? interBrokerListener,
                     allowed: "one of the advertised listeners, \(names.joined(separator: ", "))"))
         }

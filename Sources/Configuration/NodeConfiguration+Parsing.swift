@@ -10,20 +10,20 @@ extension NodeConfiguration {
         _ properties: Properties, hostName: @autoclosure @escaping () -> String,
         isComplete: Bool = true
     ) throws(InvalidConfiguration) -> NodeConfiguration {
-        var draft = Draft(hostName: hostName)
+        var draft = ParseState(hostName: hostName)
         draft.readSettings(properties)
         draft.readRoles()
         draft.readListeners()
         draft.readQuorum()
         draft.readDirectories()
         draft.checkRelations()
-        if isComplete { draft.checkLogins() }
-        draft.checkUnserved()
+        if isComplete { draft.checkAuthentication() }
+        draft.checkUnsupportedFeatures()
         guard draft.problems.isEmpty else { throw InvalidConfiguration(draft.problems) }
         return NodeConfiguration(draft)
     }
 
-    private init(_ draft: Draft) {
+    private init(_ draft: ParseState) {
         nodeID = draft.nodeID
         isBroker = draft.isBroker
         isController = draft.isController
@@ -45,11 +45,11 @@ extension NodeConfiguration {
     }
 
     /// The intermediate state of parsing. Each step reads one group of settings and records its errors.
-    struct Draft {
+    struct ParseState {
         private let resolveHostName: () -> String
         lazy var hostName = resolveHostName()
         var settings = BrokerSettings()
-        var problems: [SettingProblem] = []
+        var problems: [ConfigError] = []
         var warnings: [ConfigurationWarning] = []
 
         var nodeID = BrokerID.none
@@ -74,12 +74,12 @@ extension NodeConfiguration {
             controllerListenerNames.contains(name)
         }
 
-        mutating func refuse(_ name: String, allowed: String) {
+        mutating func reject(_ name: String, allowed: String) {
             var value = settings.fromFile[name]
-            if case .known(let setting) = Settings.recognize(name), setting.isSensitive {
+            if case .known(let setting) = Settings.classify(name), setting.isSensitive {
                 value = value.map { _ in "[hidden]" }
             }
-            problems.append(SettingProblem(name, value: value, allowed: allowed))
+            problems.append(ConfigError(name, value: value, allowed: allowed))
         }
 
         mutating func warn(_ name: String, _ reason: String) {
@@ -91,13 +91,13 @@ extension NodeConfiguration {
             var values: [String: String] = [:]
             for name in properties.keys {
                 guard let text = properties[name] else { continue }
-                switch Settings.recognize(name) {
+                switch Settings.classify(name) {
                 case .known(let setting):
-                    do throws(SettingProblem) {
+                    do throws(ConfigError) {
                         values[name] = try setting.check(text)
                     } catch {
                         problems.append(
-                            SettingProblem(name, value: error.value, allowed: error.allowed))
+                            ConfigError(name, value: error.value, allowed: error.allowed))
                     }
                 case .passedThrough: values[name] = text
                 case .unknown(let hint):
@@ -114,7 +114,7 @@ extension NodeConfiguration {
             guard let old = values["broker.id"], old != "-1" else { return }
             if let new = values["node.id"], new != old {
                 problems.append(
-                    SettingProblem(
+                    ConfigError(
                         "broker.id", value: old, allowed: "the same as node.id, \(new), or unset"
                     ))
             }
@@ -126,22 +126,22 @@ extension NodeConfiguration {
             isBroker = roles.contains("broker")
             isController = roles.contains("controller")
             // Do not report a rejected value a second time as missing.
-            if settings.fromFile["process.roles"] == nil, !wasRefused("process.roles") {
-                refuse("process.roles", allowed: "broker, controller or both")
+            if settings.fromFile["process.roles"] == nil, !wasRejected("process.roles") {
+                reject("process.roles", allowed: "broker, controller or both")
             }
             if let text = settings.fromFile["node.id"], let id = Int32(text), id >= 0 {
                 nodeID = BrokerID(id)
-            } else if !wasRefused("node.id") {
-                refuse("node.id", allowed: "int, at least 0")
+            } else if !wasRejected("node.id") {
+                reject("node.id", allowed: "int, at least 0")
             }
         }
 
-        func wasRefused(_ name: String) -> Bool { problems.contains { $0.name == name } }
+        func wasRejected(_ name: String) -> Bool { problems.contains { $0.name == name } }
 
         mutating func readDirectories() {
             logDirectories = settings.list("log.dirs")
             if logDirectories.isEmpty || logDirectories.contains("") {
-                refuse("log.dirs", allowed: "a list of directories without blank entries")
+                reject("log.dirs", allowed: "a list of directories without blank entries")
             }
             metadataDirectory = settings.text("metadata.log.dir") ?? logDirectories.first ?? ""
         }

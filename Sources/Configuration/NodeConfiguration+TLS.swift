@@ -6,20 +6,20 @@ extension NodeConfiguration {
     /// - Parameter settings: The node's settings including dynamic updates, or nil to use the static configuration.
     public func tlsSettings(
         of listener: String, _ settings: BrokerSettings? = nil
-    ) throws(SettingProblem) -> TLSSettings {
+    ) throws(ConfigError) -> TLSSettings {
         let source = settings ?? self.settings
         var tls = try TLSSettings { source.text($0, of: listener) }
         if ignoresClientAuth(on: listener, source) { tls.clientCertificate = .none }
-        let isServed = (brokerListeners + controllerListeners).contains { $0.listener == listener }
-        if isServed, tls.keys == nil {
-            throw SettingProblem(
+        let isBound = (brokerListeners + controllerListeners).contains { $0.listener == listener }
+        if isBound, tls.keyStore == nil {
+            throw ConfigError(
                 "ssl.keystore.location", value: nil,
                 allowed: "set, with or without the prefix listener.name.\(listener.lowercased())., because the "
                     + "listener uses TLS")
         }
-        let isAmongNodes =
+        let isInterNode =
             listener == interBrokerListener || controllerListenerNames.contains(listener)
-        tls.believesItself = isAmongNodes && tls.keys != nil
+        tls.verifiesOwnCertificate = isInterNode && tls.keyStore != nil
         return tls
     }
 
@@ -29,6 +29,6 @@ extension NodeConfiguration {
     public func ignoresClientAuth(on listener: String, _ settings: BrokerSettings) -> Bool {
         guard securityProtocols[listener] == .saslSSL else { return false }
         let key = "listener.name.\(listener.lowercased()).ssl.client.auth"
-        return settings.given(key) == nil && settings.text("ssl.client.auth") != "none"
+        return settings.explicitValue(key) == nil && settings.text("ssl.client.auth") != "none"
     }
 }

@@ -8,7 +8,7 @@ extension NodeConfiguration {
     /// The value of `replica.selector.class` that sends consumers to a replica of their rack (KIP-392).
     static let rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
     /// Whether consumers read from a replica of their rack.
-    public var sendsConsumersNear: Bool {
+    public var usesRackAwareSelector: Bool {
         settings.text("replica.selector.class") == Self.rackAwareSelector
     }
 
@@ -74,7 +74,7 @@ extension NodeConfiguration {
     public var heartbeatInterval: Duration { settings.duration("broker.heartbeat.interval.ms") }
 
     /// The time without a heartbeat after which a broker is fenced. It is at least three heartbeat intervals.
-    public var brokerSession: Duration {
+    public var brokerSessionTimeout: Duration {
         let session = settings.duration("broker.session.timeout.ms")
         return max(session, heartbeatInterval * 3)
     }
@@ -117,13 +117,13 @@ extension NodeConfiguration {
 
     public var defaultPartitions: Int { settings.int("num.partitions") }
     public var defaultReplicationFactor: Int { settings.int("default.replication.factor") }
-    public var createsTopicsOnDemand: Bool { settings.flag("auto.create.topics.enable") }
+    public var autoCreatesTopics: Bool { settings.flag("auto.create.topics.enable") }
     public var allowsTopicDeletion: Bool { settings.flag("delete.topic.enable") }
 
     // Storage.
 
     /// The sync timeout. A sync that takes longer takes its log directory offline.
-    public var flushStall: Duration { settings.duration("log.flush.stall.ms") }
+    public var flushStallTimeout: Duration { settings.duration("log.flush.stall.ms") }
     public var recoveryPointInterval: Duration {
         settings.duration("log.flush.offset.checkpoint.interval.ms")
     }

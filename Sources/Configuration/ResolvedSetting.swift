@@ -8,7 +8,7 @@ public enum SettingSource: Int8, Sendable {
     /// The static configuration in `server.properties`.
     case staticBroker = 4
     /// The built-in default.
-    case standard = 5
+    case defaultConfig = 5
     case clientMetrics = 7
     case group = 8
 }
@@ -31,7 +31,7 @@ public struct ResolvedSetting: Sendable {
     public let isReadOnly: Bool
 
     /// The value that may be displayed. It is nil for passwords.
-    public var shownValue: String? { setting.isSensitive ? nil : value }
+    public var displayValue: String? { setting.isSensitive ? nil : value }
 
     /// All settings of a client metrics subscription with `overrides`.
     public static func clientMetrics(_ overrides: [String: String]) -> [ResolvedSetting] {
@@ -41,11 +41,11 @@ public struct ResolvedSetting: Sendable {
                 synonyms.append(Synonym(name: setting.name, value: own, source: .clientMetrics))
             }
             if let standard = setting.defaultText {
-                synonyms.append(Synonym(name: setting.name, value: standard, source: .standard))
+                synonyms.append(Synonym(name: setting.name, value: standard, source: .defaultConfig))
             }
             return ResolvedSetting(
                 setting: setting, value: synonyms.first?.value,
-                source: synonyms.first?.source ?? .standard, synonyms: synonyms, isReadOnly: false)
+                source: synonyms.first?.source ?? .defaultConfig, synonyms: synonyms, isReadOnly: false)
         }
     }
 }

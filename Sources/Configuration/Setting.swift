@@ -26,7 +26,7 @@ public struct Setting: Sendable {
     public let kind: SettingKind
     /// The canonical default value, or nil if there is none (null in Kafka).
     public let defaultText: String?
-    public let rule: SettingRule
+    public let rule: SettingValidator
     public let update: UpdateMode
     /// For a broker setting, the alternative names to fall back to, in order of precedence.
     public let synonyms: [String]
@@ -56,9 +56,9 @@ public struct Setting: Sendable {
     }
 
     /// Validates `text` and returns its canonical form. Throws if it has the wrong type or violates the rule.
-    public func check(_ text: String) throws(SettingProblem) -> String {
+    public func check(_ text: String) throws(ConfigError) -> String {
         guard let canonical = kind.canonical(text), rule.isSatisfied(by: canonical) else {
-            throw SettingProblem(
+            throw ConfigError(
                 name, value: isSensitive ? "[hidden]" : text, allowed: allowed)
         }
         return canonical
@@ -67,7 +67,7 @@ public struct Setting: Sendable {
 
 extension Setting {
     private static func row(
-        _ name: String, _ kind: SettingKind, _ defaultText: String?, _ rule: SettingRule,
+        _ name: String, _ kind: SettingKind, _ defaultText: String?, _ rule: SettingValidator,
         _ traits: Traits, _ documentation: String
     ) -> Setting {
         Setting(
@@ -87,12 +87,12 @@ extension Setting {
     }
 
     static func boolean(
-        _ name: String, _ standard: Bool?, valid rule: SettingRule = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Bool?, valid rule: SettingValidator = .any, synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .boolean, standard.map { String($0) }, rule,
+            name, .boolean, defaultValue.map { String($0) }, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -100,12 +100,12 @@ extension Setting {
     }
 
     static func int(
-        _ name: String, _ standard: Int32?, valid rule: SettingRule = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Int32?, valid rule: SettingValidator = .any, synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .int, standard.map { String($0) }, rule,
+            name, .int, defaultValue.map { String($0) }, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -113,12 +113,12 @@ extension Setting {
     }
 
     static func short(
-        _ name: String, _ standard: Int16?, valid rule: SettingRule = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Int16?, valid rule: SettingValidator = .any, synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .short, standard.map { String($0) }, rule,
+            name, .short, defaultValue.map { String($0) }, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -126,12 +126,12 @@ extension Setting {
     }
 
     static func long(
-        _ name: String, _ standard: Int64?, valid rule: SettingRule = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Int64?, valid rule: SettingValidator = .any, synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .long, standard.map { String($0) }, rule,
+            name, .long, defaultValue.map { String($0) }, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -139,13 +139,13 @@ extension Setting {
     }
 
     static func double(
-        _ name: String, _ standard: Double?, valid rule: SettingRule = .any,
+        _ name: String, _ defaultValue: Double?, valid rule: SettingValidator = .any,
         synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .double, standard.map { String($0) }, rule,
+            name, .double, defaultValue.map { String($0) }, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -153,13 +153,13 @@ extension Setting {
     }
 
     static func string(
-        _ name: String, _ standard: String?, valid rule: SettingRule = .any,
+        _ name: String, _ defaultValue: String?, valid rule: SettingValidator = .any,
         synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .string, standard, rule,
+            name, .string, defaultValue, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -167,13 +167,13 @@ extension Setting {
     }
 
     static func list(
-        _ name: String, _ standard: String?, valid rule: SettingRule = .any,
+        _ name: String, _ defaultValue: String?, valid rule: SettingValidator = .any,
         synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .list, standard, rule,
+            name, .list, defaultValue, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -181,13 +181,13 @@ extension Setting {
     }
 
     static func className(
-        _ name: String, _ standard: String?, valid rule: SettingRule = .any,
+        _ name: String, _ defaultValue: String?, valid rule: SettingValidator = .any,
         synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .className, standard, rule,
+            name, .className, defaultValue, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
@@ -195,13 +195,13 @@ extension Setting {
     }
 
     static func password(
-        _ name: String, _ standard: String?, valid rule: SettingRule = .any,
+        _ name: String, _ defaultValue: String?, valid rule: SettingValidator = .any,
         synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
         row(
-            name, .password, standard, rule,
+            name, .password, defaultValue, rule,
             Traits(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),

@@ -1,6 +1,6 @@
 extension Settings {
     /// The settings that no longer exist in Kafka 4, each with a hint about its replacement.
-    private static let gone: [String: String] = [
+    private static let removedSettings: [String: String] = [
         "advertised.host.name": "use advertised.listeners",
         "advertised.port": "use advertised.listeners",
         "broker.id.generation.enable": "set node.id",
@@ -16,7 +16,7 @@ extension Settings {
     ]
 
     /// The classification of a name in `server.properties`.
-    public enum Recognition: Sendable {
+    public enum NameClassification: Sendable {
         case known(Setting)
         /// A free-form name under a known prefix, such as a plugin's settings.
         case passedThrough
@@ -26,14 +26,14 @@ extension Settings {
     }
 
     /// Recognises a broker's setting, with or without a listener's prefix.
-    public static func recognize(_ name: String) -> Recognition {
+    public static func classify(_ name: String) -> NameClassification {
         if let setting = broker(withListenerPrefix: name) { return .known(setting) }
         let prefixes = ["config.providers.", "rsm.config.", "rlmm.config.", "metrics.context."]
         if prefixes.contains(where: name.hasPrefix) { return .passedThrough }
         if name.hasPrefix("zookeeper.") {
             return .unknown(hint: "ZooKeeper is no longer used")
         }
-        if let advice = gone[name] { return .unknown(hint: "removed in Kafka 4, \(advice)") }
+        if let advice = removedSettings[name] { return .unknown(hint: "removed in Kafka 4, \(advice)") }
         return .unknown(hint: nearest(to: name, in: broker).map { "did you mean \($0)?" })
     }
 

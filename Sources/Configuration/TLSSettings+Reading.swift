@@ -4,28 +4,28 @@ extension TLSSettings {
     /// Parses the `ssl.*` settings of a listener or client, and validates their combinations as Kafka does.
     ///
     /// - Parameter text: Returns a setting's value, or nil or an empty string if it is unset.
-    public init(reading text: @escaping (String) -> String?) throws(SettingProblem) {
+    public init(reading text: @escaping (String) -> String?) throws(ConfigError) {
         self.init()
-        let reader = Reader(text: text)
-        keys = try reader.keys()
-        trusted = try reader.trusted()
+        let reader = TLSSettingsReader(text: text)
+        keyStore = try reader.keys()
+        trustStore = try reader.trusted()
         let wanted = reader.value("ssl.client.auth") ?? "none"
         guard let clientCertificate = ClientCertificate(rawValue: wanted) else {
-            throw SettingProblem(
+            throw ConfigError(
                 "ssl.client.auth", value: wanted, allowed: "none, requested or required")
         }
         self.clientCertificate = clientCertificate
         versions = try reader.versions()
         cipherSuites = SettingKind.entries(reader.value("ssl.cipher.suites") ?? "")
         checksHostNames = try reader.checksHostNames()
-        allowsOtherSubject = reader.value("ssl.allow.dn.changes") == "true"
-        allowsFewerNames = reader.value("ssl.allow.san.changes") == "true"
-        try reader.refuseClasses()
+        allowsDNChanges = reader.value("ssl.allow.dn.changes") == "true"
+        allowsSANChanges = reader.value("ssl.allow.san.changes") == "true"
+        try reader.rejectJavaClasses()
     }
 
     /// Describes the protocol versions in the settings that `init(reading:)` ignores because they are unsupported.
     public static func warnings(reading text: @escaping (String) -> String?) -> [String] {
-        let reader = Reader(text: text)
+        let reader = TLSSettingsReader(text: text)
         var warnings: [String] = []
         let ignored = SettingKind.entries(reader.value("ssl.enabled.protocols") ?? "")
             .filter { Version(rawValue: $0) == nil }
@@ -34,7 +34,7 @@ extension TLSSettings {
                 "ssl.enabled.protocols: Ignoring \(ignored.joined(separator: ", ")). "
                     + "Only TLSv1.2 and TLSv1.3 are supported. Remove the others from the list.")
         }
-        if let name = reader.value("ssl.protocol"), Reader.isLegacyProtocol(name) {
+        if let name = reader.value("ssl.protocol"), TLSSettingsReader.isLegacyProtocol(name) {
             warnings.append(
                 "ssl.protocol: Ignoring \(name), which is not supported. "
                     + "The versions in ssl.enabled.protocols are used. Remove the setting.")
@@ -43,82 +43,82 @@ extension TLSSettings {
     }
 }
 
-private struct Reader {
+private struct TLSSettingsReader {
     let text: (String) -> String?
 
     func value(_ name: String) -> String? { text(name).flatMap { $0.isEmpty ? nil : $0 } }
 
-    private func format(_ name: String) throws(SettingProblem) -> String {
+    private func format(_ name: String) throws(ConfigError) -> String {
         let format = (value(name) ?? "JKS").uppercased()
         guard ["PEM", "PKCS12", "JKS"].contains(format) else {
-            throw SettingProblem(name, value: format, allowed: "PEM, PKCS12 or JKS")
+            throw ConfigError(name, value: format, allowed: "PEM, PKCS12 or JKS")
         }
         return format
     }
 
-    private func refuse(_ name: String, _ allowed: String) -> SettingProblem {
+    private func reject(_ name: String, _ allowed: String) -> ConfigError {
         // Many of these settings are secrets, so the error never includes the value.
-        SettingProblem(name, value: value(name).map { _ in "[hidden]" }, allowed: allowed)
+        ConfigError(name, value: value(name).map { _ in "[hidden]" }, allowed: allowed)
     }
 
-    func keys() throws(SettingProblem) -> TLSSettings.Store? {
+    func keys() throws(ConfigError) -> TLSSettings.Store? {
         let isPEM = try format("ssl.keystore.type") == "PEM"
         let (path, password) = (value("ssl.keystore.location"), value("ssl.keystore.password"))
         let keyPassword = value("ssl.key.password")
         let (key, chain) = (value("ssl.keystore.key"), value("ssl.keystore.certificate.chain"))
         if key != nil || chain != nil {
             guard isPEM else {
-                throw refuse(
+                throw reject(
                     key == nil ? "ssl.keystore.certificate.chain" : "ssl.keystore.key",
                     "unset unless ssl.keystore.type is PEM")
             }
             guard path == nil else {
-                throw refuse("ssl.keystore.location", "unset when ssl.keystore.key is set")
+                throw reject("ssl.keystore.location", "unset when ssl.keystore.key is set")
             }
-            guard let key else { throw refuse("ssl.keystore.key", "set with the certificate chain") }
+            guard let key else { throw reject("ssl.keystore.key", "set with the certificate chain") }
             guard let chain else {
-                throw refuse("ssl.keystore.certificate.chain", "set with ssl.keystore.key")
+                throw reject("ssl.keystore.certificate.chain", "set with ssl.keystore.key")
             }
             return .pemText(key + "\n" + chain, password: keyPassword)
         }
         guard let path else {
             guard password == nil else {
-                throw refuse("ssl.keystore.location", "set when ssl.keystore.password is set")
+                throw reject("ssl.keystore.location", "set when ssl.keystore.password is set")
             }
             return nil
         }
         if isPEM {
             guard password == nil else {
-                throw refuse(
+                throw reject(
                     "ssl.keystore.password",
                     "unset for PEM. Use ssl.key.password for an encrypted key")
             }
             return .pemFile(path, password: keyPassword)
         }
         guard password != nil else {
-            throw refuse("ssl.keystore.password", "set when ssl.keystore.location is set")
+            throw reject("ssl.keystore.password", "set when ssl.keystore.location is set")
         }
         return .pkcs12File(path, password: password)
     }
 
-    func trusted() throws(SettingProblem) -> TLSSettings.Store? {
+    func trusted() throws(ConfigError) -> TLSSettings.Store? {
         let isPEM = try format("ssl.truststore.type") == "PEM"
         let (path, password) = (value("ssl.truststore.location"), value("ssl.truststore.password"))
         let certificates = value("ssl.truststore.certificates")
         if certificates != nil, !isPEM {
-            throw refuse("ssl.truststore.certificates", "unset unless ssl.truststore.type is PEM")
+            throw reject("ssl.truststore.certificates", "unset unless ssl.truststore.type is PEM")
         }
         if certificates != nil, path != nil {
-            throw refuse(
+            throw reject(
                 "ssl.truststore.location", "unset when ssl.truststore.certificates is set")
         }
         if password != nil, isPEM {
-            throw refuse("ssl.truststore.password", "unset for PEM")
+            throw reject("ssl.truststore.password", "unset for PEM")
         }
         if let certificates { return .pemText(certificates, password: nil) }
         guard let path else {
             guard password == nil else {
-                throw refuse("ssl.truststore.location", "set when ssl.truststore.password is set")
+                throw reject("ssl.truststore.location", "set when ssl.truststore.password is set")
             }
             return nil
         }
@@ -130,11 +130,11 @@ private struct Reader {
         ["ssl", "sslv2", "sslv3", "tlsv1", "tlsv1.1"].contains(name.lowercased())
     }
 
-    func versions() throws(SettingProblem) -> Set<TLSSettings.Version> {
+    func versions() throws(ConfigError) -> Set<TLSSettings.Version> {
         if let preferred = value("ssl.protocol"), !Self.isLegacyProtocol(preferred),
             !["tls", "tlsv1.2", "tlsv1.3"].contains(preferred.lowercased())
         {
-            throw SettingProblem("ssl.protocol", value: preferred, allowed: "TLSv1.2 or TLSv1.3")
+            throw ConfigError("ssl.protocol", value: preferred, allowed: "TLSv1.2 or TLSv1.3")
         }
         guard let list = value("ssl.enabled.protocols") else {
             return Set(TLSSettings.Version.allCases)
@@ -142,31 +142,31 @@ private struct Reader {
         // RFC 8996 deprecates all older versions.
         let versions = Set(SettingKind.entries(list).compactMap(TLSSettings.Version.init))
         guard !versions.isEmpty else {
-            throw SettingProblem(
+            throw ConfigError(
                 "ssl.enabled.protocols", value: list, allowed: "a list with TLSv1.2 or TLSv1.3")
         }
         return versions
     }
 
-    func checksHostNames() throws(SettingProblem) -> Bool {
+    func checksHostNames() throws(ConfigError) -> Bool {
         let name = "ssl.endpoint.identification.algorithm"
         // An explicit empty value disables host name verification.
         switch (text(name) ?? "https").lowercased() {
         case "": return false
         case "https": return true
         case let other:
-            throw SettingProblem(name, value: other, allowed: "https, or empty to disable host name verification")
+            throw ConfigError(name, value: other, allowed: "https, or empty to disable host name verification")
         }
     }
 
     /// Rejects custom Java SSL engine factories and security providers, which Martlet cannot run.
-    func refuseClasses() throws(SettingProblem) {
+    func rejectJavaClasses() throws(ConfigError) {
         let defaults = [
             "SunJSSE", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
         ]
         for name in ["ssl.engine.factory.class", "ssl.provider"] {
             if let found = value(name), !defaults.contains(found) {
-                throw SettingProblem(name, value: found, allowed: "unset, because Martlet uses OpenSSL")
+                throw ConfigError(name, value: found, allowed: "unset, because Martlet uses OpenSSL")
             }
         }
     }
@@ -176,6 +176,6 @@ extension BrokerSettings {
     /// Returns a setting's value for a listener, preferring the listener-prefixed name from any configuration layer.
     /// Traps if `name` is not in the settings table.
     public func text(_ name: String, of listener: String) -> String? {
-        given("listener.name.\(listener.lowercased()).\(name)") ?? text(name)
+        explicitValue("listener.name.\(listener.lowercased()).\(name)") ?? text(name)
     }
 }

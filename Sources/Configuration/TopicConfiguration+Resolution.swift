@@ -3,10 +3,10 @@ internal import Model
 extension TopicConfiguration {
     /// Validates one topic setting and returns its canonical value. Throws if the name is unknown or the value is
     /// invalid.
-    public static func check(_ name: String, _ value: String) throws(SettingProblem) -> String {
+    public static func check(_ name: String, _ value: String) throws(ConfigError) -> String {
         guard let setting = Settings.topic(name) else {
             let hint = Settings.nearest(to: name, in: Settings.topic)
-            throw SettingProblem(unknownToTopics: name, nearest: hint)
+            throw ConfigError(unknownToTopics: name, nearest: hint)
         }
         return try setting.check(value)
     }
@@ -16,18 +16,18 @@ extension TopicConfiguration {
     public static func check(
         all overrides: [String: String], broker: BrokerSettings
     ) throws(InvalidConfiguration) -> [String: String] {
-        try InvalidConfiguration.accept(overrides) { (name, value) throws(SettingProblem) in
+        try InvalidConfiguration.accept(overrides) { (name, value) throws(ConfigError) in
             try check(name, value)
         } together: {
-            TopicConfiguration(overrides: $0, broker: broker).contradictions
+            TopicConfiguration(overrides: $0, broker: broker).conflicts
         }
     }
 
     /// The conflicts between values that are each valid individually.
-    private var contradictions: [SettingProblem] {
+    private var conflicts: [ConfigError] {
         guard minCompactionLag > maxCompactionLag else { return [] }
         return [
-            SettingProblem(
+            ConfigError(
                 "min.compaction.lag.ms", value: String(minCompactionLag.inMilliseconds),
                 allowed: "at most max.compaction.lag.ms, \(maxCompactionLag.inMilliseconds)")
         ]
@@ -43,13 +43,13 @@ extension TopicConfiguration {
             synonyms.append(.init(name: name, value: own, source: .topic))
         }
         if let brokerName = setting.brokerName, let fallback = Settings.broker(brokerName) {
-            synonyms += broker.places(of: fallback)
+            synonyms += broker.configSources(of: fallback)
         } else if let standard = setting.defaultText {
-            synonyms.append(.init(name: name, value: standard, source: .standard))
+            synonyms.append(.init(name: name, value: standard, source: .defaultConfig))
         }
         return ResolvedSetting(
             setting: setting,
             value: synonyms.first.map { BrokerSettings.converted($0, to: setting) },
-            source: synonyms.first?.source ?? .standard, synonyms: synonyms, isReadOnly: false)
+            source: synonyms.first?.source ?? .defaultConfig, synonyms: synonyms, isReadOnly: false)
     }
 }

@@ -9,7 +9,7 @@ extension Controller {
         _ alterations: [ConfigAlteration], validateOnly: Bool
     ) -> ControllerResult<[ConfigAlterationResult]> {
         var draft = draft
-        let named = Occurrences(alterations.map(\.resource))
+        let named = DuplicateDetector(alterations.map(\.resource))
         var results: [ConfigAlterationResult] = []
         for alteration in alterations {
             let before = draft.image
@@ -22,13 +22,13 @@ extension Controller {
                 }
                 try apply(alteration, in: &draft)
             } catch {
-                draft.rewind(to: before, count)
+                draft.rollBack(to: before, count)
                 failure = error
             }
             results.append(ConfigAlterationResult(resource: alteration.resource, error: failure))
         }
         guard !validateOnly else { return ControllerResult([], results) }
-        if draft.records.contains(where: allowsUncleanElection) { hurryUncleanElection() }
+        if draft.records.contains(where: allowsUncleanElection) { scheduleUncleanElectionNow() }
         return ControllerResult(draft.records, results)
     }
 
@@ -53,7 +53,7 @@ extension Controller {
         return config.name == "unclean.leader.election.enable" && config.value == "true"
     }
 
-    private mutating func hurryUncleanElection() {
+    private mutating func scheduleUncleanElectionNow() {
         // The operator expects an election now. The timer fires after the config record has been accepted.
         active?.timers.unclean = .zero
     }
@@ -63,7 +63,7 @@ extension Controller {
 
 extension Controller {
     private func apply(
-        _ alteration: ConfigAlteration, in draft: inout Draft
+        _ alteration: ConfigAlteration, in draft: inout MetadataDraft
     ) throws(ControllerError) {
         try checkResource(alteration.resource, draft)
         let present = draft.image.dictionary(of: alteration.resource)
@@ -83,9 +83,9 @@ extension Controller {
         let checked = try check(wanted, names, of: alteration.resource)
         let kind = alteration.resource.kind
         // Write broker configs even if unchanged: that makes brokers reload keys and certificates (KIP-226).
-        let isHeard = kind == .broker
+        let isAlwaysWritten = kind == .broker
         for name in names
-        where checked[name] != present[name] || isHeard && checked[name] != nil {
+        where checked[name] != present[name] || isAlwaysWritten && checked[name] != nil {
             let record = ConfigRecord(kind, alteration.resource.name, name, checked[name])
             draft.append(.config(record))
         }
@@ -96,7 +96,7 @@ extension Controller {
     }
 
     private func checkResource(
-        _ resource: ConfigResource, _ draft: Draft
+        _ resource: ConfigResource, _ draft: MetadataDraft
     ) throws(ControllerError) {
         switch resource.kind {
         case .topic:
@@ -140,13 +140,13 @@ extension Controller {
                 "Can't \(name) to key \(entry.name) because its type is not LIST.")
         }
         let old = SettingKind.entries(present[entry.name] ?? setting.defaultText ?? "")
-        let told = SettingKind.entries(value)
+        let requested = SettingKind.entries(value)
         if entry.operation == .subtract {
-            let removed = Set(told)
+            let removed = Set(requested)
             return old.filter { !removed.contains($0) }.joined(separator: ",")
         }
         let existing = Set(old)
-        let appended = (old + told.filter { !existing.contains($0) }).joined(separator: ",")
+        let appended = (old + requested.filter { !existing.contains($0) }).joined(separator: ",")
         guard appended.utf8.count <= Int16.max else {
             throw ControllerError(
                 .invalidConfig,
@@ -207,7 +207,7 @@ extension Controller {
             throw ControllerError(.invalidConfig, "Unknown configuration \(name)")
         }
         guard let value else { return nil }
-        do throws(SettingProblem) {
+        do throws(ConfigError) {
             return try setting.check(value)
         } catch {
             throw ControllerError(.invalidConfig, error.description)
@@ -217,7 +217,7 @@ extension Controller {
     private func checkBroker(
         _ name: String, _ value: String?, _ resource: ConfigResource
     ) throws(ControllerError) -> String? {
-        let scope: DynamicScope = resource.name.isEmpty ? .clusterDefault : .broker
+        let scope: DynamicConfigScope = resource.name.isEmpty ? .clusterDefault : .broker
         // With ELR the controller must know the one value that all brokers use (KIP-966).
         let isGuardedByELR = image.hasEligibleLeaderReplicas && name == "min.insync.replicas"
         if isGuardedByELR, scope == .broker {
@@ -237,8 +237,8 @@ extension Controller {
             throw ControllerError(
                 .invalidConfig, "A config key or value is longer than \(Int16.max) bytes.")
         }
-        do throws(SettingProblem) {
-            return try DynamicScope.check(name, value, in: scope)
+        do throws(ConfigError) {
+            return try DynamicConfigScope.check(name, value, in: scope)
         } catch {
             // Kafka reports invalid broker configs with this code, unlike topic configs (KAFKA-13609).
             throw ControllerError(.invalidRequest, error.description)
@@ -248,44 +248,44 @@ extension Controller {
     /// Clears the ELR when `min.insync.replicas` changes, because its members may not qualify under the new value
     /// (KIP-966).
     private func clearEligibleReplicas(
-        after resource: ConfigResource, isChanged: Bool, in draft: inout Draft
+        after resource: ConfigResource, isChanged: Bool, in draft: inout MetadataDraft
     ) {
         guard isChanged, image.hasEligibleLeaderReplicas else { return }
         switch resource.kind {
-        case .topic: draft.clearEligible(in: resource.name)
-        case .broker: draft.clearEligible()
+        case .topic: draft.clearELR(in: resource.name)
+        case .broker: draft.clearELR()
         default: return
         }
     }
 }
 
-extension Draft {
+extension MetadataDraft {
     /// Clears the ELR of one topic, or of all topics. A partition with an empty ISR keeps its ELR and last known
     /// leader: it cannot have committed anything since, and without them it could never elect a leader again.
-    mutating func clearEligible(in name: Identifier? = nil) {
+    mutating func clearELR(in name: Identifier? = nil) {
         let before = image
         var record = ClearElrRecord()
         record.topicName = name ?? ""
         append(.clearElr(record))
         if let name {
             guard let topic = before.topic(named: name) else { return }
-            topic.forEachPartition { keepEligible(topic, $0, $1) }
+            topic.forEachPartition { restoreEligibleReplicas(topic, $0, $1) }
         } else {
-            before.forEachPartition { keepEligible($0, $1.partition, $2) }
+            before.forEachPartition { restoreEligibleReplicas($0, $1.partition, $2) }
         }
     }
 
     /// Restores the ELR and last known leader of a partition whose ISR is empty.
-    private mutating func keepEligible(
+    private mutating func restoreEligibleReplicas(
         _ topic: TopicImage, _ number: Int32, _ partition: PartitionImage
     ) {
         let (eligible, last) = (partition.eligibleLeaderReplicas, partition.lastKnownELR)
         guard partition.isr.isEmpty, !eligible.isEmpty || !last.isEmpty else { return }
-        var kept = PartitionChangeRecord()
-        kept.topicID = topic.id.uuid
-        kept.partitionID = number
-        kept.eligibleLeaderReplicas = eligible.map(\.rawValue)
-        kept.lastKnownElr = last.map(\.rawValue)
-        append(.partitionChange(kept))
+        var record = PartitionChangeRecord()
+        record.topicID = topic.id.uuid
+        record.partitionID = number
+        record.eligibleLeaderReplicas = eligible.map(\.rawValue)
+        record.lastKnownElr = last.map(\.rawValue)
+        append(.partitionChange(record))
     }
 }

@@ -3,7 +3,7 @@ public import Metadata
 public import Model
 
 /// A leader's request to change the ISR of one partition (KIP-497).
-public struct PartitionAlteration: Sendable {
+public struct ISRChangeRequest: Sendable {
     public var key: PartitionKey
     public var leaderEpoch: LeaderEpoch
     public var partitionEpoch: PartitionEpoch
@@ -26,7 +26,7 @@ public struct PartitionAlteration: Sendable {
 }
 
 /// The result of one alteration: the new partition state or an error.
-public struct PartitionAlterationResult: Sendable {
+public struct ISRChangeResult: Sendable {
     public let key: PartitionKey
     public let outcome: Result<PartitionImage, ControllerError>
 
@@ -39,21 +39,21 @@ public struct PartitionAlterationResult: Sendable {
 extension Controller {
     /// Handles AlterPartition, with which a leader shrinks or expands ISRs or reports that it has recovered (KIP-497).
     public func alterPartitions(
-        _ alterations: [PartitionAlteration], by leader: BrokerID, epoch: BrokerEpoch
-    ) throws(ControllerError) -> ControllerResult<[PartitionAlterationResult]> {
+        _ alterations: [ISRChangeRequest], by leader: BrokerID, epoch: BrokerEpoch
+    ) throws(ControllerError) -> ControllerResult<[ISRChangeResult]> {
         _ = try checkedBroker(leader, epoch)
         var draft = draft
-        var results: [PartitionAlterationResult] = []
+        var results: [ISRChangeResult] = []
         for alteration in alterations {
             results.append(
-                PartitionAlterationResult(
+                ISRChangeResult(
                     key: alteration.key, outcome: alter(alteration, by: leader, in: &draft)))
         }
         return ControllerResult(draft.records, results)
     }
 
     private func alter(
-        _ alteration: PartitionAlteration, by leader: BrokerID, in draft: inout Draft
+        _ alteration: ISRChangeRequest, by leader: BrokerID, in draft: inout MetadataDraft
     ) -> Result<PartitionImage, ControllerError> {
         let key = alteration.key
         guard let topic = draft.image.topic(key.topicID) else {
@@ -62,7 +62,7 @@ extension Controller {
         guard let partition = topic.partition(key.partition) else {
             return .failure(ControllerError(.unknownTopicOrPartition))
         }
-        if let error = fault(in: alteration, by: leader, of: partition, draft) {
+        if let error = validationError(in: alteration, by: leader, of: partition, draft) {
             return .failure(error)
         }
         var change = draft.change(of: partition, key, in: topic.name)
@@ -81,15 +81,15 @@ extension Controller {
     }
 
     /// Validates an alteration and returns the first error, or nil if it is valid.
-    private func fault(
-        in alteration: PartitionAlteration, by leader: BrokerID, of partition: PartitionImage,
-        _ draft: Draft
+    private func validationError(
+        in alteration: ISRChangeRequest, by leader: BrokerID, of partition: PartitionImage,
+        _ draft: MetadataDraft
     ) -> ControllerError? {
         // The sender has newer metadata than this controller, so another controller must be active.
         if alteration.leaderEpoch > partition.leaderEpoch
             || alteration.partitionEpoch > partition.partitionEpoch
         {
-            return notActive
+            return notControllerError
         }
         if alteration.leaderEpoch < partition.leaderEpoch {
             return ControllerError(.fencedLeaderEpoch)
@@ -100,12 +100,12 @@ extension Controller {
         if alteration.partitionEpoch < partition.partitionEpoch {
             return ControllerError(.invalidUpdateVersion)
         }
-        return faultOfISR(alteration, leader, partition)
-            ?? ineligible(alteration, leader, partition, draft)
+        return isrValidationError(alteration, leader, partition)
+            ?? ineligibleReplicaError(alteration, leader, partition, draft)
     }
 
-    private func faultOfISR(
-        _ alteration: PartitionAlteration, _ leader: BrokerID, _ partition: PartitionImage
+    private func isrValidationError(
+        _ alteration: ISRChangeRequest, _ leader: BrokerID, _ partition: PartitionImage
     ) -> ControllerError? {
         func invalid(_ reason: String) -> ControllerError {
             ControllerError(.invalidRequest, reason)
@@ -131,9 +131,9 @@ extension Controller {
         return nil
     }
 
-    private func ineligible(
-        _ alteration: PartitionAlteration, _ leader: BrokerID, _ partition: PartitionImage,
-        _ draft: Draft
+    private func ineligibleReplicaError(
+        _ alteration: ISRChangeRequest, _ leader: BrokerID, _ partition: PartitionImage,
+        _ draft: MetadataDraft
     ) -> ControllerError? {
         for member in alteration.isr
         where !draft.image.isEligible(member.broker, epoch: member.epoch) {

@@ -27,7 +27,7 @@ extension Controller {
             return ControllerResult([], alterations.map { _ in error })
         }
         var draft = draft
-        let named = Occurrences(alterations.map { QuotaEntity($0.entity) })
+        let named = DuplicateDetector(alterations.map { QuotaEntity($0.entity) })
         let errors = alterations.map { alteration -> ControllerError? in
             do throws(ControllerError) {
                 if named.isRepeated(QuotaEntity(alteration.entity)) {
@@ -43,7 +43,7 @@ extension Controller {
         return ControllerResult(validateOnly ? [] : draft.records, errors)
     }
 
-    private static func apply(_ alteration: QuotaAlteration, in draft: inout Draft) {
+    private static func apply(_ alteration: QuotaAlteration, in draft: inout MetadataDraft) {
         let entity = QuotaEntity(alteration.entity)
         for (key, value) in alteration.limits where draft.image.quotas[entity]?[key] != value {
             draft.append(.clientQuota(ClientQuotaRecord(entity, key, value)))
@@ -78,7 +78,7 @@ extension Controller {
         // Connections are counted by IP address, so a quota on a host name would never apply. An existing quota on a
         // host name can still be removed.
         if isAddress, let name = alteration.entity.first?.name,
-            !InternetAddress.isInDigits(name.text),
+            !InternetAddress.isNumericAddress(name.text),
             alteration.limits.contains(where: { $0.value != nil })
         {
             throw ControllerError(.invalidRequest, "\(name) is not a numeric IP address.")
@@ -92,14 +92,14 @@ extension Controller {
     private static func check(
         _ key: String, _ value: Double?, ofAddress isAddress: Bool
     ) throws(ControllerError) {
-        guard let limit = QuotaLimit(rawValue: key), limit.isOfAddresses == isAddress else {
+        guard let limit = ClientQuotaType(rawValue: key), limit.appliesToIPAddresses == isAddress else {
             throw ControllerError(.invalidRequest, "Invalid configuration key \(key)")
         }
         guard let value else { return }
         guard value > 0, value.isFinite else {
             throw ControllerError(.invalidRequest, "Quota \(key) must be greater than 0")
         }
-        guard !limit.isWhole || value == value.rounded() && value < 0x1p63 else {
+        guard !limit.isInteger || value == value.rounded() && value < 0x1p63 else {
             throw ControllerError(.invalidRequest, "Configuration \(key) must be a Long value")
         }
     }

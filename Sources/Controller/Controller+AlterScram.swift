@@ -5,14 +5,14 @@ public import Model
 
 /// A change to one SCRAM credential (KIP-554).
 public enum ScramAlteration: Sendable {
-    case remove(ScramKey)
+    case remove(ScramCredentialKey)
     /// Sets a credential. The record holds the keys derived from the password.
     case set(UserScramCredentialRecord)
 
-    var key: ScramKey {
+    var key: ScramCredentialKey {
         switch self {
         case .remove(let key): key
-        case .set(let record): ScramKey(user: record.name, mechanism: record.mechanism)
+        case .set(let record): ScramCredentialKey(user: record.name, mechanism: record.mechanism)
         }
     }
 
@@ -38,7 +38,7 @@ extension Controller {
         _ alterations: [ScramAlteration]
     ) -> ControllerResult<[(user: Identifier, error: ControllerError?)]> {
         var draft = draft
-        let named = Occurrences(alterations.map(\.key))
+        let named = DuplicateDetector(alterations.map(\.key))
         var errors: [Identifier: ControllerError] = [:]
         for alteration in alterations where errors[alteration.key.user] == nil {
             do throws(ControllerError) {

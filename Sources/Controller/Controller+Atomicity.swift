@@ -11,7 +11,7 @@ extension Controller {
 
     /// Wraps the records in a metadata transaction if they exceed one batch (KIP-868). If the transaction is still open
     /// after a failover, the new active controller aborts it.
-    public func atomic(_ records: [MetadataRecord]) -> [MetadataRecord] {
+    public func wrappedInTransactionIfNeeded(_ records: [MetadataRecord]) -> [MetadataRecord] {
         guard records.count > ControllerSettings.batchRecordsMax,
             image.metadataVersion.hasTransactions
         else { return records }

@@ -3,7 +3,7 @@ internal import Metadata
 public import Model
 
 /// A request to add partitions to one topic.
-public struct PartitionGrowth: Sendable {
+public struct PartitionIncrease: Sendable {
     public var topic: Identifier
     /// The new total partition count.
     public var count: Int32
@@ -22,12 +22,12 @@ extension Controller {
     ///
     /// - Parameter isWithinQuota: Returns whether the client's mutation quota allows that many partitions (KIP-599).
     public mutating func createPartitions(
-        _ topics: [PartitionGrowth], validateOnly: Bool,
+        _ topics: [PartitionIncrease], validateOnly: Bool,
         isWithinQuota: (Int) -> Bool = { _ in true }
     ) -> ControllerResult<[TopicResult<Void>]> {
         var draft = draft
-        var placer = ReplicaPlacer(image.allBrokers, chance: &chance)
-        let named = Occurrences(topics.map(\.topic))
+        var placer = ReplicaPlacer(image.allBrokers, random: &random)
+        let named = DuplicateDetector(topics.map(\.topic))
         var results: [TopicResult<Void>] = []
         for topic in topics {
             let before = draft.image
@@ -36,19 +36,19 @@ extension Controller {
                 guard !named.isRepeated(topic.topic) else {
                     throw ControllerError(.invalidRequest, "Duplicate topic name.")
                 }
-                try grow(topic, &placer, isWithinQuota, in: &draft)
+                try addPartitions(topic, &placer, isWithinQuota, in: &draft)
                 results.append(TopicResult(name: topic.topic, outcome: .success(())))
             } catch {
-                draft.rewind(to: before, count)
+                draft.rollBack(to: before, count)
                 results.append(TopicResult(name: topic.topic, outcome: .failure(error)))
             }
         }
         return ControllerResult(validateOnly ? [] : draft.records, results)
     }
 
-    private func grow(
-        _ growth: PartitionGrowth, _ placer: inout ReplicaPlacer,
-        _ isWithinQuota: (Int) -> Bool, in draft: inout Draft
+    private func addPartitions(
+        _ growth: PartitionIncrease, _ placer: inout ReplicaPlacer,
+        _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft
     ) throws(ControllerError) {
         guard let topic = draft.image.topic(named: growth.topic) else {
             throw ControllerError(.unknownTopicOrPartition)
@@ -83,7 +83,7 @@ extension Controller {
     }
 
     private func checked(
-        _ assignments: [[BrokerID]], added: Int, factor: Int, _ draft: Draft
+        _ assignments: [[BrokerID]], added: Int, factor: Int, _ draft: MetadataDraft
     ) throws(ControllerError) -> [[BrokerID]] {
         guard assignments.count == added else {
             throw ControllerError(

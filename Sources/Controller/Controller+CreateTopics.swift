@@ -15,14 +15,14 @@ extension Controller {
         isVisible: (Identifier) -> Bool = { _ in true }
     ) -> ControllerResult<[TopicResult<CreatedTopic>]> {
         var draft = draft
-        var placer = ReplicaPlacer(image.allBrokers, chance: &chance)
-        let named = Occurrences(topics.map(\.name))
-        var names = CollidingNames()
+        var placer = ReplicaPlacer(image.allBrokers, random: &random)
+        let named = DuplicateDetector(topics.map(\.name))
+        var names = TopicNameCollisionIndex()
         var results: [TopicResult<CreatedTopic>] = []
-        var refused: Set<Identifier> = []
+        var rejected: Set<Identifier> = []
         for topic in topics {
             // A duplicated topic name gets only one entry in the response.
-            guard !named.isRepeated(topic.name) || refused.insert(topic.name).inserted else {
+            guard !named.isRepeated(topic.name) || rejected.insert(topic.name).inserted else {
                 continue
             }
             let before = draft.image
@@ -37,13 +37,13 @@ extension Controller {
                 guard count + 1 + partitions <= recordsMax else { throw Self.tooManyPartitions }
                 let created = try create(topic, &placer, isWithinQuota, in: &draft)
                 guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
-                names.made(topic.name)
+                names.add(topic.name)
                 let shown = CreatedTopic(
                     id: validateOnly ? .zero : created.id, partitions: created.partitions,
                     replicationFactor: created.replicationFactor, configs: created.configs)
                 results.append(TopicResult(name: topic.name, outcome: .success(shown)))
             } catch {
-                draft.rewind(to: before, count)
+                draft.rollBack(to: before, count)
                 results.append(TopicResult(name: topic.name, outcome: .failure(error)))
             }
         }
@@ -52,7 +52,7 @@ extension Controller {
 
     private mutating func create(
         _ topic: NewTopic, _ placer: inout ReplicaPlacer,
-        _ isWithinQuota: (Int) -> Bool, in draft: inout Draft
+        _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft
     ) throws(ControllerError) -> CreatedTopic {
         let configs = try checkedConfigs(topic.configs)
         let replicas =
@@ -92,9 +92,9 @@ extension Controller {
     static let quotaExceeded = ControllerError(
         .throttlingQuotaExceeded, "The throttling quota has been exceeded.")
 
-    private mutating func freshTopicID(_ draft: Draft) -> TopicID {
+    private mutating func freshTopicID(_ draft: MetadataDraft) -> TopicID {
         while true {
-            let id = TopicID(UUID.random { chance.next() })
+            let id = TopicID(UUID.random { random.next() })
             if draft.image.topic(id) == nil { return id }
         }
     }
@@ -104,11 +104,11 @@ extension Controller {
 
 extension Controller {
     private func checkName(
-        _ name: Identifier, _ names: inout CollidingNames, _ draft: Draft,
+        _ name: Identifier, _ names: inout TopicNameCollisionIndex, _ draft: MetadataDraft,
         _ isVisible: (Identifier) -> Bool
     ) throws(ControllerError) {
-        if let fault = TopicName.fault(in: name) {
-            throw ControllerError(.invalidTopicException, fault)
+        if let validationError = TopicNameValidator.validationError(in: name) {
+            throw ControllerError(.invalidTopicException, validationError)
         }
         guard name != TopicPartition.metadata.topic else {
             throw ControllerError(
@@ -172,10 +172,10 @@ extension Controller {
     func place(
         _ partitions: Int, _ factor: Int, _ placer: inout ReplicaPlacer
     ) throws(ControllerError) -> [[BrokerID]] {
-        if let fault = placer.fault(replicationFactor: factor) {
+        if let validationError = placer.validationError(replicationFactor: factor) {
             throw ControllerError(
                 .invalidReplicationFactor,
-                "Unable to replicate the partition \(factor) time(s): \(fault)")
+                "Unable to replicate the partition \(factor) time(s): \(validationError)")
         }
         guard placer.placedCount + partitions <= Self.placementsMax else {
             throw Self.tooManyPartitions
@@ -185,7 +185,7 @@ extension Controller {
     }
 
     private func checkedAssignments(
-        _ topic: NewTopic, _ draft: Draft
+        _ topic: NewTopic, _ draft: MetadataDraft
     ) throws(ControllerError) -> [[BrokerID]] {
         guard topic.replicationFactor == -1 else {
             throw ControllerError(
@@ -220,23 +220,23 @@ extension Controller {
 
     /// Validates a manually assigned replica list.
     func checkReplicas(
-        _ replicas: [BrokerID], factor: Int?, _ draft: Draft
+        _ replicas: [BrokerID], factor: Int?, _ draft: MetadataDraft
     ) throws(ControllerError) {
-        func refused(_ reason: String) -> ControllerError {
+        func rejected(_ reason: String) -> ControllerError {
             ControllerError(
                 .invalidReplicaAssignment, "The manual partition assignment includes " + reason)
         }
-        guard !replicas.isEmpty else { throw refused("an empty replica list.") }
+        guard !replicas.isEmpty else { throw rejected("an empty replica list.") }
         for (index, broker) in replicas.enumerated() {
             if replicas[..<index].contains(broker) {
-                throw refused("the broker \(broker.rawValue) more than once.")
+                throw rejected("the broker \(broker.rawValue) more than once.")
             }
             if draft.image.broker(broker) == nil {
-                throw refused("broker \(broker.rawValue), but no such broker is registered.")
+                throw rejected("broker \(broker.rawValue), but no such broker is registered.")
             }
         }
         if let factor, factor != replicas.count {
-            throw refused(
+            throw rejected(
                 "a partition with \(replicas.count) replica(s), but this is not consistent with "
                     + "previous partitions, which have \(factor) replica(s).")
         }
@@ -245,7 +245,7 @@ extension Controller {
     /// Appends the record for a new partition. The ISR consists of the active replicas, and the first one is the
     /// leader.
     func appendPartition(
-        _ key: PartitionKey, _ replicas: [BrokerID], in draft: inout Draft
+        _ key: PartitionKey, _ replicas: [BrokerID], in draft: inout MetadataDraft
     ) throws(ControllerError) {
         // Passing `draft.isActive` as a method reference would copy the draft (a dozen references) per partition.
         let isr = replicas.filter { draft.isActive($0) }

@@ -5,7 +5,7 @@ public import Model
 /// The controller's timer-driven tasks.
 extension Controller {
     /// The outcome of a timer-driven task, for the driver to report.
-    public enum Occasion: Hashable, Sendable {
+    public enum TimerTaskOutcome: Hashable, Sendable {
         /// No task was due, or the task changed nothing.
         case nothing
         /// A broker was fenced because its heartbeat deadline expired.
@@ -23,8 +23,8 @@ extension Controller {
     /// When the driver must next call `deadlineReached`, or nil on a standby controller.
     public var nextDeadline: Instant? {
         guard let active else { return nil }
-        guard let silence = active.liveness.nextDeadline else { return active.timers.next }
-        return min(silence, active.timers.next)
+        guard let heartbeatDeadline = active.liveness.nextDeadline else { return active.timers.next }
+        return min(heartbeatDeadline, active.timers.next)
     }
 
     /// Runs one task that is due. Accept the returned records, then call again while `nextDeadline` is not in the
@@ -33,10 +33,10 @@ extension Controller {
     /// - Parameter date: The wall-clock time, used for token expiry.
     public mutating func deadlineReached(
         now: Instant, date: Timestamp
-    ) -> ControllerResult<Occasion> {
+    ) -> ControllerResult<TimerTaskOutcome> {
         guard active != nil else { return ControllerResult([], .nothing) }
-        forgiveStall(now: now)
-        if let silent = active?.liveness.expired(at: now) { return fenceSilent(silent) }
+        extendDeadlinesAfterStall(now: now)
+        if let expiredBroker = active?.liveness.expired(at: now) { return fenceExpiredBroker(expiredBroker) }
         if let due = active?.timers.unclean, due <= now { return electUncleanly(now: now) }
         if let due = active?.timers.balance, due <= now { return balance(now: now) }
         if let due = active?.timers.tokens, due <= now {
@@ -51,13 +51,13 @@ extension Controller {
 
     /// Extends the broker deadlines by `activationGrace` if the timer fired late. This process may have been paused,
     /// and unread heartbeats may be waiting in its sockets.
-    private mutating func forgiveStall(now: Instant) {
+    private mutating func extendDeadlinesAfterStall(now: Instant) {
         guard let due = active?.liveness.nextDeadline else { return }
         guard now - due > settings.stallTolerance else { return }
-        active?.liveness.giveTime(until: now + settings.activationGrace)
+        active?.liveness.extendDeadlines(until: now + settings.activationGrace)
     }
 
-    private func fenceSilent(_ broker: BrokerID) -> ControllerResult<Occasion> {
+    private func fenceExpiredBroker(_ broker: BrokerID) -> ControllerResult<TimerTaskOutcome> {
         guard let registration = image.broker(broker) else {
             preconditionFailure("a broker with heartbeat state must be registered")
         }
@@ -66,7 +66,7 @@ extension Controller {
         return ControllerResult(draft.records, .fenced(broker))
     }
 
-    private mutating func electUncleanly(now: Instant) -> ControllerResult<Occasion> {
+    private mutating func electUncleanly(now: Instant) -> ControllerResult<TimerTaskOutcome> {
         var draft = draft
         let before = draft.image
         before.forEachPartition { topic, key, partition in
@@ -82,7 +82,7 @@ extension Controller {
             draft.records, elections == 0 ? .nothing : .electedUncleanly(elections: elections))
     }
 
-    private mutating func balance(now: Instant) -> ControllerResult<Occasion> {
+    private mutating func balance(now: Instant) -> ControllerResult<TimerTaskOutcome> {
         var draft = draft
         let before = draft.image
         before.forEachPartition { topic, key, partition in

@@ -10,7 +10,7 @@ public enum TopicSelector: Hashable, Sendable {
 }
 
 /// The result of deleting one topic. The name is nil and the id is zero if they are unknown.
-public struct TopicDeletion: Sendable {
+public struct TopicDeletionResult: Sendable {
     public let name: Identifier?
     public let id: TopicID
     public let error: ControllerError?
@@ -22,8 +22,8 @@ public struct TopicDeletion: Sendable {
     }
 
     /// Replaces a success with `error`, for use when the commit is not confirmed in time. An existing error is kept.
-    public func overtaken(by error: ControllerError) -> TopicDeletion {
-        TopicDeletion(name: name, id: id, error: self.error ?? error)
+    public func replacingSuccess(with error: ControllerError) -> TopicDeletionResult {
+        TopicDeletionResult(name: name, id: id, error: self.error ?? error)
     }
 }
 
@@ -36,18 +36,18 @@ extension Controller {
     public func deleteTopics(
         _ topics: [TopicSelector], isAllowed: (Identifier) -> Bool = { _ in true },
         isWithinQuota: (Int) -> Bool = { _ in true }
-    ) throws(ControllerError) -> ControllerResult<[TopicDeletion]> {
+    ) throws(ControllerError) -> ControllerResult<[TopicDeletionResult]> {
         guard broker.flag("delete.topic.enable") else {
             throw ControllerError(.topicDeletionDisabled, "Topic deletion is disabled.")
         }
         var draft = draft
         // Detect duplicates by id, because a request may refer to one topic both by name and by id.
-        let meant = Occurrences(topics.compactMap { topic($0)?.id })
-        var results: [TopicDeletion] = []
+        let duplicates = DuplicateDetector(topics.compactMap { topic($0)?.id })
+        var results: [TopicDeletionResult] = []
         for reference in topics {
             results.append(
-                refusal(of: reference, isAllowed)
-                    ?? delete(reference, meant, isWithinQuota, in: &draft))
+                authorizationFailure(of: reference, isAllowed)
+                    ?? delete(reference, duplicates, isWithinQuota, in: &draft))
         }
         return ControllerResult(draft.records, results)
     }
@@ -60,43 +60,43 @@ extension Controller {
     }
 
     /// Returns the authorization failure, if any. It reveals neither the name for a topic id nor whether a name exists.
-    private func refusal(
+    private func authorizationFailure(
         of reference: TopicSelector, _ isAllowed: (Identifier) -> Bool
-    ) -> TopicDeletion? {
+    ) -> TopicDeletionResult? {
         let error = ControllerError(.topicAuthorizationFailed)
         switch reference {
         case .name(let name):
-            return isAllowed(name) ? nil : TopicDeletion(name: name, id: .zero, error: error)
+            return isAllowed(name) ? nil : TopicDeletionResult(name: name, id: .zero, error: error)
         case .id(let id):
             guard let found = image.topic(id), !isAllowed(found.name) else { return nil }
-            return TopicDeletion(name: nil, id: id, error: error)
+            return TopicDeletionResult(name: nil, id: id, error: error)
         }
     }
 
     private func delete(
-        _ reference: TopicSelector, _ meant: Occurrences<TopicID>,
-        _ isWithinQuota: (Int) -> Bool, in draft: inout Draft
-    ) -> TopicDeletion {
+        _ reference: TopicSelector, _ duplicates: DuplicateDetector<TopicID>,
+        _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft
+    ) -> TopicDeletionResult {
         guard let found = topic(reference) else {
             switch reference {
             case .name(let name):
-                return TopicDeletion(
+                return TopicDeletionResult(
                     name: name, id: .zero, error: ControllerError(.unknownTopicOrPartition))
             case .id(let id):
-                return TopicDeletion(name: nil, id: id, error: ControllerError(.unknownTopicId))
+                return TopicDeletionResult(name: nil, id: id, error: ControllerError(.unknownTopicId))
             }
         }
-        guard !meant.isRepeated(found.id) else {
-            return TopicDeletion(
+        guard !duplicates.isRepeated(found.id) else {
+            return TopicDeletionResult(
                 name: found.name, id: found.id,
                 error: ControllerError(.invalidRequest, "The request lists the topic more than once."))
         }
         guard isWithinQuota(found.partitionCount) else {
-            return TopicDeletion(name: found.name, id: found.id, error: Self.quotaExceeded)
+            return TopicDeletionResult(name: found.name, id: found.id, error: Self.quotaExceeded)
         }
         var record = RemoveTopicRecord()
         record.topicID = found.id.uuid
         draft.append(.removeTopic(record))
-        return TopicDeletion(name: found.name, id: found.id, error: nil)
+        return TopicDeletionResult(name: found.name, id: found.id, error: nil)
     }
 }

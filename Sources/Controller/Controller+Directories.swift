@@ -35,12 +35,12 @@ extension Controller {
                 offline.append(assignment.key)
             }
         }
-        leaveOffline(offline, broker, in: &draft)
+        removeOfflineReplicasFromISR(offline, broker, in: &draft)
         return ControllerResult(draft.records, codes)
     }
 
     private func assign(
-        _ assignment: DirectoryAssignment, _ broker: BrokerID, in draft: inout Draft
+        _ assignment: DirectoryAssignment, _ broker: BrokerID, in draft: inout MetadataDraft
     ) -> ErrorCode {
         guard let topic = draft.image.topic(assignment.key.topicID) else { return .unknownTopicId }
         guard let partition = topic.partition(assignment.key.partition) else {
@@ -61,7 +61,7 @@ extension Controller {
     }
 
     /// Removes the broker from the ISR of partitions whose replicas were assigned to an offline directory.
-    private func leaveOffline(_ keys: [PartitionKey], _ broker: BrokerID, in draft: inout Draft) {
+    private func removeOfflineReplicasFromISR(_ keys: [PartitionKey], _ broker: BrokerID, in draft: inout MetadataDraft) {
         for key in keys {
             guard let topic = draft.image.topic(key.topicID) else { continue }
             guard let partition = topic.partition(key.partition) else { continue }

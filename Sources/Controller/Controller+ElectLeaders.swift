@@ -46,7 +46,7 @@ extension Controller {
     }
 
     private func elect(
-        _ name: TopicPartition, isUnclean: Bool, in draft: inout Draft
+        _ name: TopicPartition, isUnclean: Bool, in draft: inout MetadataDraft
     ) -> ControllerError? {
         guard let topic = draft.image.topic(named: name.topic) else {
             return ControllerError(.unknownTopicOrPartition, "No such topic as \(name.topic)")

@@ -34,12 +34,12 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
     /// The broker has replayed its own registration.
     public let isCaughtUp: Bool
     public let isFenced: Bool
-    public let mayStop: Bool
+    public let shouldShutDown: Bool
 
-    public init(isCaughtUp: Bool, isFenced: Bool, mayStop: Bool) {
+    public init(isCaughtUp: Bool, isFenced: Bool, shouldShutDown: Bool) {
         self.isCaughtUp = isCaughtUp
         self.isFenced = isFenced
-        self.mayStop = mayStop
+        self.shouldShutDown = shouldShutDown
     }
 }
 
@@ -59,19 +59,19 @@ extension Controller {
 
     /// Handles BrokerHeartbeat: renews the broker's session and applies the state change that it requests (KIP-631).
     public mutating func heartbeat(
-        _ beat: BrokerHeartbeat, now: Instant
+        _ request: BrokerHeartbeat, now: Instant
     ) throws(ControllerError) -> ControllerResult<BrokerHeartbeatReply> {
-        let broker = try checkedBroker(beat.broker, beat.epoch)
-        guard active != nil else { throw notActive }
-        active?.liveness.heard(beat.broker, at: now, metadataOffset: beat.metadataOffset)
+        let broker = try checkedBroker(request.broker, request.epoch)
+        guard active != nil else { throw notControllerError }
+        active?.liveness.recordHeartbeat(request.broker, at: now, metadataOffset: request.metadataOffset)
 
         var draft = draft
-        takeDirectories(beat, of: broker, in: &draft)
-        let next = nextState(of: broker, beat)
-        move(broker, to: next, in: &draft)
+        updateDirectories(request, of: broker, in: &draft)
+        let next = nextState(of: broker, request)
+        transition(broker, to: next, in: &draft)
         let reply = BrokerHeartbeatReply(
-            isCaughtUp: isCaughtUp(broker, beat),
-            isFenced: next == .fenced || next == .stopping, mayStop: next == .stopping)
+            isCaughtUp: isCaughtUp(broker, request),
+            isFenced: next == .fenced || next == .stopping, shouldShutDown: next == .stopping)
         return ControllerResult(draft.records, reply)
     }
 
@@ -82,8 +82,8 @@ extension Controller {
     ///   leader until its lease expires.
     public mutating func connectionLost(by broker: BrokerID, wasClosed: Bool, now: Instant) {
         var deadline = now + settings.connectionGrace
-        if !wasClosed, let heard = active?.liveness.contact(of: broker)?.lastHeard {
-            deadline = max(deadline, heard + settings.brokerLease)
+        if !wasClosed, let lastHeartbeatTime = active?.liveness.heartbeatState(of: broker)?.lastHeartbeat {
+            deadline = max(deadline, lastHeartbeatTime + settings.brokerLease)
         }
         active?.liveness.connectionLost(by: broker, deadline: deadline)
     }
@@ -94,17 +94,17 @@ extension Controller {
     /// The grace period runs from the connection loss, but the broker also gets time to discover the new controller.
     ///
     /// - Parameter since: When the connection was lost.
-    public mutating func predecessorLost(_ predecessor: BrokerID, since: Instant, now: Instant) {
+    public mutating func previousControllerLost(_ predecessor: BrokerID, since: Instant, now: Instant) {
         let deadline = max(
-            since + settings.connectionGrace, now + settings.introductionGrace)
+            since + settings.connectionGrace, now + settings.controllerDiscoveryGrace)
         active?.liveness.connectionLost(by: predecessor, deadline: deadline)
     }
 
     /// Extends all broker deadlines after a failover caused by a resignation. The previous controller responded to
     /// heartbeats until it resigned, and no timeout preceded this election. A broker that has not discovered the new
     /// controller may therefore still hold the lease from its last heartbeat response.
-    public mutating func predecessorResigned(at resignation: Instant) {
-        active?.liveness.giveTime(until: resignation + settings.brokerLease)
+    public mutating func previousControllerResigned(at resignation: Instant) {
+        active?.liveness.extendDeadlines(until: resignation + settings.brokerLease)
     }
 
     /// Suspends the broker's session while the response to its heartbeat waits for a commit. A slow quorum must not
@@ -122,47 +122,47 @@ extension Controller {
     /// broker needs up to three times as long to connect, authenticate and send a heartbeat.
     ///
     /// - Parameter duration: The time from the election of this controller to its first commit.
-    public mutating func activationTook(_ duration: Duration, now: Instant) {
-        active?.liveness.giveTime(until: now + min(duration * 3, BrokerLiveness.sessionMax))
+    public mutating func recordActivationLatency(_ duration: Duration, now: Instant) {
+        active?.liveness.extendDeadlines(until: now + min(duration * 3, BrokerHeartbeatManager.sessionMax))
         active?.liveness.expectGap(duration)
     }
 
-    private func isCaughtUp(_ broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> Bool {
-        beat.metadataOffset.rawValue >= broker.epoch.rawValue
+    private func isCaughtUp(_ broker: BrokerRegistration, _ request: BrokerHeartbeat) -> Bool {
+        request.metadataOffset.rawValue >= broker.epoch.rawValue
     }
 
     /// Returns whether a fenced broker may be unfenced. It must have replayed its registration and the leader changes
     /// that its fencing caused.
-    private func mayServe(_ broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> Bool {
-        guard isCaughtUp(broker, beat) else { return false }
-        guard let contact = active?.liveness.contact(of: broker.id) else { return false }
-        return beat.metadataOffset >= contact.fenceOffset
+    private func canUnfence(_ broker: BrokerRegistration, _ request: BrokerHeartbeat) -> Bool {
+        guard isCaughtUp(broker, request) else { return false }
+        guard let heartbeatState = active?.liveness.heartbeatState(of: broker.id) else { return false }
+        return request.metadataOffset >= heartbeatState.fenceOffset
     }
 
-    private func nextState(of broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> BrokerState {
+    private func nextState(of broker: BrokerRegistration, _ request: BrokerHeartbeat) -> BrokerState {
         // A broker that has lost all log directories stays fenced until it registers again.
-        let mustBeFenced = beat.wantsFence || hasLostAll(broker, beat)
+        let mustBeFenced = request.wantsFence || hasLostAllDirectories(broker, request)
         if broker.isFenced {
-            if beat.wantsShutdown { return .stopping }
-            return !mustBeFenced && mayServe(broker, beat) ? .unfenced : .fenced
+            if request.wantsShutdown { return .stopping }
+            return !mustBeFenced && canUnfence(broker, request) ? .unfenced : .fenced
         }
-        if broker.isInControlledShutdown { return mayStop(broker) ? .stopping : .shuttingDown }
-        if mustBeFenced { return beat.wantsShutdown ? .stopping : .fenced }
-        guard beat.wantsShutdown else { return .unfenced }
-        return leadsSomething(broker.id) ? .shuttingDown : .stopping
+        if broker.isInControlledShutdown { return canShutDown(broker) ? .stopping : .shuttingDown }
+        if mustBeFenced { return request.wantsShutdown ? .stopping : .fenced }
+        guard request.wantsShutdown else { return .unfenced }
+        return leadsAnyPartition(broker.id) ? .shuttingDown : .stopping
     }
 
     /// Returns whether the broker leads no partition and all other active brokers have replayed the leader changes.
-    private func mayStop(_ broker: BrokerRegistration) -> Bool {
-        guard !leadsSomething(broker.id) else { return false }
+    private func canShutDown(_ broker: BrokerRegistration) -> Bool {
+        guard !leadsAnyPartition(broker.id) else { return false }
         guard let liveness = active?.liveness else { return false }
-        guard let needed = liveness.contact(of: broker.id)?.shutdownOffset else { return true }
+        guard let needed = liveness.heartbeatState(of: broker.id)?.shutdownOffset else { return true }
         let others = image.allBrokers.filter { $0.isActive && $0.id != broker.id }.map(\.id)
         guard let lowest = liveness.lowestOffset(among: others) else { return true }
         return lowest >= needed
     }
 
-    private func leadsSomething(_ broker: BrokerID) -> Bool {
+    private func leadsAnyPartition(_ broker: BrokerID) -> Bool {
         var leads = false
         image.forEachPartition { _, _, partition in
             if partition.leader == broker { leads = true }
@@ -170,8 +170,8 @@ extension Controller {
         return leads
     }
 
-    private func move(
-        _ broker: BrokerRegistration, to next: BrokerState, in draft: inout Draft
+    private func transition(
+        _ broker: BrokerRegistration, to next: BrokerState, in draft: inout MetadataDraft
     ) {
         switch next {
         case .fenced: if !broker.isFenced { draft.fence(broker) }
@@ -186,26 +186,26 @@ extension Controller {
     }
 
     /// Whether all directories that were online have failed.
-    private func hasLostAll(_ broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> Bool {
+    private func hasLostAllDirectories(_ broker: BrokerRegistration, _ request: BrokerHeartbeat) -> Bool {
         let online = broker.directories
-        return !online.isEmpty && online.allSatisfy(beat.offlineDirectories.contains)
+        return !online.isEmpty && online.allSatisfy(request.offlineDirectories.contains)
     }
 
     /// Records the broker's newly offline directories and its cordoned directories (KIP-858, KIP-1066).
-    private func takeDirectories(
-        _ beat: BrokerHeartbeat, of broker: BrokerRegistration, in draft: inout Draft
+    private func updateDirectories(
+        _ request: BrokerHeartbeat, of broker: BrokerRegistration, in draft: inout MetadataDraft
     ) {
         guard image.metadataVersion.hasDirectories else { return }
-        let lost = broker.directories.filter(beat.offlineDirectories.contains)
+        let lost = broker.directories.filter(request.offlineDirectories.contains)
         // An empty list in the record would mean "unchanged", so a broker that lost all directories is fenced instead.
-        if !lost.isEmpty, !hasLostAll(broker, beat) { draft.lostDirectories(lost, of: broker) }
+        if !lost.isEmpty, !hasLostAllDirectories(broker, request) { draft.handleFailedDirectories(lost, of: broker) }
         guard image.metadataVersion.hasCordonedDirectories else { return }
-        guard let told = beat.cordonedDirectories?.sorted(by: isOrdered) else { return }
-        guard told != broker.cordonedDirectories else { return }
+        guard let requested = request.cordonedDirectories?.sorted(by: isOrdered) else { return }
+        guard requested != broker.cordonedDirectories else { return }
         var record = BrokerRegistrationChangeRecord()
         record.brokerID = broker.id.rawValue
         record.brokerEpoch = broker.epoch.rawValue
-        record.cordonedLogDirs = told.map(\.uuid)
+        record.cordonedLogDirs = requested.map(\.uuid)
         draft.append(.brokerRegistrationChange(record))
     }
 

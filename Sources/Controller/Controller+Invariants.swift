@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// Records that have passed the invariant checks, with the metadata image that results from them.
-public struct CheckedRecords: Sendable {
+public struct ValidatedMetadataRecords: Sendable {
     public let records: [MetadataRecord]
     let changes: [MetadataChange]
     let image: MetadataImage
@@ -14,33 +14,33 @@ public struct CheckedRecords: Sendable {
 extension Controller {
     /// Validates records before they are appended. A violation is a bug, but this method throws instead of trapping:
     /// the next controller would receive the same request, or replay the same records, and crash too.
-    public func check(_ records: [MetadataRecord]) throws(ControllerError) -> CheckedRecords {
+    public func check(_ records: [MetadataRecord]) throws(ControllerError) -> ValidatedMetadataRecords {
         var next = image
         var changes: [MetadataChange] = []
         for record in records {
-            do throws(ReplayError) {
+            do throws(MetadataReplayError) {
                 changes.append(try next.apply(record))
             } catch {
-                throw wrong("cannot be replayed: \(error)")
+                throw invariantViolation("cannot be replayed: \(error)")
             }
             guard case .partition(let key)? = changes.last else { continue }
             if let violation = next.partition(key)?.violation {
-                throw wrong("violate an invariant of partition \(key): \(violation)")
+                throw invariantViolation("violate an invariant of partition \(key): \(violation)")
             }
         }
-        if let key = partitionCountingOnFenced(after: records, in: next) {
-            throw wrong("would leave the ISR of partition \(key) with a fenced broker")
+        if let key = partitionWithFencedISRMember(after: records, in: next) {
+            throw invariantViolation("would leave the ISR of partition \(key) with a fenced broker")
         }
-        return CheckedRecords(records: records, changes: changes, image: next)
+        return ValidatedMetadataRecords(records: records, changes: changes, image: next)
     }
 
-    private func wrong(_ reason: String) -> ControllerError {
+    private func invariantViolation(_ reason: String) -> ControllerError {
         ControllerError(.unknownServerError, "The controller generated records that \(reason)")
     }
 
     /// Returns a partition whose new ISR contains a fenced broker. A fenced broker may only be the last ISR member of a
     /// leaderless partition.
-    private func partitionCountingOnFenced(
+    private func partitionWithFencedISRMember(
         after records: [MetadataRecord], in image: MetadataImage
     ) -> PartitionKey? {
         for record in records {

@@ -3,7 +3,7 @@ public import Metadata
 public import Model
 
 /// A request to reassign the replicas of one partition (KIP-455).
-public struct Reassignment: Sendable {
+public struct ReassignmentRequest: Sendable {
     public var partition: TopicPartition
     /// The target replicas, or nil to cancel the reassignment in progress.
     public var target: [BrokerID]?
@@ -32,34 +32,34 @@ extension Controller {
     ///
     /// - Parameter mayChangeFactor: Whether a reassignment may change the replication factor.
     public func reassign(
-        _ wishes: [Reassignment], mayChangeFactor: Bool
+        _ requests: [ReassignmentRequest], mayChangeFactor: Bool
     ) -> ControllerResult<[ReassignmentResult]> {
         var draft = draft
-        let named = Occurrences(wishes.map(\.partition))
+        let named = DuplicateDetector(requests.map(\.partition))
         var results: [ReassignmentResult] = []
-        for wish in wishes {
+        for request in requests {
             var failure: ControllerError?
             do throws(ControllerError) {
-                guard !named.isRepeated(wish.partition) else {
+                guard !named.isRepeated(request.partition) else {
                     throw ControllerError(.invalidRequest, "Each partition must appear once.")
                 }
                 guard draft.records.count < recordsMax else {
                     throw ControllerError(
                         .policyViolation, "Excessively large number of partitions per request.")
                 }
-                try apply(wish, mayChangeFactor: mayChangeFactor, in: &draft)
+                try apply(request, mayChangeFactor: mayChangeFactor, in: &draft)
             } catch {
                 failure = error
             }
-            results.append(ReassignmentResult(partition: wish.partition, error: failure))
+            results.append(ReassignmentResult(partition: request.partition, error: failure))
         }
         return ControllerResult(draft.records, results)
     }
 
     private func apply(
-        _ wish: Reassignment, mayChangeFactor: Bool, in draft: inout Draft
+        _ request: ReassignmentRequest, mayChangeFactor: Bool, in draft: inout MetadataDraft
     ) throws(ControllerError) {
-        let name = wish.partition
+        let name = request.partition
         guard let topic = draft.image.topic(named: name.topic) else {
             throw ControllerError(
                 .unknownTopicOrPartition, "Unable to find a topic named \(name.topic).")
@@ -71,7 +71,7 @@ extension Controller {
         }
         let key = PartitionKey(topic.id, name.partition)
         var change = draft.change(of: partition, key, in: name.topic)
-        if let target = wish.target {
+        if let target = request.target {
             try begin(target, of: partition, mayChangeFactor: mayChangeFactor, &change, draft)
         } else {
             try revert(partition, name, &change, draft)
@@ -82,7 +82,7 @@ extension Controller {
     /// Starts a reassignment. The replica list becomes the target replicas in order, followed by those being removed.
     private func begin(
         _ target: [BrokerID], of partition: PartitionImage, mayChangeFactor: Bool,
-        _ change: inout PartitionChange, _ draft: Draft
+        _ change: inout PartitionChangeBuilder, _ draft: MetadataDraft
     ) throws(ControllerError) {
         try checkReplicas(target, factor: nil, draft)
         let before = partition.replicas.filter { !partition.addingReplicas.contains($0) }
@@ -101,8 +101,8 @@ extension Controller {
     }
 
     private func revert(
-        _ partition: PartitionImage, _ name: TopicPartition, _ change: inout PartitionChange,
-        _ draft: Draft
+        _ partition: PartitionImage, _ name: TopicPartition, _ change: inout PartitionChangeBuilder,
+        _ draft: MetadataDraft
     ) throws(ControllerError) {
         guard partition.isReassigning else {
             throw ControllerError(
@@ -136,15 +136,15 @@ extension MetadataImage {
         of wanted: [TopicPartition]?
     ) -> [(partition: TopicPartition, state: PartitionImage)] {
         var found: [(partition: TopicPartition, state: PartitionImage)] = []
-        func look(_ name: TopicPartition, _ state: PartitionImage?) {
+        func collect(_ name: TopicPartition, _ state: PartitionImage?) {
             guard let state, state.isReassigning else { return }
             found.append((name, state))
         }
         if let wanted {
-            for name in wanted { look(name, partition(name)) }
+            for name in wanted { collect(name, partition(name)) }
         } else {
             forEachTopic { topic in
-                topic.forEachPartition { look(TopicPartition(topic.name, $0), $1) }
+                topic.forEachPartition { collect(TopicPartition(topic.name, $0), $1) }
             }
         }
         return found

@@ -3,7 +3,7 @@ public import Metadata
 public import Model
 
 /// A BrokerRegistration request (KIP-631).
-public struct BrokerEnrollment: Sendable {
+public struct BrokerRegistrationParams: Sendable {
     public var broker: BrokerID
     public var clusterID: String
     /// An id that is unique to each run of the broker process.
@@ -38,7 +38,7 @@ extension Controller {
     /// - Parameter nextOffset: The offset at which the first record will be appended. The broker epoch derives from it.
     /// - Returns: the broker's epoch.
     public func registerBroker(
-        _ request: BrokerEnrollment, nextOffset: Offset, now: Instant
+        _ request: BrokerRegistrationParams, nextOffset: Offset, now: Instant
     ) throws(ControllerError) -> ControllerResult<BrokerEpoch> {
         try checkCluster(request.clusterID)
         let known = image.broker(request.broker)
@@ -49,10 +49,10 @@ extension Controller {
 
         var draft = draft
         if let known {
-            if !isSameProcess { retire(known, request, in: &draft) }
+            if !isSameProcess { handlePreviousIncarnation(known, request, in: &draft) }
         } else {
             // The broker may have been unregistered, which leaves no epoch to verify a clean shutdown against.
-            draft.stoppedUncleanly(request.broker)
+            draft.handleUncleanShutdown(request.broker)
         }
         let epoch = isSameProcess ? known?.epoch : nil
         let registration = BrokerRegistration(
@@ -65,7 +65,7 @@ extension Controller {
             directories: request.directories,
             cordonedDirectories: isSameProcess ? known?.cordonedDirectories : nil)
         draft.append(.registerBroker(registration.record))
-        draft.rehome(registration)
+        draft.reassignMissingDirectories(registration)
         return ControllerResult(draft.records, registration.epoch)
     }
 
@@ -75,16 +75,16 @@ extension Controller {
     ///
     /// A broker withdraws its stored registration before it requests a controlled shutdown, so it then reports a
     /// previous epoch only if the shutdown completed.
-    private func retire(
-        _ known: BrokerRegistration, _ request: BrokerEnrollment, in draft: inout Draft
+    private func handlePreviousIncarnation(
+        _ known: BrokerRegistration, _ request: BrokerRegistrationParams, in draft: inout MetadataDraft
     ) {
         guard request.previousEpoch == known.epoch else {
-            draft.stoppedUncleanly(known.id)
+            draft.handleUncleanShutdown(known.id)
             return
         }
         // Apache Kafka brokers report a previous epoch only after a clean shutdown.
         let isOrderly = known.isInControlledShutdown || !known.isMartlet
-        if isOrderly { draft.fence(known) } else { draft.killed(known) }
+        if isOrderly { draft.fence(known) } else { draft.handleKilledBroker(known) }
     }
 
     private func checkCluster(_ clusterID: String) throws(ControllerError) {
@@ -98,7 +98,7 @@ extension Controller {
     private func checkReplaceable(
         _ known: BrokerRegistration, now: Instant
     ) throws(ControllerError) {
-        guard let active else { throw notActive }
+        guard let active else { throw notControllerError }
         guard !known.isInControlledShutdown else { return }
         guard active.liveness.hasSession(known.id, epoch: known.epoch, at: now) else { return }
         throw ControllerError(
@@ -108,26 +108,26 @@ extension Controller {
     }
 
     private func checkDirectories(
-        _ request: BrokerEnrollment
+        _ request: BrokerRegistrationParams
     ) throws(ControllerError) {
         guard image.metadataVersion.hasDirectories else { return }
-        func refused(_ reason: String) -> ControllerError {
+        func rejected(_ reason: String) -> ControllerError {
             ControllerError(.invalidRegistration, reason)
         }
         guard !request.directories.isEmpty else {
-            throw refused("No directories specified in request")
+            throw rejected("No directories specified in request")
         }
         for (index, directory) in request.directories.enumerated() {
             guard !directory.uuid.isReserved else {
-                throw refused("Reserved directory ID in request: \(directory)")
+                throw rejected("Reserved directory ID in request: \(directory)")
             }
             guard !request.directories[..<index].contains(directory) else {
-                throw refused("Duplicate directory ID in request: \(directory)")
+                throw rejected("Duplicate directory ID in request: \(directory)")
             }
         }
         for other in image.allBrokers where other.id != request.broker {
             for directory in request.directories where other.hasRegistered(directory) {
-                throw refused(
+                throw rejected(
                     "Broker \(other.id.rawValue) is already registered with directory \(directory)")
             }
         }
@@ -194,7 +194,7 @@ extension Controller {
         return ControllerResult(draft.records, ())
     }
 
-    var notActive: ControllerError {
+    var notControllerError: ControllerError {
         ControllerError(.notController, "This node is not the active controller")
     }
 

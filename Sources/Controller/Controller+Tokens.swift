@@ -4,7 +4,7 @@ internal import Metadata
 public import Model
 
 /// A request to create a delegation token (KIP-48, KIP-373). Principals have the form `User:ann`.
-public struct NewToken: Sendable {
+public struct NewDelegationToken: Sendable {
     /// The token id. The caller generates and signs it.
     public let id: Identifier
     /// The principal whose permissions the token carries.
@@ -38,7 +38,7 @@ extension Controller {
 
     /// Creates a token, which expires unless it is renewed in time.
     public func createToken(
-        _ token: NewToken, at now: Timestamp
+        _ token: NewDelegationToken, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<DelegationTokenRecord> {
         try requireTokens()
         let names = [token.owner, token.requester] + token.renewers
@@ -65,23 +65,23 @@ extension Controller {
     public func renewToken(
         _ id: Identifier?, by principal: Identifier, for period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
-        let token = try ownToken(id, of: principal, at: now)
-        return prolonged(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)
+        let token = try renewableToken(id, of: principal, at: now)
+        return extendExpiry(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)
     }
 
     /// Sets a token to expire after `period`, or removes it immediately if `period` is nil. Returns the expiry time.
     public func expireToken(
         _ id: Identifier?, by principal: Identifier, after period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
-        let token = try ownToken(id, of: principal, at: now)
-        if let period { return prolonged(token, for: period, at: now) }
+        let token = try renewableToken(id, of: principal, at: now)
+        if let period { return extendExpiry(token, for: period, at: now) }
         return ControllerResult([Self.removal(of: token)], now)
     }
 
     /// Removes expired tokens.
     mutating func removeExpiredTokens(
         now: Instant, date: Timestamp
-    ) -> ControllerResult<Occasion> {
+    ) -> ControllerResult<TimerTaskOutcome> {
         let expired = image.allDelegationTokens.lazy.filter { $0.isExpired(at: date) }
             .prefix(ControllerSettings.electionsMax)
         let records = expired.map(Self.removal)
@@ -110,7 +110,7 @@ extension Controller {
     }
 
     /// Returns the token with that id. Throws if it is unknown or expired, or if `principal` may not renew it.
-    private func ownToken(
+    private func renewableToken(
         _ id: Identifier?, of principal: Identifier, at now: Timestamp
     ) throws(ControllerError) -> DelegationTokenRecord {
         try requireTokens()
@@ -124,7 +124,7 @@ extension Controller {
         return token
     }
 
-    private func prolonged(
+    private func extendExpiry(
         _ token: DelegationTokenRecord, for period: Duration, at now: Timestamp
     ) -> ControllerResult<Timestamp> {
         var record = token

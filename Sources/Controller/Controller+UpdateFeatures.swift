@@ -12,7 +12,7 @@ extension Controller {
     public func updateFeatures(
         _ updates: [FeatureUpdate], validateOnly: Bool, quorum: QuorumMembership
     ) throws(ControllerError) -> ControllerResult<Int16?> {
-        let named = Occurrences(updates.map(\.feature))
+        let named = DuplicateDetector(updates.map(\.feature))
         var draft = draft
         for update in updates {
             guard !named.isRepeated(update.feature) else {
@@ -27,25 +27,25 @@ extension Controller {
     }
 
     private func apply(
-        _ update: FeatureUpdate, of updates: [FeatureUpdate], in draft: inout Draft,
+        _ update: FeatureUpdate, of updates: [FeatureUpdate], in draft: inout MetadataDraft,
         _ quorum: QuorumMembership
     ) throws(ControllerError) {
         guard let kind = update.kind else {
-            throw refused(update, "The controller does not support the given upgrade type.")
+            throw rejected(update, "The controller does not support the given upgrade type.")
         }
         let present = level(of: update.feature, quorum)
         guard update.level >= 0 else {
-            throw refused(update, "A feature version cannot be less than 0.")
+            throw rejected(update, "A feature version cannot be less than 0.")
         }
-        if let reason = reasonNotSupported(update, quorum) { throw refused(update, reason) }
+        if let reason = reasonNotSupported(update, quorum) { throw rejected(update, reason) }
         if update.level < present, kind == .upgrade {
-            throw refused(
+            throw rejected(
                 update,
                 "Can't downgrade the version of this feature without setting the upgrade type to "
                     + "either safe or unsafe downgrade.")
         }
         if update.level > present, kind != .upgrade {
-            throw refused(update, "Can't downgrade to a newer version.")
+            throw rejected(update, "Can't downgrade to a newer version.")
         }
         switch update.feature {
         case FeatureName.metadataVersion: try checkMetadataVersion(update, kind)
@@ -57,13 +57,13 @@ extension Controller {
         if update.level != present { append(update, to: &draft) }
     }
 
-    private func append(_ update: FeatureUpdate, to draft: inout Draft) {
+    private func append(_ update: FeatureUpdate, to draft: inout MetadataDraft) {
         if update.feature == FeatureName.eligibleLeaderReplicas {
             if update.level > 0 {
-                shareMinInSync(in: &draft)
+                setClusterMinInSyncReplicas(in: &draft)
             } else {
                 // ELRs are no longer maintained. Clear them, so that a later upgrade does not trust stale ones.
-                draft.clearEligible()
+                draft.clearELR()
             }
         }
         let levels = [(name: update.feature, level: update.level)]
@@ -79,7 +79,7 @@ extension Controller {
         }
     }
 
-    private func refused(_ update: FeatureUpdate, _ reason: String) -> ControllerError {
+    private func rejected(_ update: FeatureUpdate, _ reason: String) -> ControllerError {
         ControllerError(
             .invalidUpdateVersion,
             "Invalid update version \(update.level) for feature \(update.feature). \(reason)")
@@ -116,10 +116,10 @@ extension Controller {
                 return reason
             }
         }
-        let silent = quorum.voters.filter { voter in
+        let unregistered = quorum.voters.filter { voter in
             voter != settings.nodeID && !others.contains { $0.id == voter }
         }
-        return silent.min().map {
+        return unregistered.min().map {
             "controller \($0.rawValue) has not registered, and may not support this feature"
         }
     }
@@ -164,10 +164,10 @@ extension Controller {
         _ update: FeatureUpdate, _ present: Int16, _ quorum: QuorumMembership
     ) throws(ControllerError) {
         if update.level < present {
-            throw refused(update, "Can't downgrade the version of this feature.")
+            throw rejected(update, "Can't downgrade the version of this feature.")
         }
-        if update.level > present, let reason = quorum.upgradeRefusal {
-            throw refused(update, reason)
+        if update.level > present, let reason = quorum.upgradeRejectionReason {
+            throw rejected(update, reason)
         }
     }
 
@@ -181,7 +181,7 @@ extension Controller {
                 ?? (feature == FeatureName.metadataVersion
                     ? image.metadataVersion.level : image.level(of: feature))
             guard level < least else { continue }
-            throw refused(
+            throw rejected(
                 update,
                 "\(update.feature) could not be set to \(update.level) because it depends on "
                     + "\(feature) level \(least)")
@@ -194,10 +194,10 @@ extension Controller {
 extension Controller {
     /// Writes a cluster-wide `min.insync.replicas` to the log if none is set, and removes per-broker values. The ELR
     /// depends on this config, so it must not come from one controller's static config (KIP-966).
-    func shareMinInSync(in draft: inout Draft) {
+    func setClusterMinInSyncReplicas(in draft: inout MetadataDraft) {
         let name = "min.insync.replicas"
-        let everybody = ConfigResource(.broker, "")
-        if draft.image.config(name, of: everybody) == nil {
+        let clusterDefault = ConfigResource(.broker, "")
+        if draft.image.config(name, of: clusterDefault) == nil {
             let own = String(settings.broker.int(name))
             draft.append(.config(ConfigRecord(.broker, "", name, own)))
         }

@@ -15,34 +15,34 @@ internal import Configuration
 /// Images are persistent data structures, and the two images are merged whenever nothing is pending, so keeping both is
 /// cheap.
 ///
-/// The active controller also has in-memory state that lasts for one term: broker heartbeats (`BrokerLiveness`) and
+/// The active controller also has in-memory state that lasts for one term: broker heartbeats (`BrokerHeartbeatManager`) and
 /// timers. The driver passes the time as `now`, and `nextDeadline` gives the time of the next timer-driven task.
 public struct Controller: Sendable {
     public let settings: ControllerSettings
     /// The latest metadata image. On the active controller it includes uncommitted records.
     public private(set) var image = MetadataImage()
     /// Nil while another controller is active.
-    var active: Active?
+    var active: ActiveState?
     /// This node's static configs merged with the dynamic broker configs. They supply the topic defaults.
     private(set) var broker: BrokerSettings
     private(set) var defaults: TopicDefaults
-    var chance: PRNG
+    var random: PRNG
     /// The replayed state of the committed log.
-    private var log = MetadataReplay()
+    private var log = MetadataBatchLoader()
 
     /// - Parameter seed: The random seed for topic ids and replica placement. Use a new one for each process start.
     public init(_ settings: ControllerSettings, seed: UInt64) {
         self.settings = settings
         broker = settings.broker
         defaults = TopicDefaults(settings.broker)
-        chance = PRNG(seed: seed)
+        random = PRNG(seed: seed)
     }
 
     /// The state that exists only while this controller is active.
-    struct Active: Sendable {
+    struct ActiveState: Sendable {
         let term: Term
-        var liveness = BrokerLiveness()
-        var timers: Timers
+        var liveness = BrokerHeartbeatManager()
+        var timers: ControllerTimers
         /// The last accepted offset, or nil if all accepted records are committed.
         var lastPending: Offset?
     }
@@ -57,7 +57,7 @@ public struct Controller: Sendable {
     public var lastPendingOffset: Offset? { active?.lastPending }
 
     /// A new, empty draft based on the latest image.
-    var draft: Draft { Draft(from: image, defaults: defaults) }
+    var draft: MetadataDraft { MetadataDraft(from: image, defaults: defaults) }
 }
 
 // MARK: - The committed log
@@ -67,23 +67,23 @@ extension Controller {
     /// which only advances the position.
     public mutating func committed(
         _ records: [MetadataRecord], endingAt position: MetadataPosition
-    ) throws(ReplayError) {
+    ) throws(MetadataReplayError) {
         try log.replay(records, endingAt: position)
-        let delta = log.take().delta
+        let delta = log.takeUpdate().delta
         if active == nil {
             image = log.latest
             if delta.configs.elements.contains(where: { $0.kind == .broker }) { refreshSettings() }
         } else if let pending = active?.lastPending, pending <= position.lastOffset {
             active?.lastPending = nil
             image.advance(to: position)
-            log = MetadataReplay(from: image)
+            log = MetadataBatchLoader(from: image)
         }
     }
 
     /// Discards all metadata before a snapshot is loaded.
     public mutating func reset() {
         precondition(active == nil, "an active controller must not load a snapshot")
-        log = MetadataReplay()
+        log = MetadataBatchLoader()
         image = MetadataImage()
         refreshSettings()
     }
@@ -109,32 +109,32 @@ extension Controller {
             records.append(.abortTransaction(record))
             image = log.published
         }
-        if image.features.isEmpty { records += beginning(with: bootstrap) }
-        active = Active(term: term, timers: Timers(settings, now: now))
+        if image.features.isEmpty { records += initialRecords(with: bootstrap) }
+        active = ActiveState(term: term, timers: ControllerTimers(settings, now: now))
         for registration in image.allBrokers {
             // A broker fenced by an earlier controller, at any offset so far, may not have replayed its fencing yet.
-            follow(registration, at: image.position.lastOffset, now: now)
+            trackRegistration(registration, at: image.position.lastOffset, now: now)
         }
         return records
     }
 
     /// Returns the first records of an empty log: the bootstrap records and the configs that their features require.
-    private func beginning(with bootstrap: [MetadataRecord]) -> [MetadataRecord] {
+    private func initialRecords(with bootstrap: [MetadataRecord]) -> [MetadataRecord] {
         var draft = draft
         for record in bootstrap { draft.append(record) }
-        if draft.image.hasEligibleLeaderReplicas { shareMinInSync(in: &draft) }
+        if draft.image.hasEligibleLeaderReplicas { setClusterMinInSyncReplicas(in: &draft) }
         return draft.records
     }
 
     /// Applies records that were appended to the log and end at `position`. No other operation may have been accepted
     /// since they were checked.
     public mutating func accept(
-        _ decision: CheckedRecords, endingAt position: MetadataPosition, now: Instant
+        _ decision: ValidatedMetadataRecords, endingAt position: MetadataPosition, now: Instant
     ) {
         precondition(active != nil, "only the active controller may accept records")
         guard !decision.records.isEmpty else { return }
         image = decision.image
-        for change in decision.changes { note(change, at: position.lastOffset, now: now) }
+        for change in decision.changes { trackChange(change, at: position.lastOffset, now: now) }
         image.advance(to: position)
         active?.lastPending = position.lastOffset
         active?.timers.recordsWritten(at: now, settings)
@@ -152,13 +152,13 @@ extension Controller {
 // MARK: - Tracking accepted changes
 
 extension Controller {
-    private mutating func note(_ change: MetadataChange, at offset: Offset, now: Instant) {
+    private mutating func trackChange(_ change: MetadataChange, at offset: Offset, now: Instant) {
         switch change {
         case .broker(let id):
             if let registration = image.broker(id) {
-                follow(registration, at: offset, now: now)
+                trackRegistration(registration, at: offset, now: now)
                 let isLeaving = registration.isInControlledShutdown && !registration.isFenced
-                let known = active?.liveness.contact(of: id)?.shutdownOffset
+                let known = active?.liveness.heartbeatState(of: id)?.shutdownOffset
                 if isLeaving, known == nil { active?.liveness.enteredShutdown(id, offset: offset) }
             } else {
                 active?.liveness.unregistered(id)
@@ -168,7 +168,7 @@ extension Controller {
         }
     }
 
-    private mutating func follow(
+    private mutating func trackRegistration(
         _ registration: BrokerRegistration, at offset: Offset, now: Instant
     ) {
         let session = session(of: registration)
@@ -179,7 +179,7 @@ extension Controller {
 
     /// Returns the session timeout that applies to the broker.
     func session(of broker: BrokerRegistration) -> Duration {
-        broker.isMartlet ? settings.martletSession : settings.kafkaSession
+        broker.isMartlet ? settings.martletSessionTimeout : settings.kafkaSessionTimeout
     }
 
     private mutating func refreshSettings() {
@@ -188,7 +188,7 @@ extension Controller {
         // Ignore invalid values. Configs are validated when written, so these can only come from another version.
         _ = own.replaceDynamic(
             clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
-            own: image.dictionary(of: ConfigResource(.broker, id)))
+            perBroker: image.dictionary(of: ConfigResource(.broker, id)))
         broker = own
         defaults = TopicDefaults(own)
     }

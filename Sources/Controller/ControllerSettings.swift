@@ -10,9 +10,9 @@ public struct ControllerSettings: Sendable {
     public let broker: BrokerSettings
 
     /// The session timeout of a broker that registered the feature `martlet`.
-    public var martletSession: Duration = .seconds(2)
+    public var martletSessionTimeout: Duration = .seconds(2)
     /// The session timeout of any other broker. This is Kafka's default, as Kafka brokers send a heartbeat every 2 s.
-    public var kafkaSession: Duration = .seconds(9)
+    public var kafkaSessionTimeout: Duration = .seconds(9)
     /// The time that a broker has to send a heartbeat on a new connection after losing one (decision 0004).
     public var connectionGrace = connectionGrace
     /// The minimum time from the last heartbeat to fencing if the connection was not closed cleanly. By then the
@@ -22,7 +22,7 @@ public struct ControllerSettings: Sendable {
     public var activationGrace = activationGrace
     /// The minimum time after a failover for the broker in the previous controller's process, if the connection to that
     /// process was lost. A live broker needs this long to discover the new controller and send a heartbeat.
-    public var introductionGrace: Duration = .milliseconds(150)
+    public var controllerDiscoveryGrace: Duration = .milliseconds(150)
     /// The timer delay above which the controller attributes missing heartbeats to a pause of its own process.
     public var stallTolerance: Duration = .milliseconds(200)
     /// The idle time after which a no-op record is written (KIP-835), or nil to disable no-op records.

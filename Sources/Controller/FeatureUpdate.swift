@@ -30,11 +30,11 @@ public struct QuorumMembership: Hashable, Sendable {
     public let kraftVersion: Int16
     public let voters: [BrokerID]
     /// The reason why `kraft.version` cannot be raised by one now, or nil if it can.
-    public let upgradeRefusal: String?
+    public let upgradeRejectionReason: String?
 
-    public init(kraftVersion: Int16, voters: [BrokerID], upgradeRefusal: String? = nil) {
+    public init(kraftVersion: Int16, voters: [BrokerID], upgradeRejectionReason: String? = nil) {
         self.kraftVersion = kraftVersion
         self.voters = voters
-        self.upgradeRefusal = upgradeRefusal
+        self.upgradeRejectionReason = upgradeRejectionReason
     }
 }

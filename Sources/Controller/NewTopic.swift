@@ -58,7 +58,7 @@ public struct TopicResult<Value: Sendable>: Sendable {
     }
 
     /// Replaces a success with `error`, for use when the commit is not confirmed in time. An existing error is kept.
-    public func overtaken(by error: ControllerError) -> TopicResult {
+    public func replacingSuccess(with error: ControllerError) -> TopicResult {
         guard case .success = outcome else { return self }
         return TopicResult(name: name, outcome: .failure(error))
     }

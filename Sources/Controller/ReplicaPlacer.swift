@@ -27,7 +27,7 @@ struct ReplicaPlacer {
 
     /// - Parameter brokers: All registered brokers. Those in controlled shutdown or with all directories cordoned are
     ///   skipped.
-    init(_ brokers: [BrokerRegistration], chance: inout PRNG) {
+    init(_ brokers: [BrokerRegistration], random: inout PRNG) {
         let used = brokers.filter { !$0.isInControlledShutdown && !Self.isCordoned($0) }
         usable = used.count
         unfencedCount = used.filter { !$0.isFenced }.count
@@ -38,10 +38,10 @@ struct ReplicaPlacer {
             let members = used.filter { ($0.rack ?? "") == name }
             rack.unfenced = members.filter { !$0.isFenced }.map(\.id)
             rack.fenced = members.filter(\.isFenced).map(\.id)
-            if !rack.unfenced.isEmpty { rack.leading = chance.below(rack.unfenced.count) }
+            if !rack.unfenced.isEmpty { rack.leading = random.below(rack.unfenced.count) }
             racks.append(rack)
         }
-        if !racks.isEmpty { start = chance.below(racks.count) }
+        if !racks.isEmpty { start = random.below(racks.count) }
     }
 
     private static func isCordoned(_ broker: BrokerRegistration) -> Bool {
@@ -52,7 +52,7 @@ struct ReplicaPlacer {
     }
 
     /// Returns the reason why the replication factor cannot be met, or nil if it can.
-    func fault(replicationFactor: Int) -> String? {
+    func validationError(replicationFactor: Int) -> String? {
         if usable < replicationFactor {
             return
                 "The target replication factor of \(replicationFactor) cannot be reached because "
@@ -64,7 +64,7 @@ struct ReplicaPlacer {
 
     /// Returns the replicas of the next partition, with the preferred leader first.
     mutating func place(replicationFactor: Int) -> [BrokerID] {
-        precondition(fault(replicationFactor: replicationFactor) == nil, "placement needs enough brokers")
+        precondition(validationError(replicationFactor: replicationFactor) == nil, "placement needs enough brokers")
         precondition(replicationFactor > 0, "the replication factor must be positive")
         var lead = start
         while racks[lead].unfenced.isEmpty { lead = (lead + 1) % racks.count }

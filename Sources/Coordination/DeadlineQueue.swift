@@ -9,14 +9,14 @@ public struct DeadlineQueue<Subject: Sendable>: Sendable {
     private struct Entry: Sendable {
         let due: Instant
         /// The insertion sequence number, which orders entries that have the same due time.
-        let number: UInt64
+        let sequence: UInt64
         let subject: Subject
 
-        func isBefore(_ other: Entry) -> Bool { (due, number) < (other.due, other.number) }
+        func isBefore(_ other: Entry) -> Bool { (due, sequence) < (other.due, other.sequence) }
     }
 
     private var heap: [Entry] = []
-    private var nextNumber: UInt64 = 0
+    private var nextSequence: UInt64 = 0
 
     public init() {}
 
@@ -28,9 +28,9 @@ public struct DeadlineQueue<Subject: Sendable>: Sendable {
 
     /// Adds a deadline for `subject` at `due`.
     public mutating func add(_ subject: Subject, at due: Instant) {
-        heap.append(Entry(due: due, number: nextNumber, subject: subject))
-        nextNumber += 1
-        rise(heap.count - 1)
+        heap.append(Entry(due: due, sequence: nextSequence, subject: subject))
+        nextSequence += 1
+        siftUp(heap.count - 1)
     }
 
     /// Removes and returns the earliest subject that is due at `now`, or nil if none is due.
@@ -39,12 +39,12 @@ public struct DeadlineQueue<Subject: Sendable>: Sendable {
         let last = heap.removeLast()
         if !heap.isEmpty {
             heap[0] = last
-            sink(0)
+            siftDown(0)
         }
         return first.subject
     }
 
-    private mutating func rise(_ start: Int) {
+    private mutating func siftUp(_ start: Int) {
         var index = start
         while index > 0 {
             let parent = (index - 1) / 2
@@ -54,7 +54,7 @@ public struct DeadlineQueue<Subject: Sendable>: Sendable {
         }
     }
 
-    private mutating func sink(_ start: Int) {
+    private mutating func siftDown(_ start: Int) {
         var index = start
         while true {
             var least = index

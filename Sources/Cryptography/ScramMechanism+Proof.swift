@@ -10,7 +10,7 @@ extension ScramMechanism {
     ) throws(CryptographyError) -> SharedBytes {
         let clientKey = try digest.hmac(SharedBytes(utf8: "Client Key"), key: saltedPassword)
         let signature = try digest.hmac(text, key: try digest.hash(clientKey))
-        return clientKey.combined(with: signature)
+        return clientKey.xor(with: signature)
     }
 
     /// Returns whether `proof` shows that the client knows the password from which `storedKey` was derived.
@@ -19,7 +19,7 @@ extension ScramMechanism {
     ) throws(CryptographyError) -> Bool {
         let signature = try digest.hmac(text, key: storedKey)
         guard proof.count == signature.count else { return false }
-        return try digest.hash(proof.combined(with: signature)).isSame(as: storedKey)
+        return try digest.hash(proof.xor(with: signature)).constantTimeEquals(storedKey)
     }
 
     /// Computes the ServerSignature, which proves that the server has the credential.
@@ -32,7 +32,7 @@ extension ScramMechanism {
 
 extension SharedBytes {
     /// Returns the bytewise XOR of two sequences of equal length.
-    fileprivate func combined(with other: SharedBytes) -> SharedBytes {
+    fileprivate func xor(with other: SharedBytes) -> SharedBytes {
         precondition(count == other.count, "XOR requires inputs of equal length")
         return SharedBytes((0..<count).map { self[$0] ^ other[$0] })
     }

@@ -45,7 +45,7 @@ internal import COpenSSL
     }
 
     /// Returns whether `signature` is a valid signature of `text` for this key.
-    public func hasSigned(_ text: SharedBytes, _ signature: SharedBytes) -> Bool {
+    public func verify(_ text: SharedBytes, _ signature: SharedBytes) -> Bool {
         let encoded: SharedBytes
         switch algorithm {
         case .rs256: encoded = signature

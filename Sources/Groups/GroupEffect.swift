@@ -6,29 +6,29 @@ public import Model
 /// An action that the group coordinator's state machine returns for its driver to perform. Effects run in order.
 public enum GroupEffect: Equatable, Sendable {
     /// Sends the response to a request.
-    case reply(Ticket, GroupReply)
+    case reply(RequestTicket, GroupReply)
     /// Appends the records to the log, inside the producer's transaction if `by` is set. The driver must call
-    /// `GroupShard.appended` before it handles another event, and pass `then` to `committed` once the records commit.
-    case write([GroupRecord], by: OffsetProducer?, then: GroupWrite)
+    /// `GroupCoordinatorShard.appended` before it handles another event, and pass `then` to `committed` once the records commit.
+    case write([GroupRecord], by: TransactionalOffsetProducer?, then: GroupWriteCompletion)
     /// Matches the group's `patterns` against all topic names, off the event loop. The driver reports the result to
-    /// `GroupShard.resolved`.
+    /// `GroupCoordinatorShard.resolved`.
     case resolve(group: Identifier)
     /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
-    /// driver gets the task from `GroupShard.beginTarget` and passes its result to `targetMade`.
-    case makeTarget(group: Identifier)
-    /// Sends the task to the share coordinators. The driver reports the result to `GroupShard.statesChanged`.
-    case changeStates(ShareStateTask)
+    /// driver gets the task from `GroupCoordinatorShard.beginTarget` and passes its result to `targetMade`.
+    case computeTarget(group: Identifier)
+    /// Sends the task to the share coordinators. The driver reports the result to `GroupCoordinatorShard.statesChanged`.
+    case changeShareState(ShareStateTask)
     /// Reports a completed rebalance.
-    case rebalanced(group: Identifier, Rebalance)
+    case rebalanced(group: Identifier, RebalanceSummary)
 }
 
 /// The action to take once a write has been committed.
-public enum GroupWrite: Equatable, Sendable {
+public enum GroupWriteCompletion: Equatable, Sendable {
     case nothing
     /// Sends a response. If the write fails, the response carries the error instead.
-    case reply(Ticket, GroupReply)
+    case reply(RequestTicket, GroupReply)
     /// Sends several responses. If the write fails, each carries the error instead.
-    case replies([GroupAnswer])
+    case replies([PendingGroupReply])
     /// Sends the SyncGroup responses of a classic group, now that the leader's assignment is stored.
     case assignment(group: Identifier, generation: Int32)
     /// Starts the sessions of a consumer group that was downgraded to a classic group, and triggers a rebalance.
@@ -38,8 +38,8 @@ public enum GroupWrite: Equatable, Sendable {
 }
 
 /// A response paired with the ticket of its request.
-public struct GroupAnswer: Equatable, Sendable {
-    public let ticket: Ticket
+public struct PendingGroupReply: Equatable, Sendable {
+    public let ticket: RequestTicket
     public let reply: GroupReply
 }
 

@@ -13,7 +13,7 @@ public struct ClassicProtocol: Equatable, Sendable {
 }
 
 /// The client ID and host of a request's sender, as shown in group descriptions.
-public struct GroupClient: Equatable, Sendable {
+public struct GroupClientInfo: Equatable, Sendable {
     public let id: Identifier
     public let host: Identifier
 
@@ -29,14 +29,14 @@ public struct JoinRequest: Equatable, Sendable {
     /// Empty if the member has not been assigned an ID yet.
     public var memberID: Identifier = ""
     public var instanceID: Identifier?
-    public var client = GroupClient(id: "", host: "")
-    public var session = Duration.seconds(45)
-    public var rebalance = Duration.seconds(300)
+    public var client = GroupClientInfo(id: "", host: "")
+    public var sessionTimeout = Duration.seconds(45)
+    public var rebalanceTimeout = Duration.seconds(300)
     public var protocolType: Identifier = ""
     public var protocols: [ClassicProtocol] = []
     public var reason: String?
     /// True if the client handles MEMBER_ID_REQUIRED by rejoining with the assigned ID (KIP-394).
-    public var takesMemberID = false
+    public var requiresKnownMemberID = false
     /// True if the client, as group leader, supports the SkipAssignment flag of the response (KIP-814).
     public var skipsAssignment = false
 
@@ -46,7 +46,7 @@ public struct JoinRequest: Equatable, Sendable {
 /// A SyncGroup request. Every member sends one to get its assignment; the leader's carries all assignments.
 public struct SyncRequest: Equatable, Sendable {
     public let groupID: Identifier
-    public var member = MemberClaim("")
+    public var member = MemberIdentity("")
     public var protocolType: Identifier?
     public var protocolName: Identifier?
     public var assignments: [(member: Identifier, bytes: SharedBytes)] = []
@@ -61,7 +61,7 @@ public struct SyncRequest: Equatable, Sendable {
 }
 
 /// The member identity that a request carries. The coordinator validates it against the group.
-public struct MemberClaim: Equatable, Sendable {
+public struct MemberIdentity: Equatable, Sendable {
     public let memberID: Identifier
     public let instanceID: Identifier?
     /// The generation for a classic member; otherwise the member epoch.
@@ -74,7 +74,7 @@ public struct MemberClaim: Equatable, Sendable {
     }
 
     /// True if the request carries no membership, as from an admin client or a manually assigned consumer.
-    var isNobody: Bool { generation < 0 && memberID.isEmpty && instanceID == nil }
+    var isAnonymous: Bool { generation < 0 && memberID.isEmpty && instanceID == nil }
 }
 
 /// One member entry of a LeaveGroup request.

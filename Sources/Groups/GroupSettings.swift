@@ -3,11 +3,11 @@ public import Model
 
 /// The broker configuration that the group coordinator uses. Kafka's equivalent is `GroupCoordinatorConfig`.
 public struct GroupSettings: Equatable, Sendable {
-    public var sessionMin = Duration.seconds(6)
-    public var sessionMax = Duration.seconds(1800)
+    public var minSessionTimeout = Duration.seconds(6)
+    public var maxSessionTimeout = Duration.seconds(1800)
     public var initialDelay = Duration.seconds(3)
-    public var sizeMax = Int(Int32.max)
-    public var metadataMax = 4096
+    public var maxSize = Int(Int32.max)
+    public var maxOffsetMetadataSize = 4096
     public var offsetRetention = Duration.minutes(10_080)
     public var expiryInterval = Duration.seconds(600)
     public var consumer = ConsumerGroupSettings()
@@ -18,11 +18,11 @@ public struct GroupSettings: Equatable, Sendable {
 
     /// Reads the current values from the broker's configuration.
     public init(_ settings: BrokerSettings) {
-        sessionMin = settings.duration("group.min.session.timeout.ms")
-        sessionMax = settings.duration("group.max.session.timeout.ms")
+        minSessionTimeout = settings.duration("group.min.session.timeout.ms")
+        maxSessionTimeout = settings.duration("group.max.session.timeout.ms")
         initialDelay = settings.duration("group.initial.rebalance.delay.ms")
-        sizeMax = settings.int("group.max.size")
-        metadataMax = settings.int("offset.metadata.max.bytes")
+        maxSize = settings.int("group.max.size")
+        maxOffsetMetadataSize = settings.int("offset.metadata.max.bytes")
         offsetRetention = settings.duration("offsets.retention.minutes")
         expiryInterval = settings.duration("offsets.retention.check.interval.ms")
         consumer = ConsumerGroupSettings(settings)
@@ -44,23 +44,23 @@ public enum MigrationPolicy: String, Sendable {
 }
 
 /// The configuration for groups that use the consumer protocol (KIP-848).
-public struct ConsumerGroupSettings: Equatable, Sendable, TimeSettings {
+public struct ConsumerGroupSettings: Equatable, Sendable, GroupTimingSettings {
     static let kind = "consumer"
 
-    public var session = Duration.seconds(45)
-    public var heartbeat = Duration.seconds(5)
+    public var sessionTimeout = Duration.seconds(45)
+    public var heartbeatInterval = Duration.seconds(5)
     /// The minimum time between two target assignments of a group (KIP-1263).
     public var assignmentInterval = Duration.seconds(1)
     /// Whether large target assignments are computed off the event loop (KIP-1263).
-    public var offloads = true
+    public var isOffloadEnabled = true
     /// The size (members times partitions) at or above which an assignment is computed off the event loop.
-    public var offloadMin = 10_000
+    public var offloadThreshold = 10_000
     public var sessionBounds = Duration.zero...Duration.hours(24)
     public var heartbeatBounds = Duration.zero...Duration.hours(24)
     public var assignmentBounds = Duration.zero...Duration.hours(24)
     /// The interval at which regex subscriptions are resolved again even if no topic has changed.
-    public var patternInterval = Duration.minutes(10)
-    public var sizeMax = Int(Int32.max)
+    public var regexRefreshInterval = Duration.minutes(10)
+    public var maxSize = Int(Int32.max)
     public var assignors = ["uniform", "range"]
     public var migration = MigrationPolicy.bidirectional
     public var isEnabled = true
@@ -69,10 +69,10 @@ public struct ConsumerGroupSettings: Equatable, Sendable, TimeSettings {
 
     init(_ settings: BrokerSettings) {
         readTimes(settings)
-        offloads = settings.flag("group.consumer.assignor.offload.enable")
-        offloadMin = settings.int("group.consumer.assignor.offload.min.size")
-        patternInterval = settings.duration("group.consumer.regex.refresh.interval.ms")
-        sizeMax = settings.int("group.consumer.max.size")
+        isOffloadEnabled = settings.flag("group.consumer.assignor.offload.enable")
+        offloadThreshold = settings.int("group.consumer.assignor.offload.min.size")
+        regexRefreshInterval = settings.duration("group.consumer.regex.refresh.interval.ms")
+        maxSize = settings.int("group.consumer.max.size")
         assignors = settings.list("group.consumer.assignors")
         let policy = settings.text("group.consumer.migration.policy")?.lowercased()
         migration = policy.flatMap(MigrationPolicy.init) ?? .bidirectional
@@ -81,17 +81,17 @@ public struct ConsumerGroupSettings: Equatable, Sendable, TimeSettings {
 }
 
 /// The configuration for share groups (KIP-932).
-public struct ShareGroupSettings: Equatable, Sendable, TimeSettings {
+public struct ShareGroupSettings: Equatable, Sendable, GroupTimingSettings {
     static let kind = "share"
 
-    public var session = Duration.seconds(45)
-    public var heartbeat = Duration.seconds(5)
+    public var sessionTimeout = Duration.seconds(45)
+    public var heartbeatInterval = Duration.seconds(5)
     /// The minimum time between two target assignments of a group (KIP-1263).
     public var assignmentInterval = Duration.seconds(1)
     public var sessionBounds = Duration.zero...Duration.hours(24)
     public var heartbeatBounds = Duration.zero...Duration.hours(24)
     public var assignmentBounds = Duration.zero...Duration.hours(24)
-    public var sizeMax = 200
+    public var maxSize = 200
     /// The time after which an unanswered request to initialize a share partition's state may be retried.
     public var initializeRetry = Duration.seconds(30)
 
@@ -99,29 +99,29 @@ public struct ShareGroupSettings: Equatable, Sendable, TimeSettings {
 
     init(_ settings: BrokerSettings) {
         readTimes(settings)
-        sizeMax = settings.int("group.share.max.size")
+        maxSize = settings.int("group.share.max.size")
         initializeRetry = settings.duration("group.share.initialize.retry.interval.ms")
     }
 }
 
 /// The configuration for streams groups (KIP-1071).
-public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
+public struct StreamsGroupSettings: Equatable, Sendable, GroupTimingSettings {
     static let kind = "streams"
 
-    public var session = Duration.seconds(45)
-    public var heartbeat = Duration.seconds(5)
+    public var sessionTimeout = Duration.seconds(45)
+    public var heartbeatInterval = Duration.seconds(5)
     /// The minimum time between two target assignments of a group (KIP-1263).
     public var assignmentInterval = Duration.seconds(1)
     public var sessionBounds = Duration.zero...Duration.hours(24)
     public var heartbeatBounds = Duration.zero...Duration.hours(24)
     public var assignmentBounds = Duration.zero...Duration.hours(24)
     /// Whether large target assignments are computed off the event loop (KIP-1263).
-    public var offloads = true
+    public var isOffloadEnabled = true
     /// The size (members times tasks) at or above which an assignment is computed off the event loop.
-    public var offloadMin = 10_000
+    public var offloadThreshold = 10_000
     /// How long a group's first target assignment is delayed so that more members can join.
     public var initialDelay = Duration.seconds(3)
-    public var sizeMax = Int(Int32.max)
+    public var maxSize = Int(Int32.max)
     /// The number of standby replicas for each stateful task.
     public var standbys = 0
     public var standbysMax = 2
@@ -137,9 +137,9 @@ public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
 
     init(_ settings: BrokerSettings) {
         readTimes(settings)
-        offloads = settings.flag("group.streams.assignor.offload.enable")
+        isOffloadEnabled = settings.flag("group.streams.assignor.offload.enable")
         initialDelay = settings.duration("group.streams.initial.rebalance.delay.ms")
-        sizeMax = settings.int("group.streams.max.size")
+        maxSize = settings.int("group.streams.max.size")
         standbys = settings.int("group.streams.num.standby.replicas")
         standbysMax = settings.int("group.streams.max.standby.replicas")
         tags = settings.list("group.streams.rack.aware.assignment.tags").map(Identifier.init)
@@ -149,11 +149,11 @@ public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
     }
 }
 
-extension TimeSettings {
+extension GroupTimingSettings {
     /// Reads the timing settings that consumer, share and streams groups have in common.
     fileprivate mutating func readTimes(_ settings: BrokerSettings) {
-        session = settings.duration("group.\(Self.kind).session.timeout.ms")
-        heartbeat = settings.duration("group.\(Self.kind).heartbeat.interval.ms")
+        sessionTimeout = settings.duration("group.\(Self.kind).session.timeout.ms")
+        heartbeatInterval = settings.duration("group.\(Self.kind).heartbeat.interval.ms")
         assignmentInterval = settings.duration("group.\(Self.kind).assignment.interval.ms")
         sessionBounds = settings.bounds(Self.kind, "session.timeout.ms")
         heartbeatBounds = settings.bounds(Self.kind, "heartbeat.interval.ms")

@@ -9,10 +9,10 @@ extension GroupHistory {
     public static let tag: UInt32 = 0x4d4c
 
     /// The empty tagged field that requests the history.
-    public static var question: RawTaggedField { RawTaggedField(tag: tag, data: .empty) }
+    public static var requestField: RawTaggedField { RawTaggedField(tag: tag, data: .empty) }
 
     /// Returns true if a request's tagged fields request the history.
-    public static func isAsked(by fields: [RawTaggedField]) -> Bool {
+    public static func isRequested(by fields: [RawTaggedField]) -> Bool {
         fields.contains { $0.tag == tag }
     }
 

@@ -33,14 +33,14 @@ public struct ShareStateRecord: Equatable, Sendable {
             (group, partition) = (
                 known.groupID, PartitionKey(TopicID(known.topicID), known.partition)
             )
-            let value: ShareSnapshotValue? = try Framed.read(value)
+            let value: ShareSnapshotValue? = try CoordinatorRecordFraming.read(value)
             content = value.map(Content.snapshot) ?? .tombstone
         case ShareUpdateKey.recordType:
             let known = try ShareUpdateKey(from: &reader, version: 0)
             (group, partition) = (
                 known.groupID, PartitionKey(TopicID(known.topicID), known.partition)
             )
-            guard let value: ShareUpdateValue = try Framed.read(value) else { return nil }
+            guard let value: ShareUpdateValue = try CoordinatorRecordFraming.read(value) else { return nil }
             content = .update(value)
         default: return nil
         }
@@ -51,10 +51,10 @@ public struct ShareStateRecord: Equatable, Sendable {
         let (topic, number) = (partition.topicID.uuid, partition.partition)
         if case .update(let value) = content {
             let key = ShareUpdateKey(groupID: group, topicID: topic, partition: number)
-            return try (Framed.key(key), Framed.value(value, 0))
+            return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
         }
         let key = ShareSnapshotKey(groupID: group, topicID: topic, partition: number)
-        guard case .snapshot(let value) = content else { return try (Framed.key(key), nil) }
-        return try (Framed.key(key), Framed.value(value, 0))
+        guard case .snapshot(let value) = content else { return try (CoordinatorRecordFraming.key(key), nil) }
+        return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
     }
 }

@@ -18,7 +18,7 @@ public struct TransactionRecord: Equatable, Sendable {
         var reader = ByteReader(key)
         guard try reader.int16() == TransactionLogKey.recordType else { return nil }
         id = try TransactionLogKey(from: &reader, version: 0).transactionalID
-        self.value = try Framed.read(value)
+        self.value = try CoordinatorRecordFraming.read(value)
     }
 
     /// Encodes the key and value as they are stored in the log. `version` is the version of the value.
@@ -26,8 +26,8 @@ public struct TransactionRecord: Equatable, Sendable {
         version: Int16
     ) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         try (
-            Framed.key(TransactionLogKey(transactionalID: id)),
-            Framed.value(value, version)
+            CoordinatorRecordFraming.key(TransactionLogKey(transactionalID: id)),
+            CoordinatorRecordFraming.value(value, version)
         )
     }
 }

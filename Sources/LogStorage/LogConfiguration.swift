@@ -35,7 +35,7 @@ public struct LogConfiguration: Hashable, Sendable {
 }
 
 /// The limits on this module's memory use and read sizes.
-enum LogLimit {
+enum LogLimits {
     /// Index entries kept in memory before they are written to their file.
     static let pendingIndexEntries = 128
     /// The read size in bytes for scanning batch headers.
@@ -43,7 +43,7 @@ enum LogLimit {
     /// The read size in bytes for long header scans: producer state replay and lookup by timestamp.
     static let replayWindow = 64 << 10
     /// The maximum decompressed size of a batch during a lookup by timestamp.
-    static let unpackedBatch = 256 << 20
+    static let maxDecompressedBatchBytes = 256 << 20
     /// The read size in bytes for verifying complete batches.
     static let scanWindow = 1 << 20
     /// The number of recent batch positions that are cached, so that reads at the log end need no index lookup.
@@ -58,7 +58,7 @@ enum LogLimit {
     static let textFile = 64 << 20
     /// The number of bytes scanned below a producer snapshot to restore duplicate detection. It covers five batches
     /// each for a few producers at typical batch sizes.
-    static let recallBytes = 256 << 10
+    static let duplicateScanBytes = 256 << 10
     /// The number of appended bytes after which a checkpoint also writes a producer snapshot. It is small because a
     /// restart replays everything above the snapshot in each of thousands of logs.
     static let snapshotInterval = 1 << 20

@@ -6,11 +6,11 @@ public import Records
 /// An error from an operation on a log or on a file in a log directory.
 public enum LogError: Error, Hashable, Sendable {
     /// An offset below the log start or above the log end (OFFSET_OUT_OF_RANGE).
-    case offsetOutOfRange(asked: Offset, start: Offset, end: Offset)
+    case offsetOutOfRange(requested: Offset, start: Offset, end: Offset)
     /// Replicated batches do not start at the expected offset. Nothing was written.
     case unexpectedOffset(expected: Offset, found: Offset)
     /// A batch from an epoch older than the last one of the log. Nothing was written.
-    case epochGoesBack(last: LeaderEpoch, found: LeaderEpoch)
+    case staleLeaderEpoch(last: LeaderEpoch, found: LeaderEpoch)
     /// A batch's leader epoch does not match the local leader epoch cache at that offset.
     case unexpectedEpoch(LeaderEpoch, at: Offset)
     /// Data passed to an append, or read from a segment, is not a valid batch.
@@ -26,20 +26,20 @@ public enum LogError: Error, Hashable, Sendable {
     /// The log contains message format v0 or v1, which Kafka wrote before 0.11. Its files were not modified.
     case oldFormat(path: String)
     /// A log that has no other copy is corrupt in the middle. Its files were not modified.
-    case hole(LogHole)
+    case midLogCorruption(MidLogCorruption)
     /// The directory belongs to a different topic with the same name (INCONSISTENT_TOPIC_ID).
     case topicIDMismatch(path: String, found: TopicID, expected: TopicID)
     /// An earlier write failed and its partial data could not be truncated, so appends are rejected.
-    case damagedTail(path: String)
+    case partialWrite(path: String)
     /// The log was closed or deleted.
     case closed
 
     /// True if the error indicates corrupt batch data.
-    public var isDamage: Bool {
+    public var isCorruption: Bool {
         switch self {
-        case .corruptBatch, .unexpectedOffset, .epochGoesBack, .unexpectedEpoch, .hole: true
+        case .corruptBatch, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch, .midLogCorruption: true
         case .offsetOutOfRange, .producer, .batchTooLarge, .file, .corruptFile, .oldFormat,
-            .topicIDMismatch, .damagedTail, .closed:
+            .topicIDMismatch, .partialWrite, .closed:
             false
         }
     }
@@ -59,11 +59,11 @@ public enum LogError: Error, Hashable, Sendable {
 extension LogError: CustomStringConvertible {
     public var description: String {
         switch self {
-        case .offsetOutOfRange(let asked, let start, let end):
-            "offset \(asked.rawValue) is outside the log's range \(start.rawValue) to \(end.rawValue)"
+        case .offsetOutOfRange(let requested, let start, let end):
+            "offset \(requested.rawValue) is outside the log's range \(start.rawValue) to \(end.rawValue)"
         case .unexpectedOffset(let expected, let found):
             "expected offset \(expected.rawValue), but found \(found.rawValue)"
-        case .epochGoesBack(let last, let found):
+        case .staleLeaderEpoch(let last, let found):
             "leader epoch \(found.rawValue) is older than the log's latest epoch \(last.rawValue)"
         case .unexpectedEpoch(let epoch, let offset):
             "the batch at offset \(offset.rawValue) has unexpected leader epoch \(epoch.rawValue)"
@@ -76,11 +76,11 @@ extension LogError: CustomStringConvertible {
         case .oldFormat(let path):
             "\(path) uses message format v0 or v1 (before Kafka 0.11), which is not supported. The log stays "
                 + "offline and its files are unchanged"
-        case .hole(let hole):
-            "\(hole.path) is corrupt at byte \(hole.position), and valid records follow"
+        case .midLogCorruption(let midLogCorruption):
+            "\(midLogCorruption.path) is corrupt at byte \(midLogCorruption.position), and valid records follow"
         case .topicIDMismatch(let path, let found, let expected):
             "\(path) holds topic id \(found), not \(expected). It belongs to a deleted topic of the same name"
-        case .damagedTail(let path): "\(path): the partial data of a failed write could not be truncated"
+        case .partialWrite(let path): "\(path): the partial data of a failed write could not be truncated"
         case .closed: "the log is closed"
         }
     }

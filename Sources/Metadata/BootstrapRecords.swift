@@ -10,12 +10,12 @@ public enum BootstrapRecords {
     public static func levels(
         at release: MetadataVersion
     ) -> [(name: String, level: Int16)] {
-        let others = usual.filter { $0.since <= release }.map { (name: $0.name, level: $0.level) }
+        let others = defaultLevels.filter { $0.since <= release }.map { (name: $0.name, level: $0.level) }
         return [(name: FeatureName.metadataVersion, level: release.level)] + others
     }
 
     /// Kafka's default level for each feature, and the `metadata.version` from which that default applies.
-    private static let usual: [(name: String, level: Int16, since: MetadataVersion)] = [
+    private static let defaultLevels: [(name: String, level: Int16, since: MetadataVersion)] = [
         (FeatureName.eligibleLeaderReplicas, 1, MetadataVersion(26)),
         (FeatureName.groupVersion, 1, MetadataVersion(22)),
         (FeatureName.shareVersion, 1, MetadataVersion(28)),

@@ -46,7 +46,7 @@ public struct BrokerRegistration: Equatable, Sendable {
     public var isMartlet: Bool { features.contains { $0.name == FeatureName.martlet } }
 
     /// Whether the broker's static config lets it acknowledge records before they are fsynced.
-    public var acknowledgesFromMemory: Bool {
+    public var acknowledgesBeforeFlush: Bool {
         features.contains { $0.name == FeatureName.martletMemory }
     }
 

@@ -50,7 +50,7 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
     /// 3.5-IV2: users can have SCRAM credentials (KIP-900).
     public var hasScramCredentials: Bool { level >= 11 }
     /// Whether an ISR shrink increments the leader epoch. From 3.6-IV0, only leader or replica list changes do.
-    public var raisesLeaderEpochOnShrink: Bool { level < 12 }
+    public var bumpsLeaderEpochOnISRShrink: Bool { level < 12 }
     /// 3.6-IV1: records can be grouped into metadata transactions (KIP-868).
     public var hasTransactions: Bool { level >= 13 }
     /// 3.6-IV2: delegation tokens are supported (KIP-900).

@@ -38,13 +38,13 @@ public struct MetadataDelta: Sendable {
     }
 
     /// Adds the change made by one record.
-    public mutating func note(_ change: MetadataChange) {
+    public mutating func add(_ change: MetadataChange) {
         switch change {
         case .nothing, .producerIDs: break
         case .topicCreated(let id): topics[id] = PersistentSet()
-        case .topicDeleted(let topic): noteDeletion(of: topic)
-        case .partition(let key): note(key)
-        case .partitions(let keys): for key in keys { note(key) }
+        case .topicDeleted(let topic): addDeletion(of: topic)
+        case .partition(let key): add(key)
+        case .partitions(let keys): for key in keys { add(key) }
         case .broker(let id): brokers.insert(id)
         case .controller(let id): controllers.insert(id)
         case .config(let resource): configs.insert(resource)
@@ -56,7 +56,7 @@ public struct MetadataDelta: Sendable {
         }
     }
 
-    private mutating func note(_ key: PartitionKey) {
+    private mutating func add(_ key: PartitionKey) {
         if topics.modify(key.topicID, { _ = $0.insert(key.partition) }) == nil {
             var numbers = PersistentSet<Int32>()
             numbers.insert(key.partition)
@@ -64,14 +64,14 @@ public struct MetadataDelta: Sendable {
         }
     }
 
-    private mutating func noteDeletion(of topic: TopicImage) {
+    private mutating func addDeletion(of topic: TopicImage) {
         topics.remove(topic.id)
         configs.remove(ConfigResource(.topic, topic.name))
         if let known = before.topics[topic.id] { deletedTopics[topic.id] = known }
     }
 
     /// A partition whose state changed.
-    public struct PartitionChange: Equatable, Sendable {
+    public struct ChangedPartition: Equatable, Sendable {
         public let topic: Identifier
         public let key: PartitionKey
         /// Nil if the partition is new.
@@ -83,7 +83,7 @@ public struct MetadataDelta: Sendable {
     ///
     /// - Parameter after: The image after the changes.
     public func forEachPartition<E: Error>(
-        in after: MetadataImage, _ body: (PartitionChange) throws(E) -> Void
+        in after: MetadataImage, _ body: (ChangedPartition) throws(E) -> Void
     ) throws(E) {
         for (id, numbers) in topics {
             guard let topic = after.topics[id] else {
@@ -95,7 +95,7 @@ public struct MetadataDelta: Sendable {
                     preconditionFailure("a changed partition must exist in the new image")
                 }
                 try body(
-                    PartitionChange(
+                    ChangedPartition(
                         topic: topic.name, key: PartitionKey(id, number),
                         before: earlier?.partitions[number], after: partition))
             }

@@ -3,16 +3,16 @@ public import Model
 
 extension MetadataImage {
     /// Visits each ACL with its id, in id order. ACLs with codes unknown to this build are skipped.
-    public func forEachAccessRule(_ body: (UUID, AccessRule) -> Void) {
+    public func forEachAcl(_ body: (UUID, AclBinding) -> Void) {
         for (id, record) in accessControl {
-            if let rule = AccessRule(record) { body(id, rule) }
+            if let rule = AclBinding(record) { body(id, rule) }
         }
     }
 }
 
 extension MetadataRecord {
     /// Whether the record adds or removes an ACL.
-    public var changesAccess: Bool {
+    public var changesAcls: Bool {
         switch self {
         case .accessControlEntry, .removeAccessControlEntry: true
         default: false
@@ -28,7 +28,7 @@ extension MetadataRecord {
     }
 }
 
-extension AccessRule {
+extension AclBinding {
     /// Creates the ACL that a record describes. Returns nil if the record contains an unknown code.
     public init?(_ record: AccessControlEntryRecord) {
         self.init(
@@ -39,7 +39,7 @@ extension AccessRule {
 }
 
 extension AccessControlEntryRecord {
-    public init(_ id: UUID, _ rule: AccessRule) {
+    public init(_ id: UUID, _ rule: AclBinding) {
         self.init()
         self.id = id
         resourceType = rule.kind.rawValue

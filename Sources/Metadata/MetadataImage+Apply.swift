@@ -5,11 +5,11 @@ internal import Model
 extension MetadataImage {
     /// Applies one record of the metadata log.
     ///
-    /// The begin, end and abort records of metadata transactions have no effect here. `MetadataReplay` handles them.
+    /// The begin, end and abort records of metadata transactions have no effect here. `MetadataBatchLoader` handles them.
     ///
     /// - Returns: The change, for a `MetadataDelta`.
     @discardableResult
-    public mutating func apply(_ record: MetadataRecord) throws(ReplayError) -> MetadataChange {
+    public mutating func apply(_ record: MetadataRecord) throws(MetadataReplayError) -> MetadataChange {
         switch record {
         case .topic(let record): return try apply(record)
         case .partition(let record): return try apply(record)
@@ -42,7 +42,7 @@ extension MetadataImage {
 // MARK: - Topics
 
 extension MetadataImage {
-    private mutating func apply(_ record: TopicRecord) throws(ReplayError) -> MetadataChange {
+    private mutating func apply(_ record: TopicRecord) throws(MetadataReplayError) -> MetadataChange {
         let id = TopicID(record.topicID)
         guard topicIDs[record.name] == nil, topics[id] == nil else {
             throw .topicExists(name: record.name, id: id)
@@ -52,7 +52,7 @@ extension MetadataImage {
         return .topicCreated(id)
     }
 
-    private mutating func apply(_ record: PartitionRecord) throws(ReplayError) -> MetadataChange {
+    private mutating func apply(_ record: PartitionRecord) throws(MetadataReplayError) -> MetadataChange {
         let key = PartitionKey(TopicID(record.topicID), record.partitionID)
         guard key.partition >= 0 else { throw .invalidPartitionNumber(key) }
         let partition = try PartitionImage(record, key: key)
@@ -64,10 +64,10 @@ extension MetadataImage {
 
     private mutating func apply(
         _ record: PartitionChangeRecord
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         let key = PartitionKey(TopicID(record.topicID), record.partitionID)
-        let found = try topics.modify(key.topicID) { (topic) throws(ReplayError) -> Bool in
-            try topic.partitions.modify(key.partition) { (partition) throws(ReplayError) in
+        let found = try topics.modify(key.topicID) { (topic) throws(MetadataReplayError) -> Bool in
+            try topic.partitions.modify(key.partition) { (partition) throws(MetadataReplayError) in
                 try partition.merge(record, key: key)
             } != nil
         }
@@ -76,7 +76,7 @@ extension MetadataImage {
         return .partition(key)
     }
 
-    private mutating func apply(_ record: RemoveTopicRecord) throws(ReplayError) -> MetadataChange {
+    private mutating func apply(_ record: RemoveTopicRecord) throws(MetadataReplayError) -> MetadataChange {
         let id = TopicID(record.topicID)
         guard let topic = topics.remove(id) else { throw .unknownTopic(id) }
         topicIDs.remove(topic.name)
@@ -85,7 +85,7 @@ extension MetadataImage {
     }
 
     /// Clears the ELR of one topic, or of all topics if the record's topic name is empty (KIP-966).
-    private mutating func apply(_ record: ClearElrRecord) throws(ReplayError) -> MetadataChange {
+    private mutating func apply(_ record: ClearElrRecord) throws(MetadataReplayError) -> MetadataChange {
         if record.topicName.isEmpty {
             var cleared: [PartitionKey] = []
             for id in topics.keys { cleared += clearEligibleReplicas(of: id) }
@@ -120,7 +120,7 @@ extension MetadataImage {
 extension MetadataImage {
     private mutating func apply(
         _ record: RegisterBrokerRecord
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         let registration = try BrokerRegistration(record)
         brokers[registration.id] = registration
         return .broker(registration.id)
@@ -128,7 +128,7 @@ extension MetadataImage {
 
     private mutating func apply(
         _ record: UnregisterBrokerRecord
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         let id = BrokerID(record.brokerID)
         try checkBroker(id, BrokerEpoch(record.brokerEpoch))
         brokers.remove(id)
@@ -137,7 +137,7 @@ extension MetadataImage {
 
     private mutating func apply(
         _ record: BrokerRegistrationChangeRecord
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         let id = BrokerID(record.brokerID)
         try checkBroker(id, BrokerEpoch(record.brokerEpoch))
         guard (-1...1).contains(record.fenced) else { throw .invalidChange(id, record.fenced) }
@@ -157,22 +157,22 @@ extension MetadataImage {
 
     private mutating func setFenced(
         _ isFenced: Bool, _ id: BrokerID, _ epoch: BrokerEpoch
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         try checkBroker(id, epoch)
         brokers.modify(id) { $0.isFenced = isFenced }
         return .broker(id)
     }
 
-    private func checkBroker(_ id: BrokerID, _ epoch: BrokerEpoch) throws(ReplayError) {
+    private func checkBroker(_ id: BrokerID, _ epoch: BrokerEpoch) throws(MetadataReplayError) {
         guard let known = brokers[id] else { throw .unknownBroker(id) }
         guard known.epoch == epoch else {
-            throw .wrongBrokerEpoch(id, have: known.epoch, told: epoch)
+            throw .wrongBrokerEpoch(id, registered: known.epoch, given: epoch)
         }
     }
 
     private mutating func apply(
         _ record: RegisterControllerRecord
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         let registration = try ControllerRegistration(record)
         controllers[registration.id] = registration
         return .controller(registration.id)
@@ -180,7 +180,7 @@ extension MetadataImage {
 
     private mutating func apply(
         _ record: UnregisterControllerRecord
-    ) throws(ReplayError) -> MetadataChange {
+    ) throws(MetadataReplayError) -> MetadataChange {
         let id = BrokerID(record.controllerID)
         guard controllers.remove(id) != nil else { throw .unknownController(id) }
         return .controller(id)

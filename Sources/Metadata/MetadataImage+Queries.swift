@@ -61,7 +61,7 @@ extension MetadataImage {
     /// The brokers to list in responses to clients, in ascending order of id. These are the unfenced brokers, or all
     /// brokers if every one is fenced, as happens briefly after a full cluster restart. An empty list could make a
     /// client discard all its metadata.
-    public var shownBrokers: [BrokerRegistration] {
+    public var advertisedBrokers: [BrokerRegistration] {
         let unfenced = brokers.values.filter { !$0.isFenced }
         return unfenced.isEmpty ? brokers.values : unfenced
     }

@@ -13,11 +13,11 @@ extension MetadataImage {
             accessControl.remove(record.id)
             return .accessControl
         case .userScramCredential(let record):
-            let key = ScramKey(user: record.name, mechanism: record.mechanism)
+            let key = ScramCredentialKey(user: record.name, mechanism: record.mechanism)
             scramCredentials[key] = record
             return .scramCredentials
         case .removeUserScramCredential(let record):
-            scramCredentials.remove(ScramKey(user: record.name, mechanism: record.mechanism))
+            scramCredentials.remove(ScramCredentialKey(user: record.name, mechanism: record.mechanism))
             return .scramCredentials
         case .clientQuota(let record): return apply(record)
         case .delegationToken(let record):

@@ -25,7 +25,7 @@ extension DelegationTokenRecord {
     }
 
     /// Returns whether `principal` is the token's requester, owner or a renewer, and so may describe it.
-    public func concerns(_ principal: Identifier) -> Bool {
+    public func isVisible(to principal: Identifier) -> Bool {
         requester == principal || mayBeRenewed(by: principal)
     }
 }

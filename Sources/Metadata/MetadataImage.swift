@@ -23,7 +23,7 @@ public struct MetadataImage: Equatable, Sendable {
         var features = PersistentMap<String, Int16>()
         var nextProducerID = ProducerID(0)
         var accessControl = PersistentMap<UUID, AccessControlEntryRecord>()
-        var scramCredentials = PersistentMap<ScramKey, UserScramCredentialRecord>()
+        var scramCredentials = PersistentMap<ScramCredentialKey, UserScramCredentialRecord>()
         var quotas = PersistentMap<QuotaEntity, PersistentMap<String, Double>>()
         var delegationTokens = PersistentMap<Identifier, DelegationTokenRecord>()
         var position = MetadataPosition.start
@@ -70,7 +70,7 @@ public struct MetadataImage: Equatable, Sendable {
         get { tables[0].accessControl }
         _modify { yield &tables[0].accessControl }
     }
-    public internal(set) var scramCredentials: PersistentMap<ScramKey, UserScramCredentialRecord> {
+    public internal(set) var scramCredentials: PersistentMap<ScramCredentialKey, UserScramCredentialRecord> {
         get { tables[0].scramCredentials }
         _modify { yield &tables[0].scramCredentials }
     }

@@ -2,7 +2,7 @@ internal import Model
 
 extension PartitionImage {
     /// A violated invariant of a single partition's state.
-    public enum Violation: Hashable, Sendable {
+    public enum InvariantViolation: Hashable, Sendable {
         case leaderOutsideISR
         case isrOutsideReplicas
         case eligibleOutsideReplicas
@@ -15,7 +15,7 @@ extension PartitionImage {
     }
 
     /// The first invariant this partition breaks; nil for every state a correct controller writes.
-    public var violation: Violation? {
+    public var violation: InvariantViolation? {
         if let leader, !isr.contains(leader) { return .leaderOutsideISR }
         if !isr.allSatisfy(replicas.contains) { return .isrOutsideReplicas }
         if !eligibleLeaderReplicas.allSatisfy(replicas.contains) { return .eligibleOutsideReplicas }

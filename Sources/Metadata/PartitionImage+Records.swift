@@ -4,7 +4,7 @@ public import Model
 /// Conversion between partition state and metadata records.
 extension PartitionImage {
     /// Creates the partition state from a `PartitionRecord`.
-    init(_ record: PartitionRecord, key: PartitionKey) throws(ReplayError) {
+    init(_ record: PartitionRecord, key: PartitionKey) throws(MetadataReplayError) {
         let replicas = [BrokerID](numbers: record.replicas)
         var directories = record.directories.map { DirectoryID($0) }
         if directories.isEmpty {
@@ -39,7 +39,7 @@ extension PartitionImage {
     /// leader epoch.
     mutating func merge(
         _ record: PartitionChangeRecord, key: PartitionKey
-    ) throws(ReplayError) {
+    ) throws(MetadataReplayError) {
         var changed = self
         if let replicas = record.replicas { changed.replicas = [BrokerID](numbers: replicas) }
         if let directories = record.directories {

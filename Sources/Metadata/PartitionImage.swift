@@ -43,7 +43,7 @@ public struct PartitionImage: Hashable, Sendable {
 
     /// Returns whether `broker` is in the ISR or ELR or is the last known leader, so that an election may rely on its
     /// data (KIP-966).
-    public func counts(on broker: BrokerID) -> Bool {
+    public func reliesOnData(of broker: BrokerID) -> Bool {
         isr.contains(broker) || eligibleLeaderReplicas.contains(broker)
             || lastKnownELR.contains(broker)
     }

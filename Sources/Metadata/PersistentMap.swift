@@ -8,7 +8,7 @@
 /// than every key to its left and at most every key to its right. Only the root may be empty. All leaves have the same
 /// depth.
 public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
-    private var root = MapNode<Key, Value>()
+    private var root = PersistentMapNode<Key, Value>()
 
     /// Number of entries.
     public private(set) var count = 0
@@ -34,11 +34,11 @@ public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
     /// - Returns: the value it replaced.
     @discardableResult
     public mutating func set(_ value: Value, for key: Key) -> Value? {
-        var split: MapNode<Key, Value>.Split?
+        var split: PersistentMapNode<Key, Value>.Split?
         let old = root.set(value, for: key, split: &split)
         if let split {
             let left = root
-            root = MapNode(children: [left, split.right], separators: [split.separator])
+            root = PersistentMapNode(children: [left, split.right], separators: [split.separator])
         }
         if old == nil { count += 1 }
         return old
@@ -76,7 +76,7 @@ public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
 extension PersistentMap: Sequence {
     /// An iterator over the entries in ascending key order. It does not see changes made after its creation.
     public struct Iterator: IteratorProtocol {
-        fileprivate var path: [(node: MapNode<Key, Value>, next: Int)]
+        fileprivate var path: [(node: PersistentMapNode<Key, Value>, next: Int)]
 
         public mutating func next() -> (key: Key, value: Value)? {
             while let (node, index) = path.last {
@@ -98,7 +98,7 @@ extension PersistentMap: Sequence {
 
     /// Returns the entries with keys at or after `start`, in ascending order. Finding the first takes one lookup.
     public func entries(from start: Key) -> IteratorSequence<Iterator> {
-        var path: [(node: MapNode<Key, Value>, next: Int)] = []
+        var path: [(node: PersistentMapNode<Key, Value>, next: Int)] = []
         var node = root
         while !node.isLeaf {
             let index = node.child(holding: start)

@@ -3,7 +3,7 @@ internal import Model
 
 /// Conversion between registrations and metadata records.
 extension BrokerRegistration {
-    init(_ record: RegisterBrokerRecord) throws(ReplayError) {
+    init(_ record: RegisterBrokerRecord) throws(MetadataReplayError) {
         var endpoints: [Endpoint] = []
         for point in record.endPoints {
             endpoints.append(
@@ -66,7 +66,7 @@ extension BrokerRegistration {
 }
 
 extension ControllerRegistration {
-    init(_ record: RegisterControllerRecord) throws(ReplayError) {
+    init(_ record: RegisterControllerRecord) throws(MetadataReplayError) {
         var endpoints: [Endpoint] = []
         for point in record.endPoints {
             endpoints.append(
@@ -113,7 +113,7 @@ extension ControllerRegistration {
 extension Endpoint {
     fileprivate init(
         record listener: String, _ host: String, _ port: UInt16, _ security: Int16
-    ) throws(ReplayError) {
+    ) throws(MetadataReplayError) {
         guard let security = SecurityProtocol(rawValue: security) else {
             throw .invalidSecurityProtocol(security)
         }
@@ -122,7 +122,7 @@ extension Endpoint {
 }
 
 extension FeatureRange {
-    fileprivate init(record name: String, _ low: Int16, _ high: Int16) throws(ReplayError) {
+    fileprivate init(record name: String, _ low: Int16, _ high: Int16) throws(MetadataReplayError) {
         guard low <= high else { throw .invalidFeatureRange(name: name, from: low, to: high) }
         self.init(name, low...high)
     }

@@ -34,7 +34,7 @@ extension QuotaEntity: OrderedKey {
 }
 
 /// The key of a SCRAM credential: a user name and a mechanism.
-public struct ScramKey: Hashable, Sendable {
+public struct ScramCredentialKey: Hashable, Sendable {
     public let user: Identifier
     /// 1 is SCRAM-SHA-256, 2 is SCRAM-SHA-512.
     public let mechanism: Int8
@@ -45,7 +45,7 @@ public struct ScramKey: Hashable, Sendable {
     }
 }
 
-extension ScramKey: OrderedKey {
+extension ScramCredentialKey: OrderedKey {
     public static func isOrdered(_ a: Self, before b: Self) -> Bool {
         (a.user, a.mechanism) < (b.user, b.mechanism)
     }

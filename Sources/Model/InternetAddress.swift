@@ -2,7 +2,7 @@
 public enum InternetAddress {
     /// Returns true if `text` is a numeric address that needs no DNS lookup: four decimal numbers for IPv4, or colons
     /// and lowercase hexadecimal digits for IPv6.
-    public static func isInDigits(_ text: String) -> Bool {
+    public static func isNumericAddress(_ text: String) -> Bool {
         if text.utf8.contains(UInt8(ascii: ":")) {
             return text.utf8.allSatisfy { "0123456789abcdef:.".utf8.contains($0) }
         }

@@ -25,23 +25,23 @@ public struct TLSSettings: Hashable, Sendable {
     }
 
     /// The key store: the private key and its certificate chain, leaf certificate first. A server requires one.
-    public var keys: Store?
+    public var keyStore: Store?
     /// The trust store, or nil to use the system's certificate authorities.
-    public var trusted: Store?
+    public var trustStore: Store?
     public var clientCertificate = ClientCertificate.none
     public var versions = Set(Version.allCases)
     /// Standard cipher suite names (`TLS_AES_256_GCM_SHA384`) in order of preference. Empty uses the library's
     /// defaults.
     public var cipherSuites: [String] = []
-    /// Whether the endpoint's own certificate must validate against `trusted`. Otherwise nodes that share these
+    /// Whether the endpoint's own certificate must validate against `trustStore`. Otherwise nodes that share these
     /// settings would reject each other.
-    public var believesItself = false
+    public var verifiesOwnCertificate = false
     /// Whether hostname verification of the server's certificate is enabled.
     public var checksHostNames = true
     /// Whether a reloaded certificate may have a different subject (`ssl.allow.dn.changes`).
-    public var allowsOtherSubject = false
+    public var allowsDNChanges = false
     /// Whether a reloaded certificate may omit subject alternative names of the old one (`ssl.allow.san.changes`).
-    public var allowsFewerNames = false
+    public var allowsSANChanges = false
 
     public init() {}
 }

@@ -99,7 +99,7 @@ public enum SecurityProtocol: Int16, Sendable, CaseIterable {
     public var isEncrypted: Bool { self == .ssl || self == .saslSSL }
 
     /// True if clients authenticate with SASL.
-    public var hasLogins: Bool { self == .saslPlaintext || self == .saslSSL }
+    public var usesSASL: Bool { self == .saslPlaintext || self == .saslSSL }
 
     /// The name used in configuration files.
     public var name: String {

@@ -38,11 +38,11 @@ final class ConnectAttempt {
     /// Schedules the timeout for the next step, replacing the previous timer.
     func arm(on loop: EpollLoop, at limit: Instant, _ work: @escaping () -> Void) {
         end(on: loop)
-        timer = loop.arm(at: limit, work)
+        timer = loop.scheduleTimer(at: limit, work)
     }
 
     func end(on loop: EpollLoop) {
-        if let timer { loop.disarm(timer) }
+        if let timer { loop.cancelTimer(timer) }
         timer = nil
     }
 }

@@ -28,7 +28,7 @@ struct FrameReader {
     private var storage: ByteStorage?
     private var filled = 0
     private var length = 0
-    private var begun: Int?
+    private var startedFrameLength: Int?
     /// Whether the last frame was larger than the arena, in which case the next one probably is too.
     private var wasLong = false
     /// The length of the longest frame completed in a dedicated buffer. Fetch responses tend to have similar sizes, and
@@ -43,7 +43,7 @@ struct FrameReader {
     }
 
     /// Returns the length of a large, incomplete frame that started since the previous call, if any.
-    mutating func takeBegun() -> Int? { begun.take() }
+    mutating func takeStartedFrameLength() -> Int? { startedFrameLength.take() }
 
     /// Bytes of memory held for an incomplete frame.
     var heldByteCount: Int { storage?.capacity ?? 0 }
@@ -66,24 +66,24 @@ struct FrameReader {
     /// Fills `parts` with one or two buffers for the next read. Returns their count and total size.
     @unsafe
     mutating func prepare(
-        _ parts: UnsafeMutablePointer<iovec>, _ arena: inout ReadArena
+        _ parts: UnsafeMutablePointer<iovec>, _ arena: inout SharedReadBuffer
     ) -> (count: Int32, size: Int) {
-        arena.makeRoom()
-        var share = wasLong ? Self.arenaShareOfLarge : arena.room
+        arena.ensureFreeSpace()
+        var share = wasLong ? Self.arenaShareOfLarge : arena.freeSpace
         var count: Int32 = 0
         var size = 0
         if storage != nil {
             growIfFull()
             guard let storage else { preconditionFailure("an incomplete frame must have a buffer") }
-            let room = storage.capacity - filled
+            let freeSpace = storage.capacity - filled
             unsafe parts[0] = iovec(
                 iov_base: storage.unsafeMutableBytes.baseAddress.map { unsafe $0 + filled },
-                iov_len: room)
+                iov_len: freeSpace)
             count = 1
-            size = room
+            size = freeSpace
             // Read into the arena only if the dedicated buffer can hold the rest of the frame.
             if storage.capacity < length { share = 0 }
-            if room >= Self.largeRest { share = min(share, Self.arenaShareOfLarge) }
+            if freeSpace >= Self.largeRest { share = min(share, Self.arenaShareOfLarge) }
         }
         if share > 0 {
             unsafe parts[Int(count)] = iovec(
@@ -109,7 +109,7 @@ struct FrameReader {
     /// Consumes `count` bytes that were read into the buffers from `prepare`, and appends each complete frame to
     /// `frames`.
     mutating func received(
-        _ count: Int, _ arena: inout ReadArena, _ frames: inout [SharedBytes]
+        _ count: Int, _ arena: inout SharedReadBuffer, _ frames: inout [SharedBytes]
     ) throws(InvalidLength) {
         var rest = count
         if let storage {
@@ -129,15 +129,15 @@ struct FrameReader {
             arena.use(rest)
             return
         }
-        arena.use(try cut(arrived, limit: limit, &frames))
+        arena.use(try splitFrames(arrived, limit: limit, &frames))
     }
 
     /// Splits the received bytes into frames. Returns the end offset of the last complete frame.
-    private mutating func cut(
+    private mutating func splitFrames(
         _ arrived: SharedBytes, limit: Int, _ frames: inout [SharedBytes]
     ) throws(InvalidLength) -> Int {
         var at = 0
-        var handedOut = 0
+        var completedEnd = 0
         while true {
             if prefixCount == 0, arrived.count - at >= Self.prefixLength {
                 prefix = arrived.integer(at: at)
@@ -148,35 +148,35 @@ struct FrameReader {
                     prefixCount += 1
                     at += 1
                 }
-                guard prefixCount == Self.prefixLength else { return handedOut }
+                guard prefixCount == Self.prefixLength else { return completedEnd }
             }
-            let claimed = Int(Int32(bitPattern: prefix))
+            let declaredLength = Int(Int32(bitPattern: prefix))
             prefix = 0
             prefixCount = 0
-            guard claimed >= 0, claimed <= limit else {
-                throw InvalidLength(length: Int64(claimed))
+            guard declaredLength >= 0, declaredLength <= limit else {
+                throw InvalidLength(length: Int64(declaredLength))
             }
-            wasLong = claimed > ReadArena.blockSize
-            if arrived.count - at >= claimed {
-                frames.append(arrived[at..<(at + claimed)])
-                at += claimed
-                handedOut = at
+            wasLong = declaredLength > SharedReadBuffer.blockSize
+            if arrived.count - at >= declaredLength {
+                frames.append(arrived[at..<(at + declaredLength)])
+                at += declaredLength
+                completedEnd = at
             } else {
-                keep(arrived[at..<arrived.count], of: claimed)
-                return handedOut
+                retainPartialFrame(arrived[at..<arrived.count], of: declaredLength)
+                return completedEnd
             }
-            if at == arrived.count { return handedOut }
+            if at == arrived.count { return completedEnd }
         }
     }
 
     /// Copies the start of an incomplete frame to a dedicated buffer.
-    private mutating func keep(_ beginning: SharedBytes, of claimed: Int) {
-        let size = min(claimed, max(Self.firstBlockMax, beginning.count, longest * Self.growth))
+    private mutating func retainPartialFrame(_ beginning: SharedBytes, of declaredLength: Int) {
+        let size = min(declaredLength, max(Self.firstBlockMax, beginning.count, longest * Self.growth))
         let own = ByteStorage(capacity: size)
         unsafe beginning.withUnsafeBytes { unsafe own.unsafeMutableBytes.copyMemory(from: $0) }
         storage = own
         filled = beginning.count
-        length = claimed
-        if claimed > Framing.largeMin { begun = claimed }
+        length = declaredLength
+        if declaredLength > Framing.largeMin { startedFrameLength = declaredLength }
     }
 }

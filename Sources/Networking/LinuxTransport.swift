@@ -7,13 +7,13 @@ internal import Synchronization
 
 /// The `Transport` implementation backed by Linux sockets. Every loop passed to it must be an `EpollLoop`.
 public final class LinuxTransport: Transport {
-    private let services = NetworkServices()
-    private let report: @Sendable (TransportTrouble) -> Void
+    private let services = SharedTransportState()
+    private let report: @Sendable (ListenerProblem) -> Void
 
     /// Creates the transport and makes the process ignore SIGPIPE.
     ///
     /// - Parameter report: Called on an event loop when a listener cannot accept connections.
-    public init(report: @escaping @Sendable (TransportTrouble) -> Void = { _ in }) {
+    public init(report: @escaping @Sendable (ListenerProblem) -> Void = { _ in }) {
         // `sendfile` has no flag that suppresses SIGPIPE when the peer has disconnected.
         Signals.ignoreBrokenPipes()
         self.report = report
@@ -22,7 +22,7 @@ public final class LinuxTransport: Transport {
     // MARK: Connecting
 
     public func connect(
-        host: String, port: UInt16, options: SocketOptions, on loop: any Loop,
+        host: String, port: UInt16, options: SocketOptions, on loop: any EventLoop,
         handler: any ConnectionHandler
     ) -> any Connection {
         precondition(loop.isCurrent, "connect must be called on the connection's event loop")
@@ -44,13 +44,13 @@ public final class LinuxTransport: Transport {
         try Resolver.addresses(of: host, port: 0, .names, operation: "resolve").compactMap(\.host)
     }
 
-    public var descriptorSupply: DescriptorSupply { Descriptors.supply }
+    public var descriptorPressure: FileDescriptorPressure { FileDescriptorCounter.supply }
 
     // MARK: Listening
 
     /// Listens on every address of `host`. This method resolves the name synchronously and may block on DNS.
     public func listen(
-        host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
+        host: String, port: UInt16, options: SocketOptions, loops: [any EventLoop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener {
         precondition(!loops.isEmpty, "a listener needs a loop")
@@ -81,7 +81,7 @@ public final class LinuxTransport: Transport {
 
     /// Starts an accepted connection on its assigned loop.
     private static func adopt(
-        _ accepted: AcceptedSocket, _ network: LoopNetwork, _ services: NetworkServices,
+        _ accepted: AcceptedSocket, _ network: EventLoopNetworkState, _ services: SharedTransportState,
         _ options: SocketOptions, _ accept: (any Connection) -> (any ConnectionHandler)?
     ) {
         guard let socket = accepted.take() else { return }

@@ -12,14 +12,14 @@ final class OpenSSLContext: TLSContext {
     /// The number of threads that reload key stores and trust stores.
     private static let threadsMax = 1
 
-    private let current: Mutex<LoadedTLS>
+    private let current: Mutex<TLSConfigSnapshot>
     private let pool = WorkerPool(name: "tls-stores", threadsMax: OpenSSLContext.threadsMax)
 
     init(_ settings: TLSSettings) throws(TLSError) {
-        current = Mutex(try LoadedTLS(settings))
+        current = Mutex(try TLSConfigSnapshot(settings))
     }
 
-    var loaded: LoadedTLS { current.withLock { $0 } }
+    var loaded: TLSConfigSnapshot { current.withLock { $0 } }
     var subject: String? { loaded.subject }
 
     var warnings: [String] {
@@ -31,20 +31,20 @@ final class OpenSSLContext: TLSContext {
         ]
     }
 
-    func renew(
-        _ settings: TLSSettings, isTrial: Bool, done: @escaping @Sendable (TLSRenewal) -> Void
+    func reload(
+        _ settings: TLSSettings, validateOnly: Bool, done: @escaping @Sendable (TLSReloadResult) -> Void
     ) {
         pool.run { [self] in
             do throws(TLSError) {
-                let (next, previous) = (try LoadedTLS(settings), loaded)
+                let (next, previous) = (try TLSConfigSnapshot(settings), loaded)
                 guard next.content != previous.content || settings != previous.settings else {
                     return done(.unchanged)
                 }
-                try next.checkSuccession(after: previous)
-                if !isTrial { current.withLock { $0 = next } }
-                done(.renewed)
+                try next.validateReplacement(after: previous)
+                if !validateOnly { current.withLock { $0 = next } }
+                done(.reloaded)
             } catch {
-                done(.refused(error))
+                done(.rejected(error))
             }
         }
     }
@@ -52,7 +52,7 @@ final class OpenSSLContext: TLSContext {
 
 /// An immutable snapshot of a TLS configuration. The OpenSSL context is freed after its last connection closes.
 @safe
-final class LoadedTLS: @unchecked Sendable {
+final class TLSConfigSnapshot: @unchecked Sendable {
     // SAFETY: an OpenSSL context is thread-safe once it is configured, which `init` does. The pointer is valid from
     // `init` to `deinit`.
     let context: OpaquePointer
@@ -63,8 +63,8 @@ final class LoadedTLS: @unchecked Sendable {
     private(set) var unknownCipherSuites: [String] = []
 
     init(_ settings: TLSSettings) throws(TLSError) {
-        let keys = try StoreSource.read(settings.keys)
-        let trusted = try StoreSource.read(settings.trusted)
+        let keys = try StoreSource.read(settings.keyStore)
+        let trusted = try StoreSource.read(settings.trustStore)
         guard let context = unsafe ctls_make_context() else {
             throw TLSError("OpenSSL could not allocate a TLS context")
         }
@@ -74,10 +74,10 @@ final class LoadedTLS: @unchecked Sendable {
         hasher.combine(keys?.bytes)
         hasher.combine(trusted?.bytes)
         content = hasher.finalize()
-        if let keys { try takeKeys(keys) }
-        try trust(trusted)
-        try setLanguage()
-        if settings.believesItself, unsafe ctls_believes_itself(context) == 0 {
+        if let keys { try loadKeyStore(keys) }
+        try loadTrustStore(trusted)
+        try configureProtocolsAndCiphers()
+        if settings.verifiesOwnCertificate, unsafe ctls_believes_itself(context) == 0 {
             throw TLSError(
                 "ssl.truststore: the trust store does not trust this node's own certificate, so "
                     + "nodes with these settings would reject each other. Add the CA that signed "
@@ -89,37 +89,37 @@ final class LoadedTLS: @unchecked Sendable {
 
     // MARK: Stores
 
-    private func takeKeys(_ source: StoreSource) throws(TLSError) {
+    private func loadKeyStore(_ source: StoreSource) throws(TLSError) {
         // SAFETY: the library reads `count` bytes and copies what it needs.
-        let isTaken = unsafe source.bytes.withUnsafeBytes { bytes in
+        let isLoaded = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
                 ? unsafe ctls_use_pem(context, bytes.baseAddress, bytes.count, source.password)
                 : unsafe ctls_use_pkcs12(context, bytes.baseAddress, bytes.count, source.password)
         }
-        guard isTaken != 0 else {
-            throw source.refusal(
+        guard isLoaded != 0 else {
+            throw source.loadError(
                 "ssl.keystore", "a private key and its certificate chain")
         }
     }
 
-    private func trust(_ source: StoreSource?) throws(TLSError) {
+    private func loadTrustStore(_ source: StoreSource?) throws(TLSError) {
         guard let source else {
             _ = unsafe ctls_trust_system(context)
             return
         }
         // SAFETY: OpenSSL reads `count` bytes and copies what it needs.
-        let isTaken = unsafe source.bytes.withUnsafeBytes { bytes in
+        let isLoaded = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
                 ? unsafe ctls_trust_pem(context, bytes.baseAddress, bytes.count)
                 : unsafe ctls_trust_pkcs12(
                     context, bytes.baseAddress, bytes.count, source.password)
         }
-        guard isTaken != 0 else {
-            throw source.refusal("ssl.truststore", "CA certificates")
+        guard isLoaded != 0 else {
+            throw source.loadError("ssl.truststore", "CA certificates")
         }
     }
 
-    private func setLanguage() throws(TLSError) {
+    private func configureProtocolsAndCiphers() throws(TLSError) {
         let versions = settings.versions
         _ = unsafe ctls_speak(
             context, versions.contains(.tls12) ? 1 : 0, versions.contains(.tls13) ? 1 : 0)
@@ -127,7 +127,7 @@ final class LoadedTLS: @unchecked Sendable {
         // Java lists signaling values (RFC 5746) among the suites. OpenSSL sends them by itself.
         var suites = settings.cipherSuites.filter { !$0.hasSuffix("_SCSV") }
         while !suites.isEmpty {
-            let result = offer(suites)
+            let result = setCipherSuites(suites)
             guard result >= 0 else { return }
             guard result < suites.count else {
                 throw TLSError("ssl.cipher.suites: no suite works with the ssl.enabled.protocols")
@@ -141,7 +141,7 @@ final class LoadedTLS: @unchecked Sendable {
     }
 
     /// Returns the result of `ctls_offer`.
-    private func offer(_ suites: [String]) -> Int {
+    private func setCipherSuites(_ suites: [String]) -> Int {
         // SAFETY: the name copies are freed only after the call returns.
         let names = unsafe suites.map { unsafe strdup($0) }
         defer { unsafe names.forEach { unsafe free($0) } }
@@ -154,12 +154,12 @@ final class LoadedTLS: @unchecked Sendable {
 
     /// Checks that the new certificate keeps the subject and alternative names of the previous one. Otherwise clients
     /// that verify the listener's name would reject it (KIP-226, KIP-978).
-    func checkSuccession(after previous: LoadedTLS) throws(TLSError) {
-        guard (settings.keys == nil) == (previous.settings.keys == nil) else {
+    func validateReplacement(after previous: TLSConfigSnapshot) throws(TLSError) {
+        guard (settings.keyStore == nil) == (previous.settings.keyStore == nil) else {
             throw TLSError("ssl.keystore: a key store cannot be added or removed at run time")
         }
-        guard settings.keys != nil else { return }
-        if !settings.allowsOtherSubject,
+        guard settings.keyStore != nil else { return }
+        if !settings.allowsDNChanges,
             unsafe ctls_has_same_subject(context, previous.context) == 0
         {
             throw TLSError(
@@ -167,7 +167,7 @@ final class LoadedTLS: @unchecked Sendable {
                     + "\(previous.subject ?? "(none)") to \(subject ?? "(none)"). "
                     + "Set ssl.allow.dn.changes=true to allow this.")
         }
-        if !settings.allowsFewerNames, unsafe ctls_keeps_names(context, previous.context) == 0 {
+        if !settings.allowsSANChanges, unsafe ctls_keeps_names(context, previous.context) == 0 {
             throw TLSError(
                 "ssl.keystore: the new certificate lacks subject alternative names (SANs) of the "
                     + "current one. Set ssl.allow.san.changes=true to allow this.")
@@ -198,10 +198,10 @@ private struct StoreSource {
     private init(_ store: TLSSettings.Store) throws(TLSError) {
         switch store {
         case .pemText(let text, let password):
-            (bytes, path) = (PEMText.rewrapped(Array(text.utf8)), nil)
+            (bytes, path) = (PEMNormalizer.rewrapped(Array(text.utf8)), nil)
             (isPEM, self.password) = (true, password)
         case .pemFile(let path, let password):
-            (bytes, self.path) = (PEMText.rewrapped(try Self.read(path)), path)
+            (bytes, self.path) = (PEMNormalizer.rewrapped(try Self.read(path)), path)
             (isPEM, self.password) = (true, password)
         case .pkcs12File(let path, let password):
             (bytes, self.path) = (try Self.read(path), path)
@@ -228,10 +228,10 @@ private struct StoreSource {
     }
 
     /// Returns the error that explains why OpenSSL rejected the store. Call it immediately after the failed call.
-    func refusal(_ setting: String, _ wanted: String) -> TLSError {
-        var words = [CChar](repeating: 0, count: 256)
+    func loadError(_ setting: String, _ wanted: String) -> TLSError {
+        var errorText = [CChar](repeating: 0, count: 256)
         // SAFETY: OpenSSL null-terminates the text within the buffer.
-        let reason = unsafe words.withUnsafeMutableBufferPointer { buffer in
+        let reason = unsafe errorText.withUnsafeMutableBufferPointer { buffer in
             unsafe ctls_reason(buffer.baseAddress, buffer.count)
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""
         }

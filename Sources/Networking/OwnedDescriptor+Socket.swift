@@ -12,7 +12,7 @@ extension OwnedDescriptor {
     borrowing func set(_ options: SocketOptions) throws(Errno) {
         try Errno.check(martlet_set_no_delay(raw))
         try Errno.check(martlet_set_keep_alive(raw))
-        if let limit = options.silenceLimit {
+        if let limit = options.keepaliveTimeout {
             try Errno.check(martlet_set_silence_limit(raw, Int32(clamping: limit.inMilliseconds)))
         }
         if options.sendBufferBytes > 0 {

@@ -5,22 +5,22 @@ internal import Ports
 
 /// A connection's FIFO queue of unsent buffers and file regions.
 ///
-/// Each queued file region holds a `FileUse`, so a segment that is closed in the meantime stays readable until the
+/// Each queued file region holds a `OpenFileReference`, so a segment that is closed in the meantime stays readable until the
 /// region is sent.
 struct SendQueue {
     private enum Item {
         case bytes(SharedBytes)
-        case file(FileUse, FileRange)
+        case file(OpenFileReference, PendingFileRegion)
         /// A file that is closed or is not a `LinuxFile`. It is read on a worker thread, where a closed file fails.
-        case other(any File, FileRange)
+        case other(any File, PendingFileRegion)
     }
 
     /// The item at the head of the queue.
     enum Next {
         case nothing
         case bytes
-        case file(FileUse, FileRange)
-        case other(any File, FileRange)
+        case file(OpenFileReference, PendingFileRegion)
+        case other(any File, PendingFileRegion)
     }
 
     /// Sent items are set to nil to release their resources immediately.
@@ -33,7 +33,7 @@ struct SendQueue {
 
     var isEmpty: Bool { head == items.count }
 
-    mutating func append(_ pieces: [OutgoingPiece]) {
+    mutating func append(_ pieces: [OutgoingChunk]) {
         for piece in pieces {
             guard piece.count > 0 else { continue }
             byteCount += piece.count
@@ -41,7 +41,7 @@ struct SendQueue {
             case .bytes(let bytes): items.append(.bytes(bytes))
             case .file(let file, let offset, let count, let check):
                 precondition(offset >= 0, "the file offset must not be negative")
-                let range = FileRange(offset: offset, count: count, check: check, unit: offset)
+                let range = PendingFileRegion(offset: offset, count: count, check: check, unit: offset)
                 if let use = (file as? LinuxFile)?.use() {
                     items.append(.file(use, range))
                 } else {
@@ -125,9 +125,9 @@ struct SendQueue {
     private mutating func shortenFile(by taken: Int, toUnit isUnit: Bool = false) {
         switch items[head] {
         case .file(let file, let range):
-            items[head] = range.without(taken, isUnit).map { .file(file, $0) }
+            items[head] = range.advanced(taken, isUnit).map { .file(file, $0) }
         case .other(let file, let range):
-            items[head] = range.without(taken, isUnit).map { .other(file, $0) }
+            items[head] = range.advanced(taken, isUnit).map { .other(file, $0) }
         case .bytes, nil: preconditionFailure("the head of the send queue must be a file")
         }
         if items[head] == nil { dropHead() }

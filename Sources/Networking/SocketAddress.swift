@@ -67,15 +67,15 @@ struct SocketAddress: Sendable {
     /// Returns the local address of a socket.
     static func local(of socket: Int32) -> SocketAddress? {
         var address = SocketAddress()
-        let answer = unsafe martlet_local_address(socket, &address.storage, &address.length)
-        return answer == 0 ? address : nil
+        let result = unsafe martlet_local_address(socket, &address.storage, &address.length)
+        return result == 0 ? address : nil
     }
 
     /// Returns the peer address of a socket.
     static func remote(of socket: Int32) -> SocketAddress? {
         var address = SocketAddress()
-        let answer = unsafe martlet_remote_address(socket, &address.storage, &address.length)
-        return answer == 0 ? address : nil
+        let result = unsafe martlet_remote_address(socket, &address.storage, &address.length)
+        return result == 0 ? address : nil
     }
 
     /// Whether two addresses are the same host and port.

@@ -17,11 +17,11 @@ extension TCPConnection {
             // The host is not an IP literal, so resolve it on a worker thread. The callback captures only the attempt's
             // identity, because only this loop may access the attempt.
             let id = ObjectIdentifier(attempt)
-            services.resolver.resolve(attempt.host, port: attempt.port) { answer in
+            services.resolver.resolve(attempt.host, port: attempt.port) { result in
                 self.network.loop.post {
                     guard case .connecting(let current) = self.phase else { return }
                     guard ObjectIdentifier(current) == id else { return }
-                    self.resolved(current, answer)
+                    self.resolved(current, result)
                 }
             }
         }
@@ -36,9 +36,9 @@ extension TCPConnection {
     }
 
     private func resolved(
-        _ attempt: ConnectAttempt, _ answer: Result<[SocketAddress], NetworkError>
+        _ attempt: ConnectAttempt, _ result: Result<[SocketAddress], NetworkError>
     ) {
-        switch answer {
+        switch result {
         case .success(let addresses):
             attempt.hasAlternatives = addresses.count > 1
             attempt.addresses = services.failedAddresses.ordered(addresses)[...]
@@ -55,7 +55,7 @@ extension TCPConnection {
                 let begun = try Self.beginConnect(address, options)
                 let raw = begun.raw
                 socket = consume begun
-                if attempt.hasAlternatives { unprovenAddress = address.text }
+                if attempt.hasAlternatives { unconfirmedAddress = address.text }
                 watch = try network.loop.watch(raw, self)
                 let now = network.loop.now
                 let share = (attempt.deadline - now) / (attempt.addresses.count + 1)
@@ -111,7 +111,7 @@ extension TCPConnection {
         phase = .open
         handler?.connected(self)
         guard !isClosed else { return }
-        if !queue.isEmpty { planFlush() }
+        if !queue.isEmpty { scheduleFlush() }
         if readiness.has(.readable) { ready(readiness.subtracting(.writable)) }
     }
 
@@ -124,15 +124,15 @@ extension TCPConnection {
 
     /// Moves the current address behind the other addresses of its name, unless it has proven to work.
     func recordAddressFailure() {
-        guard let address = unprovenAddress.take() else { return }
+        guard let address = unconfirmedAddress.take() else { return }
         services.failedAddresses.recordFailure(of: address)
     }
 
     /// An address has proven to work when it delivers a second frame. The first frame is the ApiVersions response,
     /// which the wrong node also sends.
-    func countTowardsProof(frames count: Int) {
-        unprovenFrameCount += count
-        if unprovenFrameCount > 1 { unprovenAddress = nil }
+    func countTowardsConfirmation(frames count: Int) {
+        unconfirmedFrameCount += count
+        if unconfirmedFrameCount > 1 { unconfirmedAddress = nil }
     }
 
     private func attemptFailed(_ attempt: ConnectAttempt, _ errno: Errno) {

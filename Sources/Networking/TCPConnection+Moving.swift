@@ -4,10 +4,10 @@ internal import Ports
 
 extension TCPConnection {
     func move(
-        to loop: any Loop, hearing frames: [SharedBytes],
+        to loop: any EventLoop, replaying frames: [SharedBytes],
         _ makeHandler: @escaping @Sendable (any Connection) -> any ConnectionHandler
     ) -> Bool {
-        setAwaited(1)
+        setLowWaterMark(1)
         guard isOpen, queue.isEmpty, reader.isBetweenFrames, !peerHasEnded, let watch,
             let raw = socket?.raw, let address = SocketAddress.remote(of: raw),
             let taken = socket.take()
@@ -17,7 +17,7 @@ extension TCPConnection {
         self.watch = nil
         handler = nil
         phase = .closed
-        letGo()
+        releaseResources()
 
         let accepted = AcceptedSocket(taken, tls, from: address)
         let (next, services, options) = (services.network(of: loop), services, options)

@@ -11,12 +11,12 @@ extension TCPConnection {
     static let readingMax = Duration.milliseconds(2)
     /// The bounds for `SO_RCVLOWAT`. If at least the lower bound is missing from a frame, the loop wakes only when the
     /// rest of the frame, or the upper bound, has arrived.
-    static let awaitedRange = (16 << 10)...(1 << 20)
+    static let lowWaterMarkRange = (16 << 10)...(1 << 20)
 
     func setReading(_ isReading: Bool) {
-        guard isReading != isReadingWanted else { return }
-        isReadingWanted = isReading
-        if isReading { readAgain() }
+        guard isReading != isReadingEnabled else { return }
+        isReadingEnabled = isReading
+        if isReading { scheduleRead() }
     }
 
     func setFrameLimit(_ limit: Int) { reader.setLimit(limit) }
@@ -30,16 +30,16 @@ extension TCPConnection {
             return lastRead
         }
         isReadable = true
-        readAgain()
+        scheduleRead()
         return network.loop.now
     }
 
     /// Schedules a read as a separate task, so that it does not run reentrantly inside the handler.
-    func readAgain() {
-        guard isReadable, !isReadingAgain else { return }
-        isReadingAgain = true
+    func scheduleRead() {
+        guard isReadable, !isReadScheduled else { return }
+        isReadScheduled = true
         network.loop.post {
-            self.isReadingAgain = false
+            self.isReadScheduled = false
             self.readAll()
         }
     }
@@ -48,29 +48,29 @@ extension TCPConnection {
     func readAll() {
         var reads = 0
         let began = network.loop.clock
-        while isOpen, isReadable, isReadingWanted {
+        while isOpen, isReadable, isReadingEnabled {
             guard
                 reads < Self.readsPerTurnMax,
                 reads == 0 || network.loop.clock - began < Self.readingMax
-            else { return readAgain() }
+            else { return scheduleRead() }
             reads += 1
             if let tls { readOnce(tls) } else { readOnce() }
         }
-        if tls == nil, isOpen, !isReadable { awaitRest() }
+        if tls == nil, isOpen, !isReadable { updateLowWaterMark() }
     }
 
     /// Raises the receive low-water mark, so that the rest of a large frame wakes the loop once instead of once per
     /// packet.
-    private func awaitRest() {
+    private func updateLowWaterMark() {
         let missing = reader.missingByteCount
-        let range = Self.awaitedRange
-        setAwaited(missing < range.lowerBound ? 1 : min(missing, range.upperBound))
+        let range = Self.lowWaterMarkRange
+        setLowWaterMark(missing < range.lowerBound ? 1 : min(missing, range.upperBound))
     }
 
     /// Sets `SO_RCVLOWAT` to `count` bytes. The kernel still reports readability earlier if the receive buffer is full.
-    func setAwaited(_ count: Int) {
-        guard count != awaitedByteCount else { return }
-        awaitedByteCount = count
+    func setLowWaterMark(_ count: Int) {
+        guard count != receiveLowWaterMark else { return }
+        receiveLowWaterMark = count
         do throws(Errno) {
             try socket?.set(SOL_SOCKET, SO_RCVLOWAT, count)
         } catch {
@@ -92,7 +92,7 @@ extension TCPConnection {
             return errno.wouldBlock ? () : finish(failure(errno, "receive"))
         }
         if got < size, !mustReadToEnd { isReadable = false }
-        take(Int(got))
+        processReceived(Int(got))
     }
 
     private func readOnce(_ tls: TLSStream) {
@@ -100,10 +100,10 @@ extension TCPConnection {
         let parts = unsafe network.parts
         let (count, _) = unsafe reader.prepare(parts, &network.arena)
         let (got, next) = unsafe tls.read(parts, count, from: peer)
-        if got > 0 { take(got) }
+        if got > 0 { processReceived(got) }
         guard !isClosed else { return }
         switch next {
-        case .goOn: break
+        case .proceed: break
         case .waitToRead: isReadable = false
         case .waitToWrite:
             // The peer requested a TLS key update, and the socket is too full to send the reply.
@@ -117,14 +117,14 @@ extension TCPConnection {
     }
 
     /// Decodes and delivers `count` bytes that were read into the buffers from `FrameReader.prepare`.
-    private func take(_ count: Int) {
-        noteActivity()
+    private func processReceived(_ count: Int) {
+        recordActivity()
         lastRead = network.loop.now
         do throws(FrameReader.InvalidLength) {
             try reader.received(count, &network.arena, &network.frames)
             deliver()
-            if !isClosed, let length = reader.takeBegun() {
-                handler?.began(frameOf: length, on: self)
+            if !isClosed, let length = reader.takeStartedFrameLength() {
+                handler?.frameStarted(frameOf: length, on: self)
             }
         } catch {
             deliver()
@@ -135,7 +135,7 @@ extension TCPConnection {
     /// Hands the frames of one read to the handler.
     private func deliver() {
         guard !network.frames.isEmpty else { return }
-        if unprovenAddress != nil { countTowardsProof(frames: network.frames.count) }
+        if unconfirmedAddress != nil { countTowardsConfirmation(frames: network.frames.count) }
         handler?.received(network.frames, on: self)
         network.frames.removeAll(keepingCapacity: true)
         network.arena.recycle()
@@ -147,6 +147,6 @@ extension TCPConnection {
             return finish(.invalidFrame(length: length))
         }
         peerHasEnded = true
-        planFlush()
+        scheduleFlush()
     }
 }

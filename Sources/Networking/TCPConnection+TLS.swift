@@ -8,16 +8,16 @@ extension TCPConnection {
         guard let context = options.tls as? OpenSSLContext, let raw = socket?.raw else {
             preconditionFailure("a TLS handshake requires an OpenSSLContext and a socket")
         }
-        phase = .shakingHands
+        phase = .handshaking
         guard let stream = TLSStream(context.loaded, role, socket: raw) else {
             return finish(.failed(handshakeFailure(.failed, "OpenSSL is out of memory")))
         }
         tls = stream
-        handshakeTimer = network.loop.arm(at: deadline) { [self] in
+        handshakeTimer = network.loop.scheduleTimer(at: deadline) { [self] in
             handshakeTimer = nil
             finish(.failed(handshakeFailure(.timedOut, "The handshake timed out")))
         }
-        network.shakeHands(self)
+        network.scheduleHandshakeStep(self)
     }
 
     private func handshakeFailure(_ kind: NetworkError.Kind, _ reason: String) -> NetworkError {
@@ -25,19 +25,19 @@ extension TCPConnection {
     }
 
     /// Takes the next step of the handshake.
-    func shakeHands() {
-        guard case .shakingHands = phase, let tls else { return }
-        switch tls.shakeHands(with: peer) {
-        case .goOn: becomeEncrypted()
+    func continueHandshake() {
+        guard case .handshaking = phase, let tls else { return }
+        switch tls.continueHandshake(with: peer) {
+        case .proceed: completeHandshake()
         case .waitToRead, .waitToWrite: break
-        case .ended: finish(reasonOfEnd(nil))
-        case .failed(let error): finish(reasonOfEnd(error))
+        case .ended: finish(handshakeCloseReason(nil))
+        case .failed(let error): finish(handshakeCloseReason(error))
         }
     }
 
     /// Returns the close reason for a failed handshake. A server often disconnects without an alert when it cannot
     /// parse or rejects the handshake, so a client's error suggests a protocol mismatch.
-    private func reasonOfEnd(_ error: NetworkError?) -> CloseReason {
+    private func handshakeCloseReason(_ error: NetworkError?) -> CloseReason {
         let isReset = error.map { $0.kind == .reset } ?? true
         guard isReset, tls?.isServer == false else {
             return error.map { .failed($0) } ?? .closedByPeer
@@ -49,13 +49,13 @@ extension TCPConnection {
                     + "security.protocol to PLAINTEXT or SASL_PLAINTEXT"))
     }
 
-    private func becomeEncrypted() {
-        if let handshakeTimer { network.loop.disarm(handshakeTimer) }
+    private func completeHandshake() {
+        if let handshakeTimer { network.loop.cancelTimer(handshakeTimer) }
         handshakeTimer = nil
         phase = .open
         if tls?.isServer == false { handler?.connected(self) }
         guard !isClosed else { return }
-        if !queue.isEmpty { planFlush() }
+        if !queue.isEmpty { scheduleFlush() }
         // OpenSSL may have buffered application data that arrived together with the handshake.
         isReadable = true
         readAll()

@@ -17,25 +17,25 @@ extension TCPConnection {
     /// The maximum number of bytes per flush, for fairness between connections.
     static let flushBytesMax = 4 << 20
 
-    func send(_ pieces: [OutgoingPiece]) {
+    func send(_ pieces: [OutgoingChunk]) {
         switch phase {
         case .finishing, .closed: return
-        case .connecting, .shakingHands: queue.append(pieces)
+        case .connecting, .handshaking: queue.append(pieces)
         case .open:
             queue.append(pieces)
-            planFlush()
+            scheduleFlush()
         }
     }
 
-    func planFlush() {
-        guard !isFlushPlanned else { return }
-        isFlushPlanned = true
+    func scheduleFlush() {
+        guard !isFlushScheduled else { return }
+        isFlushScheduled = true
         network.flushAtEndOfTurn(self)
     }
 
     /// Flushes the data queued during this loop iteration.
     func endOfTurn() {
-        isFlushPlanned = false
+        isFlushScheduled = false
         flush()
     }
 
@@ -50,12 +50,12 @@ extension TCPConnection {
         if isCorked, queue.isEmpty || isWaitingForDisk { cork(raw, false) }
         if peerHasEnded { return finish(.closedByPeer) }
         guard queue.isEmpty else {
-            hadToQueue = true
+            hasBacklog = true
             return
         }
         if isFinishing { return finish(.closedLocally) }
-        if hadToQueue {
-            hadToQueue = false
+        if hasBacklog {
+            hasBacklog = false
             handler?.drained(self)
         }
     }
@@ -96,7 +96,7 @@ extension TCPConnection {
                 }
             case .other(let file, let range):
                 let step = min(range.count, Self.fileStepMax)
-                readFromDisk(range, step, file.path, device: nil, checked: file.noteChecked) {
+                readFromDisk(range, step, file.path, device: nil, checked: file.markVerified) {
                     offset, count throws(FileError) in
                     try file.read(at: offset, count: count)
                 }
@@ -108,39 +108,39 @@ extension TCPConnection {
     /// work, so the step is limited to the free buffer space once the socket has been full.
     private func fileStep(of most: Int) -> Int {
         guard hasBeenFull, most > Self.fileStepMin, let raw = socket?.raw else { return most }
-        let room = Int(martlet_send_room(raw))
-        return room < 0 ? most : min(most, max(room, Self.fileStepMin))
+        let freeSpace = Int(martlet_send_room(raw))
+        return freeSpace < 0 ? most : min(most, max(freeSpace, Self.fileStepMin))
     }
 
     private func sendBytes() -> Int {
         guard let raw = socket?.raw else { preconditionFailure("an open connection has a socket") }
         // SAFETY: the queue holds the blocks until `advance`; the kernel only reads.
         let parts = unsafe network.parts
-        let (count, size, moreFollows) = unsafe queue.gather(parts, limit: LoopNetwork.partsMax)
-        let answer = unsafe martlet_send(raw, parts, Int32(count), moreFollows ? 1 : 0)
-        guard answer > 0 else {
-            sendFailed(Errno(Int32(truncatingIfNeeded: -answer)))
+        let (count, size, moreFollows) = unsafe queue.gather(parts, limit: EventLoopNetworkState.partsMax)
+        let result = unsafe martlet_send(raw, parts, Int32(count), moreFollows ? 1 : 0)
+        guard result > 0 else {
+            sendFailed(Errno(Int32(truncatingIfNeeded: -result)))
             return 0
         }
-        noteActivity()
-        queue.advance(bytes: Int(answer))
+        recordActivity()
+        queue.advance(bytes: Int(result))
         // A short write means that the socket buffer is full. Wait for epoll to report writability.
-        if answer < size { isWritable = false }
-        return Int(answer)
+        if result < size { isWritable = false }
+        return Int(result)
     }
 
     private func sendBytes(_ tls: TLSStream) -> Int {
         // SAFETY: the same as for plaintext writes. OpenSSL keeps encrypted bytes in its own buffer.
         let parts = unsafe network.parts
-        let (count, _, _) = unsafe queue.gather(parts, limit: LoopNetwork.partsMax)
+        let (count, _, _) = unsafe queue.gather(parts, limit: EventLoopNetworkState.partsMax)
         let (sent, next) = unsafe tls.write(
             parts, count, scratch: network.recordScratch.unsafeMutableBytes.baseAddress, to: peer)
         if sent > 0 {
-            noteActivity()
+            recordActivity()
             queue.advance(bytes: sent)
         }
         switch next {
-        case .goOn: break
+        case .proceed: break
         // Renegotiation is disabled, so a write never waits for a read.
         case .waitToWrite, .waitToRead: isWritable = false
         case .ended: finish(isFinishing ? .closedLocally : .closedByPeer)
@@ -150,7 +150,7 @@ extension TCPConnection {
     }
 
     /// Reads cached file bytes into the send queue. Zero-copy is not possible, because TLS encrypts in user space.
-    private func readToEncrypt(_ file: FileUse, at offset: Int64, count: Int) {
+    private func readToEncrypt(_ file: OpenFileReference, at offset: Int64, count: Int) {
         do throws(FileError) {
             let bytes = try file.read(at: offset, count: count)
             guard bytes.count == count else { return fileEndedEarly(file.path) }
@@ -163,7 +163,7 @@ extension TCPConnection {
         }
     }
 
-    private func sendFile(_ file: FileUse, at offset: Int64, count: Int) -> Int {
+    private func sendFile(_ file: OpenFileReference, at offset: Int64, count: Int) -> Int {
         do throws(Errno) {
             guard let raw = socket?.raw else { return 0 }
             let sent = try file.send(
@@ -172,7 +172,7 @@ extension TCPConnection {
                 fileEndedEarly(file.path)
                 return 0
             }
-            noteActivity()
+            recordActivity()
             queue.advanceFile(by: sent)
             return sent
         } catch {
@@ -203,21 +203,21 @@ extension TCPConnection {
 
     /// Reads part of a file region on a worker thread. Later items in the queue wait until the read completes.
     private func readFromDisk(
-        _ range: FileRange, _ step: Int, _ path: String, device: UInt64?,
+        _ range: PendingFileRegion, _ step: Int, _ path: String, device: UInt64?,
         checked: @escaping @Sendable (Range<Int64>) -> Void,
         _ read: @escaping @Sendable (Int64, Int) throws(FileError) -> SharedBytes
     ) {
         isWaitingForDisk = true
-        services.coldReads.run(device: device) { () throws(FileError) in
+        services.diskReads.run(device: device) { () throws(FileError) in
             try range.load(about: step, path: path, checked: checked, read)
         } _: { outcome in
             self.network.loop.post {
-                self.diskAnswered(outcome, path, wereChecked: range.check != nil)
+                self.handleDiskRead(outcome, path, wereChecked: range.check != nil)
             }
         }
     }
 
-    private func diskAnswered(
+    private func handleDiskRead(
         _ outcome: Result<SharedBytes, FileError>, _ path: String, wereChecked: Bool
     ) {
         isWaitingForDisk = false

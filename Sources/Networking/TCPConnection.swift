@@ -7,7 +7,7 @@ internal import Ports
 /// A non-blocking TCP connection that belongs to one event loop. Kafka's equivalent is `KafkaChannel`.
 ///
 /// Legal transitions: connecting → shakingHands → open → finishing → closed, and from any state to closed. Only TLS
-/// connections enter `shakingHands`. Accepted connections skip `connecting`.
+/// connections enter `handshaking`. Accepted connections skip `connecting`.
 /// - *connecting*: The host is being resolved and its addresses are being tried. Sends are queued.
 /// - *shakingHands*: The TLS handshake is in progress. Sends are queued.
 /// - *open*: Frames are sent and received.
@@ -21,59 +21,59 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     // SAFETY: accessed only on its loop. It is `Sendable` so that worker threads can post results back to that loop.
 
     /// How long `close` waits for the send queue to drain.
-    static let lingerLimit = Duration.seconds(30)
+    static let lingerTimeout = Duration.seconds(30)
     /// The cap on configured timeouts. It is effectively infinite but does not overflow when added to the current time.
     static let waitMax = Duration.hours(24 * 3650)
 
     enum Phase {
         case connecting(ConnectAttempt)
-        case shakingHands
+        case handshaking
         case open
         case finishing
         case closed
     }
 
-    let network: LoopNetwork
-    let services: NetworkServices
+    let network: EventLoopNetworkState
+    let services: SharedTransportState
     let options: SocketOptions
     var peer: String
     var handler: (any ConnectionHandler)?
     /// The address of an outgoing connection to a name with several addresses, until the address has proven to work.
-    var unprovenAddress: String?
-    var unprovenFrameCount = 0
+    var unconfirmedAddress: String?
+    var unconfirmedFrameCount = 0
 
     var phase: Phase
     var socket: OwnedDescriptor?
-    var watch: Watch?
+    var watch: EventRegistration?
     /// The TLS session. It is nil for plaintext connections and until the socket is connected.
     var tls: TLSStream?
     var handshakeTimer: TimerID?
     /// Whether the connection is queued for a TLS handshake step.
-    var isInLine = false
+    var isQueuedForHandshake = false
 
     var reader: FrameReader
     var isReadable = false
-    var isReadingWanted = true
+    var isReadingEnabled = true
     /// Whether an error or end of stream is pending after the readable data, so reading must continue after a short
     /// read.
     var mustReadToEnd = false
     /// Whether the peer has shut down its sending side.
     var peerHasEnded = false
-    var isReadingAgain = false
+    var isReadScheduled = false
     /// The current receive low-water mark (`SO_RCVLOWAT`) in bytes.
-    var awaitedByteCount = 1
+    var receiveLowWaterMark = 1
     /// Whether TLS must write before it can continue reading.
     var readsOnceWritable = false
 
     var queue = SendQueue()
     var isWritable = false
-    var isFlushPlanned = false
+    var isFlushScheduled = false
     var isWaitingForDisk = false
     var isCorked = false
     /// Whether a file transfer has failed with EAGAIN on this socket.
     var hasBeenFull = false
     /// Whether a flush left data in the queue. If so, the handler is notified when the queue drains.
-    var hadToQueue = false
+    var hasBacklog = false
 
     private var lastActivity = Instant.zero
     /// When a read last returned bytes.
@@ -82,7 +82,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     private var lingerTimer: TimerID?
 
     init(
-        _ network: LoopNetwork, services: NetworkServices, options: SocketOptions, peer: String,
+        _ network: EventLoopNetworkState, services: SharedTransportState, options: SocketOptions, peer: String,
         phase: Phase
     ) {
         self.network = network
@@ -93,7 +93,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         reader = FrameReader(options.framing)
     }
 
-    var loop: any Loop { network.loop }
+    var loop: any EventLoop { network.loop }
     var unsentByteCount: Int { queue.byteCount }
     var peerSubject: String? { tls?.peerSubject }
 
@@ -110,7 +110,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         on accepted: consuming OwnedDescriptor, _ tls: TLSStream? = nil,
         handler: any ConnectionHandler
     ) {
-        guard !isClosed else { return tellClosed(handler, .closedLocally) }
+        guard !isClosed else { return notifyClosed(handler, .closedLocally) }
         self.handler = handler
         socket = consume accepted
         isWritable = true
@@ -120,12 +120,12 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
             self.tls = tls
             // epoll does not report data that OpenSSL has already buffered, so read without waiting for an event.
             isReadable = true
-            readAgain()
+            scheduleRead()
         } else if options.tls != nil {
             let limit = min(options.connectTimeout, Self.waitMax)
             return beginHandshake(as: .server, until: network.loop.now + limit)
         }
-        if !queue.isEmpty || isFinishing { planFlush() }
+        if !queue.isEmpty || isFinishing { scheduleFlush() }
     }
 
     /// Registers the socket with the loop. If that fails, it closes the connection and returns false.
@@ -146,18 +146,18 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         if case .connecting(let attempt) = phase {
             return attemptEnded(attempt, readiness)
         }
-        if case .shakingHands = phase { return network.shakeHands(self) }
+        if case .handshaking = phase { return network.scheduleHandshakeStep(self) }
         if readiness.has(.writable) {
             isWritable = true
             if readsOnceWritable {
                 readsOnceWritable = false
                 isReadable = true
-                readAgain()
+                scheduleRead()
             }
             if !queue.isEmpty { flush() }
         }
         if readiness.has(.ending) { mustReadToEnd = true }
-        if readiness.has(.broken), !isOpen || !isReadingWanted {
+        if readiness.has(.broken), !isOpen || !isReadingEnabled {
             // No read will surface the error and no more data can be sent, so close now.
             return finish(brokenReason())
         }
@@ -180,17 +180,17 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     // MARK: Idle timeout
 
     /// Records that bytes were sent or received, which postpones the idle timeout.
-    func noteActivity() { lastActivity = network.loop.now }
+    func recordActivity() { lastActivity = network.loop.now }
 
     func startIdleTimer() {
-        noteActivity()
-        guard let limit = options.idleLimit.map({ min($0, Self.waitMax) }) else { return }
-        idleTimer = network.loop.arm(at: lastActivity + limit) { self.idleTimerFired(limit) }
+        recordActivity()
+        guard let limit = options.idleTimeout.map({ min($0, Self.waitMax) }) else { return }
+        idleTimer = network.loop.scheduleTimer(at: lastActivity + limit) { self.idleTimerFired(limit) }
     }
 
     private func idleTimerFired(_ limit: Duration) {
         idleTimer = nil
-        if awaitedByteCount > 1 {
+        if receiveLowWaterMark > 1 {
             // Bytes below the low-water mark may have arrived without an event, and they count as activity.
             isReadable = true
             readAll()
@@ -198,7 +198,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         guard !isClosed else { return }
         let deadline = lastActivity + limit
         guard deadline > network.loop.now else { return finish(.idle) }
-        idleTimer = network.loop.arm(at: deadline) { self.idleTimerFired(limit) }
+        idleTimer = network.loop.scheduleTimer(at: deadline) { self.idleTimerFired(limit) }
     }
 
     // MARK: Closing
@@ -206,15 +206,15 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     func close(discarding: Bool) {
         switch phase {
         case .closed: return
-        case .connecting, .shakingHands: finish(.closedLocally)
+        case .connecting, .handshaking: finish(.closedLocally)
         case .open, .finishing:
             if discarding || queue.isEmpty { return finish(.closedLocally) }
             guard isOpen else { return }
             phase = .finishing
-            lingerTimer = network.loop.arm(at: network.loop.now + Self.lingerLimit) {
+            lingerTimer = network.loop.scheduleTimer(at: network.loop.now + Self.lingerTimeout) {
                 self.finish(.closedLocally)
             }
-            planFlush()
+            scheduleFlush()
         }
     }
 
@@ -224,21 +224,21 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         guard !isClosed else { return }
         if case .connecting(let attempt) = phase { attempt.end(on: network.loop) }
         recordAddressFailure()
-        if case .closedLocally = reason { tls?.sayGoodbye() }
+        if case .closedLocally = reason { tls?.sendCloseNotify() }
         phase = .closed
-        letGo()
+        releaseResources()
         guard let handler else { return }
         self.handler = nil
-        tellClosed(handler, reason)
+        notifyClosed(handler, reason)
     }
 
-    private func tellClosed(_ handler: any ConnectionHandler, _ reason: CloseReason) {
+    private func notifyClosed(_ handler: any ConnectionHandler, _ reason: CloseReason) {
         network.loop.atEndOfTurn { handler.closed(self, reason) }
     }
 
-    func letGo() {
+    func releaseResources() {
         for timer in [idleTimer, lingerTimer, handshakeTimer] {
-            if let timer { network.loop.disarm(timer) }
+            if let timer { network.loop.cancelTimer(timer) }
         }
         idleTimer = nil
         lingerTimer = nil

@@ -11,13 +11,13 @@ internal import Synchronization
 /// If the process runs out of descriptors, epoll would report a pending connection forever. The listener therefore
 /// keeps a spare descriptor. It releases the spare, accepts and closes the connection, and then reopens the spare.
 final class TCPListener: Listener, @unchecked Sendable {
-    // SAFETY: `port`, `options`, `home` and the closures never change; the rest is used on `home` only, after
+    // SAFETY: `port`, `options`, `acceptorLoop` and the closures never change; the rest is used on `acceptorLoop` only, after
     // `init`.
 
     /// The maximum number of connections accepted before the listener yields to other work.
     private static let acceptsPerTurnMax = 64
     /// How long the listener backs off if it can neither accept nor reject a connection.
-    private static let rest = Duration.milliseconds(100)
+    private static let acceptBackoff = Duration.milliseconds(100)
     /// The minimum interval between two error reports.
     private static let reportInterval = Duration.seconds(10)
 
@@ -25,60 +25,60 @@ final class TCPListener: Listener, @unchecked Sendable {
 
     let port: UInt16
     private let options: SocketOptions
-    private let home: EpollLoop
+    private let acceptorLoop: EpollLoop
     private let adopt: Adopt
-    private let report: @Sendable (TransportTrouble) -> Void
-    private var doors: [Door]
-    private var reserve: OwnedDescriptor?
+    private let report: @Sendable (ListenerProblem) -> Void
+    private var listeningSockets: [ListeningSocket]
+    private var spareDescriptor: OwnedDescriptor?
     private var isOpen = true
-    private var refused = 0
+    private var rejectedCount = 0
     private var nextReport = Instant.zero
 
     init(
-        _ sockets: [BoundSocket], port: UInt16, options: SocketOptions, on home: EpollLoop,
-        report: @escaping @Sendable (TransportTrouble) -> Void, adopt: @escaping Adopt
+        _ sockets: [BoundSocket], port: UInt16, options: SocketOptions, on acceptorLoop: EpollLoop,
+        report: @escaping @Sendable (ListenerProblem) -> Void, adopt: @escaping Adopt
     ) {
         self.port = port
         self.options = options
-        self.home = home
+        self.acceptorLoop = acceptorLoop
         self.adopt = adopt
         self.report = report
-        doors = []
-        reserve = Self.takeReserve()
-        doors = sockets.map { Door($0, of: self) }
-        home.post { self.open() }
+        listeningSockets = []
+        spareDescriptor = Self.openSpareDescriptor()
+        listeningSockets = sockets.map { ListeningSocket($0, of: self) }
+        acceptorLoop.post { self.open() }
     }
 
-    private static func takeReserve() -> OwnedDescriptor? {
+    private static func openSpareDescriptor() -> OwnedDescriptor? {
         let raw = unsafe martlet_open("/dev/null", O_RDONLY, 0)
         return raw >= 0 ? OwnedDescriptor(adopting: raw) : nil
     }
 
     private func open() {
         guard isOpen else { return }
-        for door in doors {
+        for listening in listeningSockets {
             do throws(Errno) {
-                door.watch = try home.watchReading(door.socket.raw, door)
+                listening.watch = try acceptorLoop.watchReading(listening.socket.raw, listening)
             } catch {
                 report(.acceptFailed(port: port, reason: error.reason))
             }
         }
     }
 
-    func close() { home.post { self.shut() } }
+    func close() { acceptorLoop.post { self.closeSockets() } }
 
-    private func shut() {
+    private func closeSockets() {
         isOpen = false
-        for door in doors { if let watch = door.watch { home.unwatch(watch) } }
-        doors = []
-        reserve = nil
+        for listening in listeningSockets { if let watch = listening.watch { acceptorLoop.unwatch(watch) } }
+        listeningSockets = []
+        spareDescriptor = nil
     }
 
     /// One listening socket.
-    final class Door: EventSource {
+    final class ListeningSocket: EventSource {
         let socket: BoundSocket
         unowned let listener: TCPListener
-        var watch: Watch?
+        var watch: EventRegistration?
 
         init(_ socket: BoundSocket, of listener: TCPListener) {
             self.socket = socket
@@ -94,85 +94,85 @@ final class TCPListener: Listener, @unchecked Sendable {
 
     private func loopStopped() {
         isOpen = false
-        reserve = nil
+        spareDescriptor = nil
     }
 
     // MARK: Accepting
 
-    private func acceptWaiting(at door: Door) {
+    private func acceptWaiting(at listening: ListeningSocket) {
         for _ in 0..<Self.acceptsPerTurnMax {
             guard isOpen else { return }
             do throws(Errno) {
-                if let accepted = try accept(at: door) { adopt(accepted) } else { noteRefusal() }
+                if let accepted = try accept(at: listening) { adopt(accepted) } else { recordRejection() }
             } catch {
                 if error.wouldBlock { return }
-                guard goOn(after: error, at: door) else { return pause(door) }
+                guard canContinue(after: error, at: listening) else { return pause(listening) }
             }
         }
     }
 
     /// Accepts one connection. Returns nil if it closed the connection because descriptors are scarce.
-    private func accept(at door: Door) throws(Errno) -> AcceptedSocket? {
+    private func accept(at listening: ListeningSocket) throws(Errno) -> AcceptedSocket? {
         var address = SocketAddress()
-        let raw = unsafe martlet_accept(door.socket.raw, &address.storage, &address.length)
+        let raw = unsafe martlet_accept(listening.socket.raw, &address.storage, &address.length)
         let descriptor = try OwnedDescriptor(opening: raw)
         guard hasDescriptorsLeft else { return nil }
         return AcceptedSocket(descriptor, from: address)
     }
 
     private var hasDescriptorsLeft: Bool {
-        guard let threshold = options.refusesFrom else { return true }
-        let supply = Descriptors.supplyByPresentLimit
+        guard let threshold = options.rejectionThreshold else { return true }
+        let supply = FileDescriptorCounter.supplyByPresentLimit
         return supply < threshold
-            || (supply < .noneForConnections && options.usesDescriptorReserve?() == true)
+            || (supply < .rejectingAllConnections && options.usesDescriptorReserve?() == true)
     }
 
-    private func noteRefusal() {
+    private func recordRejection() {
         options.connectionRejected?()
-        refused += 1
-        reportNowAndThen { .outOfDescriptors(port: port, refused: refused) }
+        rejectedCount += 1
+        reportRateLimited { .outOfDescriptors(port: port, rejectedCount: rejectedCount) }
     }
 
     /// Whether accepting can go on after an error.
-    private func goOn(after error: Errno, at door: Door) -> Bool {
+    private func canContinue(after error: Errno, at listening: ListeningSocket) -> Bool {
         switch error.code {
         case ECONNABORTED, EPROTO, ENETDOWN, ENETUNREACH, EHOSTDOWN, EHOSTUNREACH, EPERM:
             // These errors affect only that one connection, which the peer or the network aborted.
             return true
         case EMFILE, ENFILE:
-            guard reserve != nil else { return false }
-            reserve = nil
-            let raw = martlet_accept(door.socket.raw, nil, nil)
+            guard spareDescriptor != nil else { return false }
+            spareDescriptor = nil
+            let raw = martlet_accept(listening.socket.raw, nil, nil)
             if raw >= 0 { _ = OwnedDescriptor(adopting: raw) }
-            reserve = Self.takeReserve()
-            noteRefusal()
-            return reserve != nil
+            spareDescriptor = Self.openSpareDescriptor()
+            recordRejection()
+            return spareDescriptor != nil
         default:
-            reportNowAndThen { .acceptFailed(port: port, reason: error.reason) }
+            reportRateLimited { .acceptFailed(port: port, reason: error.reason) }
             return false
         }
     }
 
-    private func reportNowAndThen(_ trouble: () -> TransportTrouble) {
-        guard home.now >= nextReport else { return }
-        nextReport = home.now + Self.reportInterval
-        report(trouble())
-        refused = 0
+    private func reportRateLimited(_ problem: () -> ListenerProblem) {
+        guard acceptorLoop.now >= nextReport else { return }
+        nextReport = acceptorLoop.now + Self.reportInterval
+        report(problem())
+        rejectedCount = 0
     }
 
-    private func pause(_ door: Door) {
-        setReading(false, door)
-        home.arm(at: home.now + Self.rest) { [weak self] in
+    private func pause(_ listening: ListeningSocket) {
+        setReading(false, listening)
+        acceptorLoop.scheduleTimer(at: acceptorLoop.now + Self.acceptBackoff) { [weak self] in
             guard let self, isOpen else { return }
-            if reserve == nil { reserve = Self.takeReserve() }
-            setReading(true, door)
+            if spareDescriptor == nil { spareDescriptor = Self.openSpareDescriptor() }
+            setReading(true, listening)
         }
     }
 
-    private func setReading(_ isReading: Bool, _ door: Door) {
-        guard let watch = door.watch else { return }
+    private func setReading(_ isReading: Bool, _ listening: ListeningSocket) {
+        guard let watch = listening.watch else { return }
         do throws(Errno) {
-            try home.setReading(isReading, watch, of: door.socket.raw)
+            try acceptorLoop.setReading(isReading, watch, of: listening.socket.raw)
         } catch {
             report(.acceptFailed(port: port, reason: error.reason))
         }

@@ -29,43 +29,43 @@ final class TLSStream: @unchecked Sendable {
     private(set) var peerSubject: String?
 
     /// Creates a session. Returns nil if OpenSSL cannot allocate it.
-    init?(_ loaded: LoadedTLS, _ role: Role, socket: Int32) {
-        let made: OpaquePointer?
+    init?(_ loaded: TLSConfigSnapshot, _ role: Role, socket: Int32) {
+        let handle: OpaquePointer?
         switch role {
         case .server:
-            let asks =
+            let clientAuthMode =
                 switch loaded.settings.clientCertificate {
                 case .none: CTLS_ASKS_NOT
                 case .requested: CTLS_ASKS
                 case .required: CTLS_INSISTS
                 }
-            unsafe made = unsafe ctls_serve(loaded.context, socket, Int32(asks))
+            unsafe handle = unsafe ctls_serve(loaded.context, socket, Int32(clientAuthMode))
             isServer = true
         case .client(let host):
-            let isAddress = InternetAddress.isInDigits(host)
-            unsafe made = unsafe ctls_call(
+            let isAddress = InternetAddress.isNumericAddress(host)
+            unsafe handle = unsafe ctls_call(
                 loaded.context, socket, host, isAddress ? 1 : 0,
                 loaded.settings.checksHostNames ? 1 : 0)
             isServer = false
         }
-        guard let made = unsafe made else { return nil }
-        unsafe stream = made
+        guard let handle = unsafe handle else { return nil }
+        unsafe stream = handle
     }
 
     deinit { unsafe ctls_free_stream(stream) }
 
     /// The outcome of an OpenSSL call, including the readiness that the next call must wait for.
-    enum Next: Equatable {
-        case goOn
+    enum Status: Equatable {
+        case proceed
         case waitToRead
         case waitToWrite
         case ended
         case failed(NetworkError)
     }
 
-    func shakeHands(with peer: String) -> Next {
+    func continueHandshake(with peer: String) -> Status {
         let next = next(after: unsafe ctls_shake_hands(stream), "TLS handshake with", peer)
-        if next == .goOn { peerSubject = unsafe Self.text(ctls_peer_subject(stream)) }
+        if next == .proceed { peerSubject = unsafe Self.text(ctls_peer_subject(stream)) }
         return next
     }
 
@@ -73,7 +73,7 @@ final class TLSStream: @unchecked Sendable {
     @unsafe
     func read(
         _ parts: UnsafePointer<iovec>, _ count: Int32, from peer: String
-    ) -> (count: Int, next: Next) {
+    ) -> (count: Int, next: Status) {
         let step = unsafe ctls_read(stream, parts, count)
         return (Int(step.count), next(after: step, "receive", peer))
     }
@@ -85,12 +85,12 @@ final class TLSStream: @unchecked Sendable {
     func write(
         _ parts: UnsafePointer<iovec>, _ count: Int, scratch: UnsafeMutableRawPointer?,
         to peer: String
-    ) -> (count: Int, next: Next) {
+    ) -> (count: Int, next: Status) {
         let step = unsafe ctls_write(stream, parts, Int32(count), Self.writeMax, scratch)
         return (Int(step.count), next(after: step, "send", peer))
     }
 
-    func sayGoodbye() { unsafe ctls_say_goodbye(stream) }
+    func sendCloseNotify() { unsafe ctls_say_goodbye(stream) }
 
     /// Converts a C string allocated by the TLS wrapper to a `String`, and frees it.
     @unsafe
@@ -102,9 +102,9 @@ final class TLSStream: @unchecked Sendable {
 
     // MARK: Errors
 
-    private func next(after step: ctls_step, _ operation: String, _ peer: String) -> Next {
+    private func next(after step: ctls_step, _ operation: String, _ peer: String) -> Status {
         switch UInt32(step.state) {
-        case CTLS_GOES_ON.rawValue: return .goOn
+        case CTLS_GOES_ON.rawValue: return .proceed
         case CTLS_WANTS_READ.rawValue: return .waitToRead
         case CTLS_WANTS_WRITE.rawValue: return .waitToWrite
         case CTLS_ENDED.rawValue: return .ended
@@ -112,16 +112,16 @@ final class TLSStream: @unchecked Sendable {
             return .failed(NetworkError(Errno(step.error), operation: operation, address: peer))
         default:
             return .failed(
-                NetworkError(.insecure, operation: operation, address: peer, reason: refusal()))
+                NetworkError(.insecure, operation: operation, address: peer, reason: failureMessage()))
         }
     }
 
     /// Returns a message that describes the TLS failure and its remedy.
-    private func refusal() -> String {
-        var words = [CChar](repeating: 0, count: 256)
+    private func failureMessage() -> String {
+        var errorText = [CChar](repeating: 0, count: 256)
         var cause = CTLS_CAUSE_OTHER
         // SAFETY: OpenSSL null-terminates the text within the buffer.
-        let text = unsafe words.withUnsafeMutableBufferPointer { buffer in
+        let text = unsafe errorText.withUnsafeMutableBufferPointer { buffer in
             cause = ctls_cause(
                 UInt32(unsafe ctls_refusal(stream, buffer.baseAddress, buffer.count)))
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""

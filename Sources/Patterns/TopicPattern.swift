@@ -6,7 +6,7 @@ public enum PatternError: Error, Equatable {
     /// The pattern is not valid RE2 syntax or needs too much memory. The payload is RE2's error message.
     case invalid(String)
     /// Matching the pattern against all topic names would take too long.
-    case tooCostly
+    case tooExpensive
 }
 
 extension PatternError: CustomStringConvertible {
@@ -14,8 +14,8 @@ extension PatternError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .tooLong(let limit): "the pattern is longer than \(limit) bytes"
-        case .invalid(let words): words
-        case .tooCostly: "matching the pattern against all topics would take too long"
+        case .invalid(let message): message
+        case .tooExpensive: "matching the pattern against all topics would take too long"
         }
     }
 }
@@ -39,19 +39,19 @@ extension PatternError: CustomStringConvertible {
         guard text.utf8.count <= lengthMax else { throw .tooLong(limit: lengthMax) }
         var text = text
         // SAFETY: RE2 copies the pattern before it returns, and never returns null.
-        let made = text.withUTF8 { bytes in
+        let handle = text.withUTF8 { bytes in
             unsafe bytes.withMemoryRebound(to: CChar.self) {
                 unsafe cre2_make($0.baseAddress, $0.count, memoryMax, 0)
             }
         }
-        guard let made = unsafe made else { preconditionFailure("RE2 returned a null pattern") }
+        guard let handle = unsafe handle else { preconditionFailure("RE2 returned a null pattern") }
         // SAFETY: the error string belongs to the pattern, and is copied before the pattern is freed.
-        if let words = unsafe cre2_error(made) {
-            let fault = PatternError.invalid(unsafe String(cString: words))
-            unsafe cre2_free(made)
+        if let message = unsafe cre2_error(handle) {
+            let fault = PatternError.invalid(unsafe String(cString: message))
+            unsafe cre2_free(handle)
             throw fault
         }
-        return unsafe TopicPattern(compiled: made)
+        return unsafe TopicPattern(compiled: handle)
     }
 
     // SAFETY: this value is the pointer's only owner.
@@ -67,12 +67,12 @@ extension PatternError: CustomStringConvertible {
         }
     }
 
-    /// Returns the matching names in their original order. Throws `tooCostly` if the estimated work exceeds the limit.
+    /// Returns the matching names in their original order. Throws `tooExpensive` if the estimated work exceeds the limit.
     public borrowing func matching(_ names: [String]) throws(PatternError) -> [String] {
         // SAFETY: `self` is borrowed, so the pointer is valid.
         let size = Int(unsafe cre2_size(compiled))
         let bytes = names.reduce(0) { $0 + $1.utf8.count }
-        guard size <= Self.workMax / max(bytes, 1) else { throw .tooCostly }
+        guard size <= Self.workMax / max(bytes, 1) else { throw .tooExpensive }
         return names.filter { matches($0) }
     }
 }

@@ -10,10 +10,10 @@ public struct ChildProcess: Hashable, Sendable {
     /// Spawns the executable at `path`. The first element of `arguments` is `argv[0]`.
     public init(path: String, arguments: [String]) throws(Errno) {
         // SAFETY: the string copies outlive the system call, and the array is null-terminated.
-        var words: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
-        unsafe words.append(nil)
-        defer { unsafe words.forEach { unsafe free($0) } }
-        id = try Errno.check(unsafe martlet_spawn(path, words))
+        var argv: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
+        unsafe argv.append(nil)
+        defer { unsafe argv.forEach { unsafe free($0) } }
+        id = try Errno.check(unsafe martlet_spawn(path, argv))
     }
 
     /// Blocks until the child exits. Returns its exit code, or 128 plus the number of the signal that killed it. Call

@@ -13,7 +13,7 @@ internal import Synchronization
 /// **Loops in a team run each other's tasks.** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
 /// that task on its own thread while acting as the target loop. This is cheaper than switching between two threads. If
 /// the sender has more work, it wakes the target and both loops run in parallel.
-public final class EpollLoop: Loop, @unchecked Sendable {
+public final class EpollLoop: EventLoop, @unchecked Sendable {
     // SAFETY: only the thread that holds the `turn` lock accesses the mutable state below (asserted by
     // `preconditionOnLoop`). The exceptions are `mailbox`, `owner` and `thread`, which have their own synchronization.
 
@@ -26,8 +26,8 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     private let isInTeam: Bool
     /// Held by the thread that runs an iteration, and released while the loop sleeps.
     private let turn = Mutex<Void>(())
-    private let mailbox = Mailbox()
-    private let bell: Int32
+    private let mailbox = EventLoopTaskQueue()
+    private let wakeupDescriptor: Int32
     private let epoll: Int32
     /// The ID of the thread that runs the current iteration, or 0 between iterations.
     private let owner = Atomic<UInt>(0)
@@ -35,20 +35,20 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     private var poller: Poller
     private var timers = TimerHeap()
-    private var letters: [Mailbox.Letter] = []
-    private var endOfTurn: [Work] = []
-    private var endOfTurnRound: [Work] = []
+    private var tasks: [EventLoopTaskQueue.PostedTask] = []
+    private var endOfTurn: [LoopTask] = []
+    private var endOfTurnRound: [LoopTask] = []
     private var isStopping = false
     /// Sleeping loops that this loop has posted tasks to but not yet woken, and the time of the first such post.
-    private var called: [EpollLoop] = []
-    private var calledSince = Instant.zero
+    private var pendingWakeups: [EpollLoop] = []
+    private var pendingWakeupsSince = Instant.zero
     /// The maximum time by which this loop delays those wakeups while it posts more tasks.
-    private static let callMax = Duration.microseconds(100)
+    private static let wakeupDelayMax = Duration.microseconds(100)
     /// The maximum number of times per iteration that this loop runs other loops' tasks and handles the replies before
     /// it polls for events again.
     private static let helpRoundsMax = 8
-    /// The loops from `called` that are being processed.
-    private var beingCalled: [EpollLoop] = []
+    /// The loops from `pendingWakeups` that are being processed.
+    private var wakeupsInProgress: [EpollLoop] = []
     /// The time at which the sleeping thread wakes up if no event arrives.
     private var sleepsUntil = Instant.zero
 
@@ -64,7 +64,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         self.name = name
         self.isInTeam = isInTeam
         let poller = try Poller()
-        bell = poller.bellDescriptor
+        wakeupDescriptor = poller.wakeupDescriptor
         epoll = poller.descriptor
         self.poller = poller
         now = SystemClock.monotonic()
@@ -95,7 +95,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     }
 
     private func run() {
-        var arrived = ArrivedEvents()
+        var arrived = EpollEventBuffer()
         var length: Int64? = 0
         while let nanoseconds = length {
             arrived.wait(on: epoll, nanoseconds: nanoseconds)
@@ -103,18 +103,18 @@ public final class EpollLoop: Loop, @unchecked Sendable {
                 enter()
                 defer { leave() }
                 runTurn(arrived)
-                return isStopping ? nil : sleepLength()
+                return isStopping ? nil : pollTimeout()
             }
         }
         turn.withLock { _ in
             enter()
             defer { leave() }
             for source in poller.takeSources() { source.loopStopped() }
-            wakeCalled()
+            flushWakeups()
             timers.removeAll()
             endOfTurn = []
-            mailbox.take(into: &letters)
-            letters = []
+            mailbox.take(into: &tasks)
+            tasks = []
         }
     }
 
@@ -132,15 +132,15 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     // MARK: Loop iteration
 
-    private func runTurn(_ arrived: borrowing ArrivedEvents) {
+    private func runTurn(_ arrived: borrowing EpollEventBuffer) {
         readClocks()
         for index in 0..<arrived.count {
             guard let (source, readiness) = poller.watcher(of: arrived[index]) else { continue }
             source.ready(readiness)
-            if !isInTeam || index + 1 < arrived.count { wakeCalled() }
+            if !isInTeam || index + 1 < arrived.count { flushWakeups() }
         }
         runWork()
-        seeToCalled()
+        processPendingWakeups()
     }
 
     private func readClocks() {
@@ -150,16 +150,16 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     /// Runs the tasks posted so far, then the expired timers, then the end-of-turn tasks.
     private func runWork() {
-        mailbox.take(into: &letters)
-        for letter in letters {
-            letter()
-            wakeCalledInTime()
+        mailbox.take(into: &tasks)
+        for task in tasks {
+            task()
+            flushOverdueWakeups()
         }
-        letters.removeAll(keepingCapacity: true)
+        tasks.removeAll(keepingCapacity: true)
         let mark = timers.mark
         while let work = timers.popDue(at: now, before: mark) {
             work()
-            wakeCalledInTime()
+            flushOverdueWakeups()
         }
         runEndOfTurn()
     }
@@ -168,24 +168,24 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     /// Runs the tasks that this loop posted to sleeping loops and handles their replies. If this loop has other work,
     /// it wakes those loops instead.
-    private func seeToCalled() {
-        guard !called.isEmpty else { return }
+    private func processPendingWakeups() {
+        guard !pendingWakeups.isEmpty else { return }
         var rounds = isInTeam && !poller.hasEvents ? Self.helpRoundsMax : 0
-        while rounds > 0, !called.isEmpty, endOfTurn.isEmpty, mailbox.isEmpty {
+        while rounds > 0, !pendingWakeups.isEmpty, endOfTurn.isEmpty, mailbox.isEmpty {
             rounds -= 1
-            swap(&called, &beingCalled)
-            for loop in beingCalled {
-                if !loop.acceptHelp(of: self), loop.mailbox.call() { loop.wake() }
+            swap(&pendingWakeups, &wakeupsInProgress)
+            for loop in wakeupsInProgress {
+                if !loop.runTasks(onThreadOf: self), loop.mailbox.claimWakeup() { loop.wake() }
             }
-            beingCalled.removeAll(keepingCapacity: true)
+            wakeupsInProgress.removeAll(keepingCapacity: true)
             if !mailbox.isEmpty { runWork() }
         }
-        wakeCalled()
+        flushWakeups()
     }
 
     /// Runs this loop's pending tasks on the thread of `helper` while this loop's own thread stays asleep. Returns
     /// false if this loop is already running, is stopping or is not in a team.
-    private func acceptHelp(of helper: EpollLoop) -> Bool {
+    private func runTasks(onThreadOf helper: EpollLoop) -> Bool {
         guard isInTeam else { return false }
         return turn.withLockIfAvailable { _ in
             guard !isStopping else { return false }
@@ -193,10 +193,10 @@ public final class EpollLoop: Loop, @unchecked Sendable {
             enter()
             readClocks()
             runWork()
-            wakeCalled()
+            flushWakeups()
             // Wake the loop's own thread if there is work or a deadline that it would otherwise sleep through.
             if isStopping || !endOfTurn.isEmpty || nextDeadline < sleepsUntil
-                || !mailbox.fallAsleep()
+                || !mailbox.prepareToSleep()
             {
                 wake()
             }
@@ -207,24 +207,24 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     }
 
     /// Wakes the sleeping loops that this loop has posted tasks to.
-    private func wakeCalled() {
-        guard !called.isEmpty else { return }
-        for loop in called where loop.mailbox.call() { loop.wake() }
-        called.removeAll(keepingCapacity: true)
+    private func flushWakeups() {
+        guard !pendingWakeups.isEmpty else { return }
+        for loop in pendingWakeups where loop.mailbox.claimWakeup() { loop.wake() }
+        pendingWakeups.removeAll(keepingCapacity: true)
     }
 
-    /// Calls `wakeCalled` if the wakeups have been delayed for longer than `callMax`.
-    private func wakeCalledInTime() {
-        if !called.isEmpty, SystemClock.monotonic() - calledSince > Self.callMax { wakeCalled() }
+    /// Calls `flushWakeups` if the wakeups have been delayed for longer than `wakeupDelayMax`.
+    private func flushOverdueWakeups() {
+        if !pendingWakeups.isEmpty, SystemClock.monotonic() - pendingWakeupsSince > Self.wakeupDelayMax { flushWakeups() }
     }
 
     // The eventfd counter has 64 bits, so signaling it cannot fail while the loop exists.
-    private func wake() { _ = martlet_eventfd_signal(bell) }
+    private func wake() { _ = martlet_eventfd_signal(wakeupDescriptor) }
 
     private var nextDeadline: Instant { timers.earliest ?? .distantFuture }
 
     /// Returns the epoll timeout in nanoseconds: 0 if work is pending, and negative if no timer is scheduled.
-    private func sleepLength() -> Int64 {
+    private func pollTimeout() -> Int64 {
         guard endOfTurn.isEmpty else { return 0 }
         var length: Int64 = -1
         sleepsUntil = nextDeadline
@@ -232,7 +232,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
             length = max(0, (sleepsUntil - SystemClock.monotonic()).inNanoseconds)
             if length == 0 { return 0 }
         }
-        return mailbox.fallAsleep() ? length : 0
+        return mailbox.prepareToSleep() ? length : 0
     }
 
     private func runEndOfTurn() {
@@ -241,7 +241,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
             swap(&endOfTurn, &endOfTurnRound)
             for work in endOfTurnRound {
                 work()
-                wakeCalledInTime()
+                flushOverdueWakeups()
             }
             endOfTurnRound.removeAll(keepingCapacity: true)
             rounds += 1
@@ -253,20 +253,20 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     public var isCurrent: Bool { owner.load(ordering: .relaxed) == SystemThread.currentID }
 
     public func post(_ work: @escaping @Sendable () -> Void) {
-        let letter = Mailbox.Letter(work)
+        let task = EventLoopTaskQueue.PostedTask(work)
         if Self.current === self {
             // No wakeup is needed, because the loop checks its mailbox before it sleeps.
-            _ = mailbox.putQuietly(letter)
-        } else if mailbox.put(letter) {
+            _ = mailbox.enqueueWithoutWakeup(task)
+        } else if mailbox.enqueue(task) {
             wake()
         }
     }
 
-    public func postGathered(_ work: @escaping @Sendable () -> Void) {
+    public func postCoalesced(_ work: @escaping @Sendable () -> Void) {
         guard let sender = Self.current, sender !== self else { return post(work) }
-        guard mailbox.putQuietly(Mailbox.Letter(work)), sender.called.last !== self else { return }
-        if sender.called.isEmpty { sender.calledSince = SystemClock.monotonic() }
-        sender.called.append(self)
+        guard mailbox.enqueueWithoutWakeup(EventLoopTaskQueue.PostedTask(work)), sender.pendingWakeups.last !== self else { return }
+        if sender.pendingWakeups.isEmpty { sender.pendingWakeupsSince = SystemClock.monotonic() }
+        sender.pendingWakeups.append(self)
     }
 
     /// The loop that the calling thread is currently running, if any.
@@ -277,19 +277,19 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     }
 
     @discardableResult
-    public func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
+    public func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         preconditionOnLoop()
         return timers.arm(at: deadline, work)
     }
 
-    public func disarm(_ timer: TimerID) {
+    public func cancelTimer(_ timer: TimerID) {
         preconditionOnLoop()
         timers.disarm(timer)
     }
 
     public func atEndOfTurn(_ work: @escaping () -> Void) {
         preconditionOnLoop()
-        endOfTurn.append(Work(work))
+        endOfTurn.append(LoopTask(work))
     }
 
     // MARK: Descriptors
@@ -298,7 +298,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     /// call would block. Must be called on the loop.
     public func watch(
         _ descriptor: Int32, _ source: any EventSource
-    ) throws(Errno) -> Watch {
+    ) throws(Errno) -> EventRegistration {
         preconditionOnLoop()
         let events =
             UInt32(MARTLET_READABLE | MARTLET_WRITABLE | MARTLET_PEER_ENDED)
@@ -309,14 +309,14 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     /// Registers a descriptor for level-triggered read events. Must be called on the loop.
     public func watchReading(
         _ descriptor: Int32, _ source: any EventSource
-    ) throws(Errno) -> Watch {
+    ) throws(Errno) -> EventRegistration {
         preconditionOnLoop()
         return try poller.watch(descriptor, UInt32(MARTLET_READABLE), source)
     }
 
     /// Pauses or resumes a registration created by `watchReading`. Must be called on the loop.
     public func setReading(
-        _ isReading: Bool, _ watch: Watch, of descriptor: Int32
+        _ isReading: Bool, _ watch: EventRegistration, of descriptor: Int32
     ) throws(Errno) {
         preconditionOnLoop()
         try poller.change(
@@ -325,13 +325,13 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     /// Cancels the registration of a descriptor that is about to be closed. Closing it removes it from epoll. Must be
     /// called on the loop.
-    public func unwatch(_ watch: Watch) {
+    public func unwatch(_ watch: EventRegistration) {
         preconditionOnLoop()
         poller.unwatch(watch)
     }
 
     /// Cancels the registration of a descriptor that stays open. Must be called on the loop.
-    public func unwatch(_ watch: Watch, of descriptor: Int32) {
+    public func unwatch(_ watch: EventRegistration, of descriptor: Int32) {
         preconditionOnLoop()
         poller.unwatch(watch, of: descriptor)
     }

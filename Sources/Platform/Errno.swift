@@ -18,16 +18,16 @@ public struct Errno: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// Returns the result of a `CPlatform` call, or throws if the result is negative (a negated `errno`).
     @discardableResult
-    public static func check(_ answer: Int64) throws(Errno) -> Int {
-        guard answer >= 0 else { throw Errno(Int32(truncatingIfNeeded: -answer)) }
-        return Int(answer)
+    public static func check(_ result: Int64) throws(Errno) -> Int {
+        guard result >= 0 else { throw Errno(Int32(truncatingIfNeeded: -result)) }
+        return Int(result)
     }
 
     /// Returns the result of a `CPlatform` call, or throws if the result is negative (a negated `errno`).
     @discardableResult
-    public static func check(_ answer: Int32) throws(Errno) -> Int32 {
-        guard answer >= 0 else { throw Errno(-answer) }
-        return answer
+    public static func check(_ result: Int32) throws(Errno) -> Int32 {
+        guard result >= 0 else { throw Errno(-result) }
+        return result
     }
 
     /// Whether a non-blocking call failed because it would have blocked.
@@ -56,13 +56,13 @@ extension FileError {
 /// Returns the result of a `CPlatform` file call, or throws an error that names the operation and the path.
 @discardableResult
 func checked(
-    _ answer: Int64, _ operation: String, _ path: @autoclosure () -> String
+    _ result: Int64, _ operation: String, _ path: @autoclosure () -> String
 ) throws(FileError) -> Int {
-    guard answer >= 0 else {
+    guard result >= 0 else {
         throw FileError(
-            Errno(Int32(truncatingIfNeeded: -answer)), operation: operation, path: path())
+            Errno(Int32(truncatingIfNeeded: -result)), operation: operation, path: path())
     }
-    return Int(answer)
+    return Int(result)
 }
 
 /// Returns the file error for the `errno` that the preceding C call set.

@@ -33,7 +33,7 @@ public protocol EventSource: AnyObject {
 }
 
 /// A handle for a descriptor's registration with an event loop.
-public struct Watch: Hashable, Sendable {
+public struct EventRegistration: Hashable, Sendable {
     let slot: Int
     let generation: UInt32
     var token: UInt64 { UInt64(generation) << 32 | UInt64(slot) }

@@ -4,7 +4,7 @@ internal import Glibc
 /// Access to the current process, for the executables and the process metrics.
 public enum HostProcess {
     /// The resource usage that the `process_…` metrics report.
-    public struct Facts: Hashable, Sendable {
+    public struct ResourceUsage: Hashable, Sendable {
         /// The resident set size in bytes.
         public var residentBytes: Int64
         /// The user and system CPU time used since the process started.
@@ -14,8 +14,8 @@ public enum HostProcess {
     }
 
     /// Reads the resource usage from the kernel. This takes tens of microseconds, so avoid it on a hot path.
-    public static func facts() throws(Errno) -> Facts {
-        Facts(
+    public static func resourceUsage() throws(Errno) -> ResourceUsage {
+        ResourceUsage(
             residentBytes: Int64(try Errno.check(martlet_resident_bytes())),
             cpuTime: .nanoseconds(Int64(try Errno.check(martlet_cpu_nanoseconds()))),
             openDescriptors: try Errno.check(martlet_open_descriptor_count()),
@@ -49,7 +49,7 @@ public enum HostProcess {
 
     /// Makes the allocator reserve 256 MiB of address space, using huge pages if available. This suits long-running,
     /// single-threaded computations. Only pages that are used consume memory.
-    public static func growHeapAtOnce() { martlet_grow_heap_at_once(256 << 20) }
+    public static func reserveHeap() { martlet_grow_heap_at_once(256 << 20) }
 
     /// The ID of this process.
     public static var id: Int32 { getpid() }
@@ -110,12 +110,12 @@ public enum HostProcess {
 
     /// Replaces this process with another program (`exec`), keeping the process ID, streams and environment. The first
     /// element of `arguments` is `argv[0]`. This method either throws or does not return.
-    public static func become(path: String, arguments: [String]) throws(Errno) -> Never {
+    public static func exec(path: String, arguments: [String]) throws(Errno) -> Never {
         // SAFETY: the string copies outlive the system call, and the array is null-terminated.
-        var words: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
-        unsafe words.append(nil)
-        defer { unsafe words.forEach { unsafe free($0) } }
-        try Errno.check(unsafe martlet_become(path, words))
+        var argv: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
+        unsafe argv.append(nil)
+        defer { unsafe argv.forEach { unsafe free($0) } }
+        try Errno.check(unsafe martlet_become(path, argv))
         preconditionFailure("exec returned without an error")
     }
 
@@ -128,7 +128,7 @@ public enum HostProcess {
 
     /// Sets a watchdog: SIGALRM terminates the process after `seconds` unless this method is called again first. Use it
     /// in programs that must never hang.
-    public static func endAfter(seconds: UInt32) { _ = alarm(seconds) }
+    public static func setWatchdog(seconds: UInt32) { _ = alarm(seconds) }
 
     /// Writes text to standard error in one call, so that lines from different threads do not interleave. Write errors,
     /// such as a closed pipe, are ignored because they cannot be reported anywhere.

@@ -15,13 +15,13 @@ public final class LinuxDirectoryLock: DirectoryLock {
         let path = "\(directory)/.lock"
         let opened = unsafe martlet_open(path, O_RDWR | O_CREAT, 0o644)
         let raw = OwnedDescriptor(adopting: Int32(try checked(Int64(opened), "open", path)))
-        let answer = martlet_lock_file(raw.raw)
-        if answer == -EAGAIN || answer == -EACCES {
+        let result = martlet_lock_file(raw.raw)
+        if result == -EAGAIN || result == -EACCES {
             throw FileError(
                 .locked, operation: "lock", path: directory,
                 reason: "Another process uses this directory (it holds the lock on \(path))")
         }
-        try checked(Int64(answer), "lock", path)
+        try checked(Int64(result), "lock", path)
         descriptor = Mutex(consume raw)
     }
 

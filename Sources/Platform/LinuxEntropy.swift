@@ -3,17 +3,17 @@ public import Ports
 internal import Synchronization
 
 /// A source of random numbers from the kernel, fetched in batches of 64.
-public final class LinuxEntropy: Entropy {
+public final class LinuxEntropy: RandomSource {
     private static let batch = 64
-    private let stock = Mutex<[UInt64]>([])
+    private let buffered = Mutex<[UInt64]>([])
 
     public init() {}
 
     public func next() -> UInt64 {
-        stock.withLock { stock in
-            if let number = stock.popLast() { return number }
-            stock = LinuxEntropy.fetch()
-            guard let number = stock.popLast() else { preconditionFailure("the random batch is empty") }
+        buffered.withLock { buffered in
+            if let number = buffered.popLast() { return number }
+            buffered = LinuxEntropy.fetch()
+            guard let number = buffered.popLast() else { preconditionFailure("the random batch is empty") }
             return number
         }
     }

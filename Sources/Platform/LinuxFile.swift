@@ -20,10 +20,10 @@ public final class LinuxFile: File {
     /// The ID of the device that stores the file, used to attribute blocking reads to a disk.
     public let device: UInt64
     private let raw: Int32
-    private let uses = UseCount()
+    private let uses = ClosableReferenceCount()
     /// Whether ranges read from disk are tracked until a caller has verified them.
     private let isWatched = Atomic<Bool>(false)
-    private let unchecked = Mutex(UncheckedRanges())
+    private let unchecked = Mutex(UnverifiedRanges())
     /// Whether `unchecked` is non-empty. It lets the zero-copy send path skip the lock.
     private let hasUnchecked = Atomic<Bool>(false)
 
@@ -31,14 +31,14 @@ public final class LinuxFile: File {
     init(adopting raw: Int32, path: String) throws(FileError) {
         self.path = path
         self.raw = raw
-        var facts = stat()
-        guard unsafe fstat(raw, &facts) == 0 else {
+        var fileStatus = stat()
+        guard unsafe fstat(raw, &fileStatus) == 0 else {
             let error = lastError("stat", path)
             _ = Glibc.close(raw)
             throw error
         }
-        device = UInt64(facts.st_dev)
-        Descriptors.noteOpened()
+        device = UInt64(fileStatus.st_dev)
+        FileDescriptorCounter.recordOpened()
     }
 
     deinit { if !uses.isEnded { closeDescriptor() } }
@@ -47,7 +47,7 @@ public final class LinuxFile: File {
 
     /// Returns a reference that keeps the descriptor open, even after `close`, until the reference is released. Returns
     /// nil if the file is already closed.
-    public func use() -> FileUse? { beginUse() ? FileUse(self) : nil }
+    public func use() -> OpenFileReference? { beginUse() ? OpenFileReference(self) : nil }
 
     private func beginUse() -> Bool {
         if uses.begin() { return true }
@@ -81,7 +81,7 @@ public final class LinuxFile: File {
         for range in unchecked.withLock({ $0.ranges }) {
             martlet_forget_pages(raw, range.lowerBound, Int64(range.count))
         }
-        Descriptors.close(raw)
+        FileDescriptorCounter.close(raw)
     }
 
     // MARK: Reading
@@ -91,9 +91,9 @@ public final class LinuxFile: File {
     }
 
     private func sizeInUse() throws(FileError) -> Int64 {
-        var facts = stat()
-        guard unsafe fstat(raw, &facts) == 0 else { throw lastError("stat", path) }
-        return Int64(facts.st_size)
+        var fileStatus = stat()
+        guard unsafe fstat(raw, &fileStatus) == 0 else { throw lastError("stat", path) }
+        return Int64(fileStatus.st_size)
     }
 
     public func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes {
@@ -115,16 +115,16 @@ public final class LinuxFile: File {
         // A non-blocking read still starts disk I/O, and a fast disk can complete it during the call. Page cache
         // residency must therefore be checked before the read.
         if isWatched.load(ordering: .relaxed), !isCached(at: offset, count: count) {
-            noteUnchecked(from: offset, to: offset + Int64(count))
+            markUnverified(from: offset, to: offset + Int64(count))
         }
         var filled = unsafe Self.readCached(raw, base, count: count, at: offset)
         if filled.isMissing {
-            noteUnchecked(from: offset + Int64(filled.count), to: offset + Int64(count))
+            markUnverified(from: offset + Int64(filled.count), to: offset + Int64(count))
         }
         while filled.isMissing, filled.count < count {
-            let answer = unsafe martlet_pread(
+            let result = unsafe martlet_pread(
                 raw, base + filled.count, count - filled.count, offset + Int64(filled.count))
-            let got = try checked(answer, "read", path)
+            let got = try checked(result, "read", path)
             if got == 0 { break }
             filled.count += got
         }
@@ -150,7 +150,7 @@ public final class LinuxFile: File {
 
     // MARK: Unverified ranges
 
-    public func watchDisk() {
+    public func trackUnverifiedReads() {
         isWatched.store(true, ordering: .relaxed)
         martlet_read_only_what_is_asked(raw)
         martlet_leave_access_time(raw)
@@ -158,7 +158,7 @@ public final class LinuxFile: File {
 
     /// Marks a range as unverified. Call this method before the disk read, because the kernel reports pages as cached
     /// while their read is still in flight.
-    private func noteUnchecked(from start: Int64, to end: Int64) {
+    private func markUnverified(from start: Int64, to end: Int64) {
         guard isWatched.load(ordering: .relaxed) else { return }
         let page = Self.pageSize
         let pages = start / page * page..<(end + page - 1) / page * page
@@ -166,7 +166,7 @@ public final class LinuxFile: File {
         hasUnchecked.store(true, ordering: .releasing)
     }
 
-    public func noteChecked(_ range: Range<Int64>) {
+    public func markVerified(_ range: Range<Int64>) {
         guard hasUnchecked.load(ordering: .relaxed) else { return }
         unchecked.withLock { unchecked in
             unchecked.remove(range)
@@ -195,9 +195,9 @@ public final class LinuxFile: File {
     private func isCached(at offset: Int64, count: Int) -> Bool {
         if martlet_is_cached(raw, offset, Int64(count)) == 1 { return true }
         // The part of the range beyond the end of the file needs no disk I/O.
-        var facts = stat()
-        guard unsafe fstat(raw, &facts) == 0 else { return false }
-        let rest = Int64(facts.st_size) - offset
+        var fileStatus = stat()
+        guard unsafe fstat(raw, &fileStatus) == 0 else { return false }
+        let rest = Int64(fileStatus.st_size) - offset
         return rest <= 0 || rest < count && martlet_is_cached(raw, offset, rest) == 1
     }
 
@@ -236,16 +236,16 @@ public final class LinuxFile: File {
             }
             var pending = unsafe UnsafeMutableBufferPointer(rebasing: list[..<used])
             while let first = pending.baseAddress, pending.count > 0 {
-                let answer = unsafe martlet_pwritev(
+                let result = unsafe martlet_pwritev(
                     raw, first, Int32(pending.count), offset + written)
-                guard answer > 0 else {
+                guard result > 0 else {
                     // A zero-byte write without an error is treated as a full device.
-                    let code = answer == 0 ? ENOSPC : Int32(truncatingIfNeeded: -answer)
+                    let code = result == 0 ? ENOSPC : Int32(truncatingIfNeeded: -result)
                     failure = FileError(Errno(code), operation: "write", path: path)
                     return
                 }
-                written += answer
-                unsafe pending.dropFirst(bytes: Int(answer))
+                written += result
+                unsafe pending.dropFirst(bytes: Int(result))
             }
         }
         if let failure { throw failure }
@@ -264,10 +264,10 @@ public final class LinuxFile: File {
     public func preallocate(upTo size: Int64) throws(FileError) {
         guard size > 0 else { return }
         try using("preallocate") { raw throws(FileError) in
-            let answer = martlet_preallocate(raw, 0, size)
+            let result = martlet_preallocate(raw, 0, size)
             // Skip preallocation on file systems that do not support it.
-            if answer == -EOPNOTSUPP || answer == -ENOSYS { return }
-            try checked(Int64(answer), "preallocate", path)
+            if result == -EOPNOTSUPP || result == -ENOSYS { return }
+            try checked(Int64(result), "preallocate", path)
         }
     }
 
@@ -278,7 +278,7 @@ public final class LinuxFile: File {
     }
 
     /// Starts asynchronous writeback, so that the I/O of several files overlaps even if they are synced one by one.
-    func beginWritingBack() {
+    func startWriteback() {
         do throws(FileError) {
             try using("sync_file_range") { raw throws(FileError) in martlet_begin_writing_back(raw)
             }
@@ -290,7 +290,7 @@ public final class LinuxFile: File {
     // MARK: Sending
 
     func sendInUse(
-        to socket: Int32, at offset: Int64, count: Int, through pipe: inout PagePipe
+        to socket: Int32, at offset: Int64, count: Int, through pipe: inout SplicePipe
     ) throws(Errno) -> Int {
         try pipe.send(raw, at: offset, count: count, to: socket)
     }

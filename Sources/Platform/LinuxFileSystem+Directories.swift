@@ -15,11 +15,11 @@ extension LinuxFileSystem {
         for (name, kind) in try names(in: directory) {
             var isDirectory = kind == .directory
             if kind == .unknown {
-                var facts = stat()
+                var fileStatus = stat()
                 // A dangling symbolic link counts as a file.
                 isDirectory =
-                    unsafe stat("\(directory)/\(name)", &facts) == 0
-                    && facts.st_mode & S_IFMT == S_IFDIR
+                    unsafe stat("\(directory)/\(name)", &fileStatus) == 0
+                    && fileStatus.st_mode & S_IFMT == S_IFDIR
             }
             entries.append(DirectoryEntry(name: name, isDirectory: isDirectory))
         }

@@ -10,15 +10,15 @@ internal import Ports
 extension LinuxFileSystem {
     /// The bytes freed per step. One step takes about 4 ms on a disk where 1.5 GB take half a second. No cached page
     /// spans a step boundary, so data that was sent with zero-copy but not yet read by the peer stays intact.
-    private static let roomPerStep: Int64 = 8 << 20
+    private static let bytesPerStep: Int64 = 8 << 20
 
     /// Deletes a file. It frees the space in steps if the file is large, is not open elsewhere, and is on a file system
     /// mounted with `discard`.
     func removeInSteps(_ path: String) throws(FileError) {
-        var facts = stat()
-        guard unsafe lstat(path, &facts) == 0 else { throw lastError("lstat", path) }
-        let isLarge = facts.st_mode & S_IFMT == S_IFREG && facts.st_size > Self.roomPerStep
-        guard isLarge, discardsRoom(onDevice: facts.st_dev) else { return try remove(path) }
+        var fileStatus = stat()
+        guard unsafe lstat(path, &fileStatus) == 0 else { throw lastError("lstat", path) }
+        let isLarge = fileStatus.st_mode & S_IFMT == S_IFREG && fileStatus.st_size > Self.bytesPerStep
+        guard isLarge, isMountedWithDiscard(onDevice: fileStatus.st_dev) else { return try remove(path) }
         let file: OwnedDescriptor
         do throws(FileError) {
             file = OwnedDescriptor(adopting: try descriptor(path, O_RDWR))
@@ -28,9 +28,9 @@ extension LinuxFileSystem {
         }
         try remove(path)
         guard martlet_is_only_opener(file.raw) == 1 else { return }
-        var rest = Int64(facts.st_size)
+        var rest = Int64(fileStatus.st_size)
         while rest > 0 {
-            rest = (rest - 1) / Self.roomPerStep * Self.roomPerStep
+            rest = (rest - 1) / Self.bytesPerStep * Self.bytesPerStep
             // The file is already unlinked. If a step fails, the kernel frees the remainder on close.
             guard ftruncate(file.raw, Int(rest)) == 0, martlet_fsync(file.raw) == 0 else { return }
         }
@@ -38,7 +38,7 @@ extension LinuxFileSystem {
 
     /// Whether `/proc/self/mountinfo` lists the device as mounted with `discard`. Returns false if that file cannot be
     /// read.
-    private func discardsRoom(onDevice device: dev_t) -> Bool {
+    private func isMountedWithDiscard(onDevice device: dev_t) -> Bool {
         let mounts: String
         do throws(FileError) {
             mounts = try text(of: "/proc/self/mountinfo")
@@ -48,9 +48,9 @@ extension LinuxFileSystem {
         let device = UInt64(device)
         let number = "\(martlet_device_major(device)):\(martlet_device_minor(device))"
         return mounts.split(separator: "\n").contains { line in
-            let words = line.split(separator: " ")
-            guard words.count > 6, words[2] == number else { return false }
-            return words[words.count - 1].split(separator: ",").contains("discard")
+            let fields = line.split(separator: " ")
+            guard fields.count > 6, fields[2] == number else { return false }
+            return fields[fields.count - 1].split(separator: ",").contains("discard")
         }
     }
 }

@@ -38,8 +38,8 @@ extension LinuxFileSystem {
     }
 
     /// Whether the path is a regular file, which unlike a pipe can be read more than once.
-    public func isPlainFile(_ path: String) -> Bool {
-        var facts = stat()
-        return unsafe stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFREG
+    public func isRegularFile(_ path: String) -> Bool {
+        var fileStatus = stat()
+        return unsafe stat(path, &fileStatus) == 0 && fileStatus.st_mode & S_IFMT == S_IFREG
     }
 }

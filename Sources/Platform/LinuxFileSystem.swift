@@ -22,13 +22,13 @@ public final class LinuxFileSystem: FileSystem {
     }
 
     func descriptor(_ path: String, _ flags: Int32) throws(FileError) -> Int32 {
-        let answer = unsafe martlet_open(path, flags, Self.fileMode)
-        return Int32(try checked(Int64(answer), "open", path))
+        let result = unsafe martlet_open(path, flags, Self.fileMode)
+        return Int32(try checked(Int64(result), "open", path))
     }
 
     public func exists(_ path: String) -> Bool {
-        var facts = stat()
-        return unsafe stat(path, &facts) == 0
+        var fileStatus = stat()
+        return unsafe stat(path, &fileStatus) == 0
     }
 
     public func createDirectory(_ path: String, withParents: Bool) throws(FileError) {
@@ -48,8 +48,8 @@ public final class LinuxFileSystem: FileSystem {
     }
 
     func isDirectory(_ path: String) -> Bool {
-        var facts = stat()
-        return unsafe stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFDIR
+        var fileStatus = stat()
+        return unsafe stat(path, &fileStatus) == 0 && fileStatus.st_mode & S_IFMT == S_IFDIR
     }
 
     private static func parent(of path: String) -> String? {
@@ -72,27 +72,27 @@ public final class LinuxFileSystem: FileSystem {
         try checked(Int64(martlet_fsync(directory.raw)), "fsync", path)
     }
 
-    public func lastWritten(_ path: String) throws(FileError) -> Timestamp {
-        var facts = stat()
-        guard unsafe stat(path, &facts) == 0 else { throw lastError("stat", path) }
+    public func modificationTime(_ path: String) throws(FileError) -> Timestamp {
+        var fileStatus = stat()
+        guard unsafe stat(path, &fileStatus) == 0 else { throw lastError("stat", path) }
         return Timestamp(
-            Int64(facts.st_mtim.tv_sec) * 1_000 + Int64(facts.st_mtim.tv_nsec) / 1_000_000)
+            Int64(fileStatus.st_mtim.tv_sec) * 1_000 + Int64(fileStatus.st_mtim.tv_nsec) / 1_000_000)
     }
 
     public func freeBytes(at path: String) throws(FileError) -> Int64 {
-        let answer = unsafe martlet_free_bytes(path)
-        return Int64(try checked(answer, "statvfs", path))
+        let result = unsafe martlet_free_bytes(path)
+        return Int64(try checked(result, "statvfs", path))
     }
 
     public func totalBytes(at path: String) throws(FileError) -> Int64 {
-        let answer = unsafe martlet_total_bytes(path)
-        return Int64(try checked(answer, "statvfs", path))
+        let result = unsafe martlet_total_bytes(path)
+        return Int64(try checked(result, "statvfs", path))
     }
 
     public func volume(of path: String) throws(FileError) -> UInt64 {
-        var facts = stat()
-        guard unsafe stat(path, &facts) == 0 else { throw lastError("stat", path) }
-        return UInt64(facts.st_dev)
+        var fileStatus = stat()
+        guard unsafe stat(path, &fileStatus) == 0 else { throw lastError("stat", path) }
+        return UInt64(fileStatus.st_dev)
     }
 
     public func lock(_ directory: String) throws(FileError) -> any DirectoryLock {
@@ -101,5 +101,5 @@ public final class LinuxFileSystem: FileSystem {
 
     public func makeFlusher(for directory: String) -> any Flusher { LinuxFlusher(for: directory) }
 
-    public var descriptorSupply: DescriptorSupply { Descriptors.supply }
+    public var descriptorPressure: FileDescriptorPressure { FileDescriptorCounter.supply }
 }

@@ -13,14 +13,14 @@ internal import Synchronization
 /// Threads start on demand. After the flusher is deallocated, they finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {
     private let queue = Mutex(FlushQueue())
-    private let threads = WorkerPool(name: "flusher", threadsMax: FlushQueue.width)
-    private let group: SyncGroup
+    private let threads = WorkerPool(name: "flusher", threadsMax: FlushQueue.maxConcurrentSyncs)
+    private let group: FileGroupSyncer
 
     /// Creates a flusher for the files under `directory`.
-    public init(for directory: String) { group = SyncGroup(directory, threads: threads) }
+    public init(for directory: String) { group = FileGroupSyncer(directory, threads: threads) }
 
     public func sync(
-        _ files: [any File], paths: [SyncPath], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         start(turn { $0.add(files, paths: paths, on: loop, completion: completion) })
@@ -33,7 +33,7 @@ public final class LinuxFlusher: Flusher {
     public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
     /// Applies a change to the queue and returns the unit of work that can start as a result, if any.
-    private func turn(after change: (inout FlushQueue) -> Void) -> FlushQueue.Turn? {
+    private func turn(after change: (inout FlushQueue) -> Void) -> FlushQueue.SyncBatch? {
         let now = SystemClock.monotonic()
         return queue.withLock { queue in
             change(&queue)
@@ -41,10 +41,10 @@ public final class LinuxFlusher: Flusher {
         }
     }
 
-    private func start(_ first: FlushQueue.Turn?) {
+    private func start(_ first: FlushQueue.SyncBatch?) {
         guard let first else { return }
         threads.run {
-            var next: FlushQueue.Turn? = first
+            var next: FlushQueue.SyncBatch? = first
             while let ended = next {
                 self.run(ended)
                 next = self.turn { $0.end(ended) }
@@ -52,7 +52,7 @@ public final class LinuxFlusher: Flusher {
         }
     }
 
-    private func run(_ turn: FlushQueue.Turn) {
+    private func run(_ turn: FlushQueue.SyncBatch) {
         // Post the completions before ending the turn, so that a failure is delivered before the success of a later
         // sync of the same file.
         for (request, failure) in zip(turn.requests, group.sync(turn.requests)) {
@@ -60,7 +60,7 @@ public final class LinuxFlusher: Flusher {
             request.loop.post { completion(failure) }
         }
         guard let work = turn.work else { return }
-        queue.withLock { $0.workBegins() }
+        queue.withLock { $0.markSyncsComplete() }
         work()
     }
 }

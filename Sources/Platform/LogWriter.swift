@@ -17,7 +17,7 @@ public final class LogWriter: Sendable {
         var droppedCount = 0
     }
 
-    private let queue = WaitingQueue(State())
+    private let queue = ConditionMonitor(State())
     private let bytesMax: Int
     private let lineDropped: @Sendable () -> Void
 

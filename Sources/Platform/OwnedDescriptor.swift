@@ -9,20 +9,20 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
     public init(adopting raw: Int32) {
         precondition(raw >= 0, "the file descriptor must not be negative")
         self.raw = raw
-        Descriptors.noteOpened()
+        FileDescriptorCounter.recordOpened()
     }
 
     /// Takes ownership of the descriptor that a `CPlatform` call returned, or throws that call's error.
-    public init(opening answer: Int32) throws(Errno) {
-        self.init(adopting: try Errno.check(answer))
+    public init(opening result: Int32) throws(Errno) {
+        self.init(adopting: try Errno.check(result))
     }
 
     /// Closes the descriptor and throws if that fails. The descriptor number is released in either case.
     public consuming func close() throws(Errno) {
         let raw = self.raw
         discard self  // Otherwise deinit would close a number that the kernel may have reused.
-        guard Descriptors.close(raw) == 0 else { throw Errno(errno) }
+        guard FileDescriptorCounter.close(raw) == 0 else { throw Errno(errno) }
     }
 
-    deinit { Descriptors.close(raw) }
+    deinit { FileDescriptorCounter.close(raw) }
 }

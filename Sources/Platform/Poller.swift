@@ -2,7 +2,7 @@ internal import CPlatform
 
 /// The events returned by one epoll wait. The waiting thread owns this buffer, so other threads can change the
 /// registrations during the wait.
-struct ArrivedEvents {
+struct EpollEventBuffer {
     private var events = [martlet_event](
         repeating: martlet_event(token: 0, events: 0), count: Int(MARTLET_EVENTS_MAX))
     private(set) var count = 0
@@ -34,21 +34,21 @@ struct Poller: ~Copyable {
     private static let wakeToken = UInt64.max
 
     private let epoll: OwnedDescriptor
-    private let bell: OwnedDescriptor
+    private let wakeupEvent: OwnedDescriptor
     private var slots: [Slot] = []
     private var freeSlots: [Int] = []
 
     init() throws(Errno) {
         let epoll = try OwnedDescriptor(opening: martlet_epoll_create())
-        let bell = try OwnedDescriptor(opening: martlet_eventfd())
+        let wakeupEvent = try OwnedDescriptor(opening: martlet_eventfd())
         let flags = UInt32(MARTLET_READABLE) | MARTLET_EDGE_TRIGGERED
-        try Errno.check(martlet_epoll_add(epoll.raw, bell.raw, flags, Self.wakeToken))
+        try Errno.check(martlet_epoll_add(epoll.raw, wakeupEvent.raw, flags, Self.wakeToken))
         self.epoll = epoll
-        self.bell = bell
+        self.wakeupEvent = wakeupEvent
     }
 
     /// The eventfd that any thread can signal to interrupt a wait.
-    var bellDescriptor: Int32 { bell.raw }
+    var wakeupDescriptor: Int32 { wakeupEvent.raw }
 
     /// The descriptor to wait on.
     var descriptor: Int32 { epoll.raw }
@@ -68,10 +68,10 @@ struct Poller: ~Copyable {
 
     mutating func watch(
         _ descriptor: Int32, _ events: UInt32, _ source: any EventSource
-    ) throws(Errno) -> Watch {
+    ) throws(Errno) -> EventRegistration {
         let slot = freeSlots.popLast() ?? slots.count
         if slot == slots.count { slots.append(Slot()) }
-        let watch = Watch(slot: slot, generation: slots[slot].generation)
+        let watch = EventRegistration(slot: slot, generation: slots[slot].generation)
         do {
             try Errno.check(martlet_epoll_add(epoll.raw, descriptor, events, watch.token))
         } catch {
@@ -82,11 +82,11 @@ struct Poller: ~Copyable {
         return watch
     }
 
-    func change(_ watch: Watch, of descriptor: Int32, to events: UInt32) throws(Errno) {
+    func change(_ watch: EventRegistration, of descriptor: Int32, to events: UInt32) throws(Errno) {
         try Errno.check(martlet_epoll_modify(epoll.raw, descriptor, events, watch.token))
     }
 
-    mutating func unwatch(_ watch: Watch) {
+    mutating func unwatch(_ watch: EventRegistration) {
         precondition(slots[watch.slot].generation == watch.generation, "the registration was already canceled")
         slots[watch.slot].source = nil
         slots[watch.slot].generation &+= 1
@@ -94,9 +94,9 @@ struct Poller: ~Copyable {
     }
 
     /// Cancels a registration and removes the descriptor from epoll explicitly, because the descriptor stays open.
-    mutating func unwatch(_ watch: Watch, of descriptor: Int32) {
-        let answer = martlet_epoll_remove(epoll.raw, descriptor)
-        precondition(answer == 0, "epoll_ctl failed to remove a registered descriptor")
+    mutating func unwatch(_ watch: EventRegistration, of descriptor: Int32) {
+        let result = martlet_epoll_remove(epoll.raw, descriptor)
+        precondition(result == 0, "epoll_ctl failed to remove a registered descriptor")
         unwatch(watch)
     }
 
@@ -104,7 +104,7 @@ struct Poller: ~Copyable {
     mutating func takeSources() -> [any EventSource] {
         let sources = slots.compactMap(\.source)
         for slot in slots.indices where slots[slot].source != nil {
-            unwatch(Watch(slot: slot, generation: slots[slot].generation))
+            unwatch(EventRegistration(slot: slot, generation: slots[slot].generation))
         }
         return sources
     }

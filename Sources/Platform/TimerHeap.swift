@@ -15,9 +15,9 @@ struct TimerHeap {
     }
 
     private struct Slot {
-        var work: Work?
+        var work: LoopTask?
         /// Index in `heap`; meaningless while `work` is nil.
-        var place = 0
+        var heapIndex = 0
         /// Incremented on each reuse, so that a stale ID cannot cancel a new timer.
         var generation: UInt32 = 0
     }
@@ -44,10 +44,10 @@ struct TimerHeap {
             slot = slots.count
             slots.append(Slot())
         }
-        slots[slot].work = Work(work)
+        slots[slot].work = LoopTask(work)
         heap.append(Entry(deadline: deadline, sequence: sequence, slot: slot))
         sequence += 1
-        rise(from: heap.count - 1)
+        siftUp(from: heap.count - 1)
         return TimerID(rawValue: UInt64(slots[slot].generation) << 32 | UInt64(slot))
     }
 
@@ -55,11 +55,11 @@ struct TimerHeap {
         let slot = Int(timer.rawValue & 0xffff_ffff)
         guard slot < slots.count, slots[slot].work != nil else { return }
         guard slots[slot].generation == UInt32(timer.rawValue >> 32) else { return }
-        remove(at: slots[slot].place)
+        remove(at: slots[slot].heapIndex)
     }
 
     /// Removes and returns the earliest timer's task if it has expired and was scheduled before `mark`.
-    mutating func popDue(at now: Instant, before mark: UInt64) -> Work? {
+    mutating func popDue(at now: Instant, before mark: UInt64) -> LoopTask? {
         guard let first = heap.first, first.deadline <= now, first.sequence < mark else {
             return nil
         }
@@ -69,13 +69,13 @@ struct TimerHeap {
     mutating func removeAll() { self = TimerHeap() }
 
     @discardableResult
-    private mutating func remove(at place: Int) -> Work? {
-        let slot = heap[place].slot
+    private mutating func remove(at heapIndex: Int) -> LoopTask? {
+        let slot = heap[heapIndex].slot
         let last = heap.removeLast()
-        if place < heap.count {
-            heap[place] = last
-            sink(from: place)
-            rise(from: place)
+        if heapIndex < heap.count {
+            heap[heapIndex] = last
+            siftDown(from: heapIndex)
+            siftUp(from: heapIndex)
         }
         let work = slots[slot].work
         slots[slot].work = nil
@@ -84,34 +84,34 @@ struct TimerHeap {
         return work
     }
 
-    private mutating func rise(from start: Int) {
+    private mutating func siftUp(from start: Int) {
         let entry = heap[start]
-        var place = start
-        while place > 0 {
-            let parent = (place - 1) / 2
+        var heapIndex = start
+        while heapIndex > 0 {
+            let parent = (heapIndex - 1) / 2
             guard entry.precedes(heap[parent]) else { break }
-            settle(heap[parent], at: place)
-            place = parent
+            store(heap[parent], at: heapIndex)
+            heapIndex = parent
         }
-        settle(entry, at: place)
+        store(entry, at: heapIndex)
     }
 
-    private mutating func sink(from start: Int) {
+    private mutating func siftDown(from start: Int) {
         let entry = heap[start]
-        var place = start
+        var heapIndex = start
         while true {
-            var child = 2 * place + 1
+            var child = 2 * heapIndex + 1
             guard child < heap.count else { break }
             if child + 1 < heap.count, heap[child + 1].precedes(heap[child]) { child += 1 }
             guard heap[child].precedes(entry) else { break }
-            settle(heap[child], at: place)
-            place = child
+            store(heap[child], at: heapIndex)
+            heapIndex = child
         }
-        settle(entry, at: place)
+        store(entry, at: heapIndex)
     }
 
-    private mutating func settle(_ entry: Entry, at place: Int) {
-        heap[place] = entry
-        slots[entry.slot].place = place
+    private mutating func store(_ entry: Entry, at heapIndex: Int) {
+        heap[heapIndex] = entry
+        slots[entry.slot].heapIndex = heapIndex
     }
 }

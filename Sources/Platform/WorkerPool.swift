@@ -10,7 +10,7 @@ public final class WorkerPool: Sendable {
 
     let threadsMax: Int
     private let name: String
-    private let line = WaitingQueue(State())
+    private let monitor = ConditionMonitor(State())
 
     public init(name: String, threadsMax: Int) {
         precondition(threadsMax > 0, "a worker pool needs at least one thread")
@@ -19,11 +19,11 @@ public final class WorkerPool: Sendable {
     }
 
     /// The threads exit after they finish the queued tasks.
-    deinit { line.changeForAll { $0.isEnding = true } }
+    deinit { monitor.changeAndWakeAll { $0.isEnding = true } }
 
     /// Submits `work` to the pool. This method is thread-safe and does not block.
     public func run(_ work: @escaping @Sendable () -> Void) {
-        let needsThread = line.change { state in
+        let needsThread = monitor.change { state in
             state.work.append(work)
             guard state.work.count > state.idle, state.started < threadsMax else { return false }
             state.started += 1
@@ -34,11 +34,11 @@ public final class WorkerPool: Sendable {
 
     private func startThread() {
         do {
-            let line = self.line
-            try SystemThread(name: name) { WorkerPool.serve(line) }.detach()
+            let monitor = self.monitor
+            try SystemThread(name: name) { WorkerPool.runWorker(monitor) }.detach()
         } catch {
             // An existing thread will run the task. If there is none, the pool cannot make progress.
-            let left = line.change { state in
+            let left = monitor.change { state in
                 state.started -= 1
                 return state.started
             }
@@ -46,10 +46,10 @@ public final class WorkerPool: Sendable {
         }
     }
 
-    private static func serve(_ line: WaitingQueue<State>) {
-        line.change { $0.idle += 1 }
+    private static func runWorker(_ monitor: ConditionMonitor<State>) {
+        monitor.change { $0.idle += 1 }
         while true {
-            let work = line.wait { state -> (@Sendable () -> Void)?? in
+            let work = monitor.wait { state -> (@Sendable () -> Void)?? in
                 if !state.work.isEmpty {
                     state.idle -= 1
                     return .some(state.work.removeFirst())
@@ -58,7 +58,7 @@ public final class WorkerPool: Sendable {
             }
             guard let work else { return }
             work()
-            line.change { $0.idle += 1 }
+            monitor.change { $0.idle += 1 }
         }
     }
 }

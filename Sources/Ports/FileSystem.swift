@@ -33,7 +33,7 @@ public struct FileError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// This error as the result of a failed sync: `noSpace` becomes the permanent `failed`. The kernel reports a sync
     /// failure only once, so a retry would succeed even though the written data is lost.
-    public var ofSync: FileError {
+    public var asSyncFailure: FileError {
         guard kind == .noSpace else { return self }
         return FileError(.failed, operation: operation, path: path, reason: reason)
     }
@@ -91,7 +91,7 @@ public protocol FileSystem: AnyObject, Sendable {
     /// Locks a directory for this process by a file `.lock` in it, until the lock is released.
     func lock(_ directory: String) throws(FileError) -> any DirectoryLock
     /// When a file was last written, by the wall clock.
-    func lastWritten(_ path: String) throws(FileError) -> Timestamp
+    func modificationTime(_ path: String) throws(FileError) -> Timestamp
     /// Returns the number of bytes available to this process on the file system that contains `path`.
     func freeBytes(at path: String) throws(FileError) -> Int64
     /// Returns the total size in bytes of the file system that contains `path`.
@@ -101,7 +101,7 @@ public protocol FileSystem: AnyObject, Sendable {
     /// Creates a dedicated flusher for the files under `directory`.
     func makeFlusher(for directory: String) -> any Flusher
     /// The file descriptor pressure of the whole process. Does not block. Simulated file systems default to `ample`.
-    var descriptorSupply: DescriptorSupply { get }
+    var descriptorPressure: FileDescriptorPressure { get }
 }
 
 /// Held while a process uses a log directory.
@@ -128,16 +128,16 @@ public protocol File: AnyObject, Sendable {
     /// Whether the range is in memory, so that sending it will not wait for the disk.
     func isResident(at offset: Int64, count: Int) -> Bool
     /// Disables read-ahead and starts to track the ranges that were read from disk but not verified. `isResident`
-    /// returns false for such a range until `noteChecked` is called. Simulated files may ignore this.
-    func watchDisk()
+    /// returns false for such a range until `markVerified` is called. Simulated files may ignore this.
+    func trackUnverifiedReads()
     /// Records that the bytes in `range` were read and verified.
-    func noteChecked(_ range: Range<Int64>)
+    func markVerified(_ range: Range<Int64>)
     /// Closes the file once all operations in progress finish. Later calls fail with `.failed`. Idempotent.
     func close()
 }
 
 extension FileSystem {
-    public var descriptorSupply: DescriptorSupply { .ample }
+    public var descriptorPressure: FileDescriptorPressure { .ample }
 
     /// Syncs a file or directory by path, and blocks until it is durable.
     public func sync(_ path: SyncPath) throws(FileError) {
@@ -148,19 +148,19 @@ extension FileSystem {
     }
 
     /// Durably creates an empty marker file. Blocks on disk I/O. If this throws `noSpace`, nothing has changed.
-    public func leaveMark(_ name: String, in directory: String) throws(FileError) {
+    public func createMarkerFile(_ name: String, in directory: String) throws(FileError) {
         try open("\(directory)/\(name)", .create).close()
         do throws(FileError) {
             try syncDirectory(directory)
         } catch {
-            throw error.ofSync
+            throw error.asSyncFailure
         }
     }
 }
 
 extension File {
-    public func watchDisk() {}
-    public func noteChecked(_ range: Range<Int64>) {}
+    public func trackUnverifiedReads() {}
+    public func markVerified(_ range: Range<Int64>) {}
 }
 
 /// A worker that syncs the files of one log directory outside the event loops (group commit). Each directory has its
@@ -170,7 +170,7 @@ public protocol Flusher: AnyObject, Sendable {
     /// Then runs `completion` on `loop` with the first error, or nil. Requests for the same file complete in order;
     /// others may complete in any order. Queued requests are batched.
     func sync(
-        _ files: [any File], paths: [SyncPath], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void)
 
     /// Runs other blocking work (checkpoints, snapshots, deletion) serially and in order, after all previously
@@ -185,7 +185,7 @@ public protocol Flusher: AnyObject, Sendable {
 extension Flusher {
     /// Syncs files whose directory entries are durable already.
     public func sync(
-        _ files: [any File], on loop: any Loop,
+        _ files: [any File], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         sync(files, paths: [], on: loop, completion: completion)

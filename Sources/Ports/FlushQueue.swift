@@ -7,18 +7,18 @@ public import Model
 /// sync, while batches grow on a busy disk.
 public struct FlushQueue: Sendable {
     /// The maximum number of concurrent file and directory syncs. A larger batch, or one with other work, runs alone.
-    public static let width = 16
+    public static let maxConcurrentSyncs = 16
 
     /// The arguments of one `Flusher.sync` call.
     public struct Request: Sendable {
         public let files: [any File]
         public let paths: [SyncPath]
-        public let loop: any Loop
+        public let loop: any EventLoop
         public let completion: @Sendable (FileError?) -> Void
     }
 
     /// A batch of sync requests, followed by at most one item of other work, so that neither can starve the other.
-    public struct Turn: Sendable {
+    public struct SyncBatch: Sendable {
         fileprivate let number: UInt64
         public let requests: [Request]
         public let work: (@Sendable () -> Void)?
@@ -33,8 +33,8 @@ public struct FlushQueue: Sendable {
     private var requestedCount = 0
     private var work: [@Sendable () -> Void] = []
     /// Oldest first.
-    private var running: [Turn] = []
-    private var turnCount: UInt64 = 0
+    private var running: [SyncBatch] = []
+    private var batchCount: UInt64 = 0
 
     public init() {}
 
@@ -50,7 +50,7 @@ public struct FlushQueue: Sendable {
     public var isWaiting: Bool { !requests.isEmpty || !work.isEmpty }
 
     public mutating func add(
-        _ files: [any File], paths: [SyncPath], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         requests.append(
@@ -61,31 +61,31 @@ public struct FlushQueue: Sendable {
     public mutating func add(work: @escaping @Sendable () -> Void) { self.work.append(work) }
 
     /// Starts and returns the next batch, or returns nil if none may start now. The batch runs until `end` is called.
-    public mutating func begin(at now: Instant) -> Turn? {
+    public mutating func begin(at now: Instant) -> SyncBatch? {
         guard isWaiting, running.isEmpty || fitsBesideRunning else { return nil }
-        turnCount += 1
-        let turn = Turn(
-            number: turnCount, requests: requests, work: work.isEmpty ? nil : work.removeFirst(),
+        batchCount += 1
+        let batch = SyncBatch(
+            number: batchCount, requests: requests, work: work.isEmpty ? nil : work.removeFirst(),
             count: requestedCount, syncingSince: requests.isEmpty ? nil : now, began: now)
         requests = []
         requestedCount = 0
-        running.append(turn)
-        return turn
+        running.append(batch)
+        return batch
     }
 
     /// Records that the only running batch has completed its sync requests and starts its other work.
-    public mutating func workBegins() {
+    public mutating func markSyncsComplete() {
         precondition(running.count == 1, "other work must not overlap another batch")
         running[0].syncingSince = nil
     }
 
-    public mutating func end(_ turn: Turn) { running.removeAll { $0.number == turn.number } }
+    public mutating func end(_ batch: SyncBatch) { running.removeAll { $0.number == batch.number } }
 
     /// True if the queued requests may start next to the running batches. A file is never synced twice concurrently,
     /// because the kernel reports a lost write only once per descriptor, so one of the syncs would wrongly succeed.
     private var fitsBesideRunning: Bool {
         guard work.isEmpty, running.allSatisfy({ $0.work == nil }),
-            running.reduce(requestedCount, { $0 + $1.count }) <= Self.width
+            running.reduce(requestedCount, { $0 + $1.count }) <= Self.maxConcurrentSyncs
         else { return false }
         return !requests.contains { $0.files.contains(where: isBeingSynced) }
     }

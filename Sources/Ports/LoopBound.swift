@@ -9,10 +9,10 @@ public struct LoopBound<Value>: @unchecked Sendable {
     @usableFromInline let value: Value
 
     /// The loop that owns the value.
-    public let loop: any Loop
+    public let loop: any EventLoop
 
     @inlinable
-    public init(_ value: Value, on loop: any Loop) {
+    public init(_ value: Value, on loop: any EventLoop) {
         self.value = value
         self.loop = loop
     }
@@ -34,13 +34,13 @@ public struct LoopBound<Value>: @unchecked Sendable {
         }
     }
 
-    /// Like `run`, for a short `body`. See `Loop.postGathered`.
+    /// Like `run`, for a short `body`. See `EventLoop.postCoalesced`.
     @inlinable
-    public func runGathered(_ body: @escaping @Sendable (Value) -> Void) {
+    public func runCoalesced(_ body: @escaping @Sendable (Value) -> Void) {
         if loop.isCurrent {
             body(value)
         } else {
-            postGathered(body)
+            postCoalesced(body)
         }
     }
 
@@ -50,9 +50,9 @@ public struct LoopBound<Value>: @unchecked Sendable {
         loop.post { body(take()) }
     }
 
-    /// Like `post`, for a short `body`. See `Loop.postGathered`.
+    /// Like `post`, for a short `body`. See `EventLoop.postCoalesced`.
     @inlinable
-    public func postGathered(_ body: @escaping @Sendable (Value) -> Void) {
-        loop.postGathered { body(take()) }
+    public func postCoalesced(_ body: @escaping @Sendable (Value) -> Void) {
+        loop.postCoalesced { body(take()) }
     }
 }

@@ -9,12 +9,12 @@ public struct TLSError: Error, Hashable, Sendable, CustomStringConvertible {
 }
 
 /// The result of reloading a TLS context.
-public enum TLSRenewal: Hashable, Sendable {
+public enum TLSReloadResult: Hashable, Sendable {
     /// Neither the settings nor the key and trust stores have changed.
     case unchanged
-    case renewed
+    case reloaded
     /// The new settings were rejected, and the old ones remain in effect.
-    case refused(TLSError)
+    case rejected(TLSError)
 }
 
 /// The TLS state of one endpoint: its certificate, trust store and protocol settings. Create it with
@@ -32,10 +32,10 @@ public protocol TLSContext: AnyObject, Sendable {
     /// before, are rejected. Thread-safe.
     ///
     /// - Parameters:
-    ///   - isTrial: only validates the settings, without applying them.
+    ///   - validateOnly: only validates the settings, without applying them.
     ///   - done: called on a thread that may block.
-    func renew(
-        _ settings: TLSSettings, isTrial: Bool, done: @escaping @Sendable (TLSRenewal) -> Void)
+    func reload(
+        _ settings: TLSSettings, validateOnly: Bool, done: @escaping @Sendable (TLSReloadResult) -> Void)
 }
 
 extension TLSContext {

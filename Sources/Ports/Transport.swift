@@ -65,28 +65,28 @@ public enum Framing: Hashable, Sendable {
     /// No framing: the bytes of each read are delivered as they arrive.
     case none
 
-    /// The size above which the handler is notified of a frame's start (`ConnectionHandler.began`).
+    /// The size above which the handler is notified of a frame's start (`ConnectionHandler.frameStarted`).
     public static let largeMin = 16 << 10
 }
 
 /// An integrity check for file data that is read from disk before it is sent. The data starts at the boundary of a
 /// unit, such as a record batch.
-public struct PieceCheck: Sendable {
+public struct FileRegionVerifier: Sendable {
     /// Returns the length of the prefix that consists of complete, valid units, or nil if the data is corrupt. The
     /// closure itself reports corruption to its creator. It may run on any thread.
-    public let wholeBytes: @Sendable (SharedBytes) -> Int?
+    public let validPrefixLength: @Sendable (SharedBytes) -> Int?
 
-    public init(_ wholeBytes: @escaping @Sendable (SharedBytes) -> Int?) {
-        self.wholeBytes = wholeBytes
+    public init(_ validPrefixLength: @escaping @Sendable (SharedBytes) -> Int?) {
+        self.validPrefixLength = validPrefixLength
     }
 }
 
 /// One part of an outgoing message.
-public enum OutgoingPiece: Sendable {
+public enum OutgoingChunk: Sendable {
     case bytes(SharedBytes)
     /// `count` bytes of a file at `offset`, sent zero-copy if possible. If `check` is set, it first verifies any data
     /// that has to be read from disk.
-    case file(any File, offset: Int64, count: Int, check: PieceCheck? = nil)
+    case file(any File, offset: Int64, count: Int, check: FileRegionVerifier? = nil)
 
     /// Length on the wire.
     public var count: Int {
@@ -102,7 +102,7 @@ public protocol Connection: AnyObject {
     /// The peer's `address:port`.
     var peer: String { get }
     /// The event loop that owns the connection.
-    var loop: any Loop { get }
+    var loop: any EventLoop { get }
     /// The subject of the peer's verified TLS certificate, in the format of Java's X500Principal (RFC 2253):
     /// `CN=ann,O=Example`. It is available before the first frame is received.
     var peerSubject: String? { get }
@@ -113,7 +113,7 @@ public protocol Connection: AnyObject {
     func lastReceiveTime() -> Instant?
     /// Queues `pieces` in order. All data queued in one loop turn is written in as few system calls as possible. With
     /// length-prefixed framing, the caller includes the length. Does nothing after the connection is closed.
-    func send(_ pieces: [OutgoingPiece])
+    func send(_ pieces: [OutgoingChunk])
     /// Stops or resumes reading: back-pressure to the peer.
     func setReading(_ isReading: Bool)
     /// Sets the maximum frame size, starting with the next frame. A longer frame closes the connection. Applies only to
@@ -124,7 +124,7 @@ public protocol Connection: AnyObject {
     ///
     /// Returns false, and changes nothing, if data is still queued for sending or a frame is partly received.
     func move(
-        to loop: any Loop, hearing frames: [SharedBytes],
+        to loop: any EventLoop, replaying frames: [SharedBytes],
         _ makeHandler: @escaping @Sendable (any Connection) -> any ConnectionHandler
     ) -> Bool
     /// Closes the connection after the queued data is sent, or immediately with `discarding`. The handler's `closed` is
@@ -141,7 +141,7 @@ extension Connection {
 
     /// Returns false by default: simulated connections do not move between loops.
     public func move(
-        to loop: any Loop, hearing frames: [SharedBytes],
+        to loop: any EventLoop, replaying frames: [SharedBytes],
         _ makeHandler: @escaping @Sendable (any Connection) -> any ConnectionHandler
     ) -> Bool { false }
 }
@@ -155,7 +155,7 @@ public protocol ConnectionHandler: AnyObject {
     func received(_ frames: [SharedBytes], on connection: any Connection)
     /// Called when a frame longer than `Framing.largeMin` has started to arrive but is incomplete. No more of it is
     /// read while reading is paused with `setReading`.
-    func began(frameOf byteCount: Int, on connection: any Connection)
+    func frameStarted(frameOf byteCount: Int, on connection: any Connection)
     /// Called when the kernel has accepted all data that `send` had to queue.
     func drained(_ connection: any Connection)
     /// Called exactly once, as the last event. It is also called when a connection attempt fails.
@@ -167,7 +167,7 @@ public protocol ConnectionHandler: AnyObject {
 
 extension ConnectionHandler {
     public func processEnded() {}
-    public func began(frameOf byteCount: Int, on connection: any Connection) {}
+    public func frameStarted(frameOf byteCount: Int, on connection: any Connection) {}
 }
 
 /// The options of a listening or connecting socket. Zero or nil selects the kernel's default.
@@ -179,19 +179,19 @@ public struct SocketOptions: Sendable {
     public var receiveBufferBytes: Int
     public var backlog: Int
     /// The idle timeout, after which a connection without traffic is closed.
-    public var idleLimit: Duration?
+    public var idleTimeout: Duration?
     /// The TCP keepalive timeout. The kernel probes an idle connection every second, and closes it if the peer resets
     /// it or does not respond for this long. A slow or stopped peer process is not affected, because its kernel still
     /// responds.
-    public var silenceLimit: Duration?
+    public var keepaliveTimeout: Duration?
     /// The timeout for an outgoing connection, including the TLS handshake. It also limits the handshake of an accepted
     /// connection.
     public var connectTimeout: Duration
     /// The file descriptor pressure at which a listener closes new connections immediately. Nil means that it never
     /// does.
-    public var refusesFrom: DescriptorSupply?
-    /// While this closure returns true, a listener accepts connections until `DescriptorSupply.noneForConnections`,
-    /// regardless of `refusesFrom`. Runs on the listener's first loop.
+    public var rejectionThreshold: FileDescriptorPressure?
+    /// While this closure returns true, a listener accepts connections until `FileDescriptorPressure.rejectingAllConnections`,
+    /// regardless of `rejectionThreshold`. Runs on the listener's first loop.
     public var usesDescriptorReserve: (@Sendable () -> Bool)?
     /// Called on the listener's first loop for each connection that is closed for lack of descriptors.
     public var connectionRejected: (@Sendable () -> Void)?
@@ -200,19 +200,19 @@ public struct SocketOptions: Sendable {
 
     public init(
         framing: Framing, tls: (any TLSContext)? = nil, sendBufferBytes: Int = 0,
-        receiveBufferBytes: Int = 0, backlog: Int = 128, idleLimit: Duration? = nil,
-        silenceLimit: Duration? = nil, connectTimeout: Duration = .seconds(10),
-        refusesFrom: DescriptorSupply? = nil
+        receiveBufferBytes: Int = 0, backlog: Int = 128, idleTimeout: Duration? = nil,
+        keepaliveTimeout: Duration? = nil, connectTimeout: Duration = .seconds(10),
+        rejectionThreshold: FileDescriptorPressure? = nil
     ) {
         self.framing = framing
         self.tls = tls
         self.sendBufferBytes = sendBufferBytes
         self.receiveBufferBytes = receiveBufferBytes
         self.backlog = backlog
-        self.idleLimit = idleLimit
-        self.silenceLimit = silenceLimit
+        self.idleTimeout = idleTimeout
+        self.keepaliveTimeout = keepaliveTimeout
         self.connectTimeout = connectTimeout
-        self.refusesFrom = refusesFrom
+        self.rejectionThreshold = rejectionThreshold
     }
 }
 
@@ -229,14 +229,14 @@ public protocol Transport: AnyObject, Sendable {
     /// are distributed over `loops`. `accept` runs on the connection's loop and returns its handler, or nil to reject
     /// it.
     func listen(
-        host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
+        host: String, port: UInt16, options: SocketOptions, loops: [any EventLoop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener
 
     /// Starts to connect, and reports the result to `handler` on `loop`. Call it on `loop`. Host names are resolved for
     /// every attempt, without blocking the loop.
     func connect(
-        host: String, port: UInt16, options: SocketOptions, on loop: any Loop,
+        host: String, port: UInt16, options: SocketOptions, on loop: any EventLoop,
         handler: any ConnectionHandler
     ) -> any Connection
 
@@ -248,7 +248,7 @@ public protocol Transport: AnyObject, Sendable {
     func addresses(of host: String) throws(NetworkError) -> [String]
 
     /// How scarce descriptors are for new connections.
-    var descriptorSupply: DescriptorSupply { get }
+    var descriptorPressure: FileDescriptorPressure { get }
 }
 
 extension Transport {
@@ -256,5 +256,5 @@ extension Transport {
     public func addresses(of host: String) throws(NetworkError) -> [String] { [host] }
 
     /// A network without descriptors never runs short of them.
-    public var descriptorSupply: DescriptorSupply { .ample }
+    public var descriptorPressure: FileDescriptorPressure { .ample }
 }

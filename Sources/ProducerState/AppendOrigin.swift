@@ -10,5 +10,5 @@ public enum AppendOrigin: Hashable, Sendable {
     case recovery
 
     /// True if the batch is already in the leader's log, so that rejecting it would make the replicas diverge.
-    var isSettled: Bool { self == .replication || self == .recovery }
+    var isAlreadyValidated: Bool { self == .replication || self == .recovery }
 }

@@ -17,7 +17,7 @@ extension Raft {
         /// This node's endpoints, advertised in BeginQuorumEpoch. Empty for a broker-only node.
         public var endpoints: [VoterSet.Endpoint]
         /// `controller.quorum.auto.join.enable`: a controller that is not a voter adds itself (KIP-1186).
-        public var joinsByItself = false
+        public var isAutoJoinEnabled = false
         /// `controller.listener.names`, in order of preference.
         public var listeners: [String]
 
@@ -57,17 +57,17 @@ extension Raft {
         static let term = Term(Int32.max - 1_000_000)
         /// How far a request's term may be ahead of the local term once it exceeds `term`. A replica that has missed
         /// more elections discovers the leader by fetching.
-        static let electionsMissed: Int32 = 1_000
+        static let missedElectionsMax: Int32 = 1_000
         /// The last term for which an election may start, so that incrementing the term never overflows.
         static let lastTerm = Term(Int32.max - 1)
         /// The maximum number of delayed fetches on a leader. Further fetches get an immediate response.
-        static let parkedFetches = 4096
+        static let delayedFetchesMax = 4096
         /// The maximum delay of a Fetch, regardless of the requested wait.
-        static let parkedWait = Duration.seconds(10)
+        static let fetchDelayMax = Duration.seconds(10)
         /// The maximum number of observers that a leader tracks.
         static let observers = 4096
         /// The time after its last Fetch at which the leader stops tracking an observer.
-        static let observerSilence = Duration.seconds(300)
+        static let observerSessionTimeout = Duration.seconds(300)
         /// A new voter counts as caught up only if it has fetched within this time (KIP-853).
         static let caughtUpAge = Duration.seconds(3600)
         /// The maximum number of endpoints per voter and, below, the maximum bytes in a host or listener name.

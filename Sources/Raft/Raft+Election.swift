@@ -2,27 +2,27 @@ import Model
 
 /// Votes and pre-votes (Raft §5.2, §5.4.1; KIP-996).
 extension Raft {
-    mutating func voteRequested(
+    mutating func handleVoteRequest(
         _ vote: Request.VoteRequest, token: RequestToken, now: Instant, _ effects: inout [Effect]
     ) {
-        if let error = errorOfVoterRequest(term: vote.term, sender: vote.candidate.id)
-            ?? errorOfPosition(vote)
+        if let error = validateVoterRequest(term: vote.term, sender: vote.candidate.id)
+            ?? validateLogPosition(vote)
         {
-            effects.append(.reply(token, refusal(of: .vote(vote), error)))
+            effects.append(.reply(token, errorResponse(to: .vote(vote), error)))
             return
         }
         if vote.term > term { becomeUnattached(in: vote.term, now: now, &effects) }
-        guard isMeantForUs(vote.voter) else {
-            effects.append(.reply(token, refusal(of: .vote(vote), .invalidVoterKey)))
+        guard matchesLocalVoterKey(vote.voter) else {
+            effects.append(.reply(token, errorResponse(to: .vote(vote), .invalidVoterKey)))
             return
         }
-        let isGranted = !hasForgotten && isWilling(to: vote)
+        let isGranted = !hasLostLogData && canGrant(to: vote)
         if isGranted, !vote.isPreVote { recordVote(for: vote.candidate, now: now, &effects) }
-        let answer = Response.VoteResponse(standing: standing, isGranted: isGranted)
-        effects.append(.reply(token, .vote(answer)))
+        let response = Response.VoteResponse(knownLeader: knownLeader, isGranted: isGranted)
+        effects.append(.reply(token, .vote(response)))
     }
 
-    private func errorOfPosition(_ vote: Request.VoteRequest) -> ErrorCode? {
+    private func validateLogPosition(_ vote: Request.VoteRequest) -> ErrorCode? {
         guard vote.position.offset >= .zero, vote.position.epoch >= .zero else {
             return .invalidRequest
         }
@@ -32,22 +32,22 @@ extension Raft {
         return isPossible ? nil : .invalidRequest
     }
 
-    private func isWilling(to vote: Request.VoteRequest) -> Bool {
+    private func canGrant(to vote: Request.VoteRequest) -> Bool {
         guard vote.position >= log.position else { return false }
         switch role {
         case .unattached(let state):
             return vote.isPreVote
-                || isFree(voted: state.voted, leader: state.leader, for: vote.candidate)
+                || isVoteAvailable(voted: state.voted, leader: state.leader, for: vote.candidate)
         case .prospective(let state):
             return vote.isPreVote
-                || isFree(voted: state.voted, leader: state.leader, for: vote.candidate)
+                || isVoteAvailable(voted: state.voted, leader: state.leader, for: vote.candidate)
         case .follower(let state): return vote.isPreVote && !state.hasFetched
         case .candidate, .resigned: return vote.isPreVote
         case .leader: return false
         }
     }
 
-    private func isFree(
+    private func isVoteAvailable(
         voted: ReplicaKey?, leader: BrokerID?, for candidate: ReplicaKey
     ) -> Bool {
         guard let voted else { return leader == nil }
@@ -75,8 +75,8 @@ extension Raft {
         persist(&effects)
     }
 
-    mutating func voteAnswered(
-        _ answer: Response.VoteResponse, to vote: Request.VoteRequest, from peer: Peer,
+    mutating func handleVoteResponse(
+        _ response: Response.VoteResponse, to vote: Request.VoteRequest, from peer: Peer,
         now: Instant, _ effects: inout [Effect]
     ) {
         guard vote.term == term else { return }
@@ -84,25 +84,25 @@ extension Raft {
         switch role {
         case .prospective(var state):
             guard vote.isPreVote else { return }
-            if answer.error == .unsupportedVersion {
+            if response.error == .unsupportedVersion {
                 // The peer does not support pre-vote, so fall back to a standard election.
                 return becomeCandidate(now: now, &effects)
             }
-            guard answer.error == .none else { return }
-            state.ballots.count(voter, isGranted: answer.isGranted)
+            guard response.error == .none else { return }
+            state.tally.count(voter, isGranted: response.isGranted)
             role = .prospective(state)
-            if state.ballots.isWon(in: voters) {
+            if state.tally.isWon(in: voters) {
                 becomeCandidate(now: now, &effects)
-            } else if state.ballots.isLost(in: voters) {
+            } else if state.tally.isLost(in: voters) {
                 losePreVote(now: now, &effects)
             }
         case .candidate(var state):
-            guard !vote.isPreVote, answer.error == .none else { return }
-            state.ballots.count(voter, isGranted: answer.isGranted)
+            guard !vote.isPreVote, response.error == .none else { return }
+            state.tally.count(voter, isGranted: response.isGranted)
             role = .candidate(state)
             // A candidate that is shutting down must not become leader.
-            if state.ballots.isWon(in: voters), canStand {
-                becomeLeader(grantedBy: state.ballots.granted, now: now, &effects)
+            if state.tally.isWon(in: voters), canBecomeCandidate {
+                becomeLeader(grantedBy: state.tally.granted, now: now, &effects)
             }
         case .unattached, .leader, .follower, .resigned: return
         }
@@ -124,16 +124,16 @@ extension Raft {
     }
 
     /// Sends Vote requests to the voters that have not responded yet.
-    mutating func sendVotes(now: Instant, _ effects: inout [Effect]) {
-        let ballots: Ballots
+    mutating func sendVoteRequests(now: Instant, _ effects: inout [Effect]) {
+        let tally: VoteTally
         let isPreVote: Bool
         switch role {
-        case .prospective(let state): (ballots, isPreVote) = (state.ballots, true)
-        case .candidate(let state): (ballots, isPreVote) = (state.ballots, false)
+        case .prospective(let state): (tally, isPreVote) = (state.tally, true)
+        case .candidate(let state): (tally, isPreVote) = (state.tally, false)
         case .unattached, .leader, .follower, .resigned: return
         }
-        guard !ballots.isLost(in: voters) else { return }
-        for voter in otherVoters where !ballots.hasAnswer(from: voter.key.id) {
+        guard !tally.isLost(in: voters) else { return }
+        for voter in otherVoters where !tally.hasResponse(from: voter.key.id) {
             let vote = Request.VoteRequest(
                 term: term, candidate: key, voter: voter.key, position: log.position,
                 isPreVote: isPreVote)

@@ -11,11 +11,11 @@ extension Raft {
         to follower: Follower, now: Instant, _ effects: inout [Effect]
     ) -> Bool {
         // Fetch takes priority if the leader is suspected to have failed or has not responded yet.
-        guard follower.voterRequestDue <= now, follower.hasFetched, !follower.isSuspicious,
+        guard follower.voterRequestDue <= now, follower.hasFetched, !follower.suspectsLeaderFailure,
             follower.download == nil, let request = voterRequest(to: follower)
         else { return false }
         let next = now + configuration.fetchTimeout
-        changeFollower { $0.voterRequestDue = next }
+        withFollowerState { $0.voterRequestDue = next }
         send(request, to: .replica(follower.leader), at: follower.address, now: now, &effects)
         return true
     }
@@ -26,10 +26,10 @@ extension Raft {
         }
         let isStatic = log.voters.kraftVersion == 0
         if isVoter {
-            let hasNews = isStatic ? !follower.isAnnounced : setWithOwnNews != nil
-            return hasNews ? .updateVoter(.init(term: term, voter: ownVoter)) : nil
+            let needsUpdate = isStatic ? !follower.isVoterUpdateAcknowledged : votersWithLocalUpdate != nil
+            return needsUpdate ? .updateVoter(.init(term: term, voter: localVoter)) : nil
         }
-        guard configuration.joinsByItself, !isStatic, log.isDurable else { return nil }
+        guard configuration.isAutoJoinEnabled, !isStatic, log.isDurable else { return nil }
         if let former = voters[configuration.id] {
             // This node's disk was wiped or replaced. Remove the old replica, which will never return, from the voters.
             return .removeVoter(.init(voter: former.key))
@@ -41,9 +41,9 @@ extension Raft {
     }
 
     /// Handles the leader's response to UpdateRaftVoter.
-    mutating func announced(_ answer: Response.ChangeResponse, in told: Term, now: Instant) {
-        guard case .follower = role, told == term, answer.error == .none else { return }
-        changeFollower { $0.isAnnounced = true }
+    mutating func handleUpdateVoterResponse(_ response: Response.VoterChangeResponse, in requestTerm: Term, now: Instant) {
+        guard case .follower = role, requestTerm == term, response.error == .none else { return }
+        withFollowerState { $0.isVoterUpdateAcknowledged = true }
     }
 
     /// Handles a request that failed or timed out. A failed ApiVersions request to a new voter aborts the voter change.
@@ -52,8 +52,8 @@ extension Raft {
         _ request: Request, to peer: Peer, now: Instant, _ effects: inout [Effect]
     ) {
         guard request == .features, case .leader(let state) = role,
-            case .asking(let newcomer, _)? = state.change?.step, peer == .replica(newcomer.id)
+            case .awaitingApiVersions(let newVoter, _)? = state.change?.step, peer == .replica(newVoter.id)
         else { return }
-        endChange(.requestTimedOut, "Voter \(newcomer) did not respond to ApiVersions", &effects)
+        failVoterChange(.requestTimedOut, "Voter \(newVoter) did not respond to ApiVersions", &effects)
     }
 }

@@ -2,14 +2,14 @@ public import Model
 
 /// BeginQuorumEpoch and EndQuorumEpoch, with which a leader notifies the voters of its election and its resignation.
 extension Raft {
-    mutating func epochBegan(
+    mutating func handleBeginQuorumEpochRequest(
         _ begin: Request.BeginEpochRequest, token: RequestToken, now: Instant,
         _ effects: inout [Effect]
     ) {
         if let error = learnFromLeader(
             begin.leader, in: begin.term, endpoints: begin.endpoints, now: now, &effects)
         {
-            effects.append(.reply(token, refusal(of: .beginEpoch(begin), error)))
+            effects.append(.reply(token, errorResponse(to: .beginEpoch(begin), error)))
             return
         }
         if case .prospective(let state) = role, state.leader == begin.leader,
@@ -19,32 +19,32 @@ extension Raft {
             becomeFollower(of: begin.leader, at: address, in: term, now: now, &effects)
         }
         // The leader is accepted even if the request's voter key does not match this replica.
-        let error = isMeantForUs(begin.voter) ? ErrorCode.none : .invalidVoterKey
+        let error = matchesLocalVoterKey(begin.voter) ? ErrorCode.none : .invalidVoterKey
         effects.append(
-            .reply(token, .beginEpoch(Response.EpochResponse(error: error, standing: standing))))
+            .reply(token, .beginEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))))
     }
 
-    mutating func epochEnded(
+    mutating func handleEndQuorumEpochRequest(
         _ end: Request.EndEpochRequest, token: RequestToken, now: Instant,
         _ effects: inout [Effect]
     ) {
         if let error = learnFromLeader(
             end.leader, in: end.term, endpoints: end.endpoints, now: now, &effects)
         {
-            effects.append(.reply(token, refusal(of: .endEpoch(end), error)))
+            effects.append(.reply(token, errorResponse(to: .endEpoch(end), error)))
             return
         }
         leaderSteppedDown(now: now)
         if case .follower(let state) = role, state.leader == end.leader {
             let delay = delayAsSuccessor(in: end.successors)
-            changeFollower { follower in
+            withFollowerState { follower in
                 follower.fetchDeadline = min(follower.fetchDeadline, now + delay)
                 // The leader has resigned, so there is no longer a reason to reject pre-votes.
                 follower.hasFetched = false
             }
         }
         effects.append(
-            .reply(token, .endEpoch(Response.EpochResponse(standing: standing))))
+            .reply(token, .endEpoch(Response.EpochResponse(knownLeader: knownLeader))))
     }
 
     /// Records that the leader of this term has reported that it no longer leads.
@@ -56,10 +56,10 @@ extension Raft {
         _ sender: BrokerID, in senderTerm: Term, endpoints: [VoterSet.Endpoint], now: Instant,
         _ effects: inout [Effect]
     ) -> ErrorCode? {
-        if let error = errorOfVoterRequest(term: senderTerm, sender: sender) { return error }
+        if let error = validateVoterRequest(term: senderTerm, sender: sender) { return error }
         let address = VoterSet.address(in: endpoints, listeners: configuration.listeners)
-        learn(
-            Response.Standing(term: senderTerm, leader: sender, address: address), now: now,
+        updateTermAndLeader(
+            Response.KnownLeader(term: senderTerm, leader: sender, address: address), now: now,
             &effects)
         return leader == sender ? nil : .invalidRequest
     }
@@ -68,37 +68,37 @@ extension Raft {
     /// waits twice as long as the one before it.
     func delayAsSuccessor(in successors: [ReplicaKey]) -> Duration {
         let longest = configuration.electionBackoffMax
-        guard let place = successors.firstIndex(where: { $0.id == configuration.id }) else {
+        guard let rank = successors.firstIndex(where: { $0.id == configuration.id }) else {
             return longest
         }
-        guard place > 0, successors.count < 31 else { return place == 0 ? .zero : longest }
-        return min(longest, longest / (1 << (successors.count - 1)) * (1 << (place - 1)))
+        guard rank > 0, successors.count < 31 else { return rank == 0 ? .zero : longest }
+        return min(longest, longest / (1 << (successors.count - 1)) * (1 << (rank - 1)))
     }
 
-    mutating func beginAnswered(
-        _ answer: Response.EpochResponse, to begin: Request.BeginEpochRequest, from peer: Peer
+    mutating func handleBeginQuorumEpochResponse(
+        _ response: Response.EpochResponse, to begin: Request.BeginEpochRequest, from peer: Peer
     ) {
         // INVALID_VOTER_KEY counts as an acknowledgement: a different replica with that id has learned of the leader,
         // and an immediate retry would get the same error.
-        guard answer.error == .none || answer.error == .invalidVoterKey, begin.term == term,
+        guard response.error == .none || response.error == .invalidVoterKey, begin.term == term,
             isLeader
         else { return }
         guard case .replica(let id) = peer else { return }
-        changeLeader { $0.untold.removeAll { $0 == id } }
+        withLeaderState { $0.unacknowledgedVoters.removeAll { $0 == id } }
     }
 
-    mutating func endAnswered(
-        _ answer: Response.EpochResponse, to end: Request.EndEpochRequest, from peer: Peer
+    mutating func handleEndQuorumEpochResponse(
+        _ response: Response.EpochResponse, to end: Request.EndEpochRequest, from peer: Peer
     ) {
-        guard answer.error == .none, end.term == term else { return }
+        guard response.error == .none, end.term == term else { return }
         guard case .replica(let id) = peer, case .resigned(var state) = role else { return }
         state.unacknowledged.removeAll { $0 == id }
         role = .resigned(state)
     }
 
-    mutating func sendBegins(now: Instant, _ effects: inout [Effect]) {
+    mutating func sendBeginQuorumEpochRequests(now: Instant, _ effects: inout [Effect]) {
         guard case .leader(let state) = role else { return }
-        for voter in otherVoters where state.untold.contains(voter.key.id) {
+        for voter in otherVoters where state.unacknowledgedVoters.contains(voter.key.id) {
             let begin = Request.BeginEpochRequest(
                 term: term, leader: configuration.id, voter: voter.key,
                 endpoints: configuration.endpoints)
@@ -106,7 +106,7 @@ extension Raft {
         }
     }
 
-    mutating func sendEnds(now: Instant, _ effects: inout [Effect]) {
+    mutating func sendEndQuorumEpochRequests(now: Instant, _ effects: inout [Effect]) {
         guard case .resigned(let state) = role else { return }
         for voter in otherVoters where state.unacknowledged.contains(voter.key.id) {
             let end = Request.EndEpochRequest(
@@ -124,7 +124,7 @@ extension Raft {
         defer { assertInvariants() }
         guard isLeader else { return }
         becomeResigned(now: now, &effects)
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Starts a graceful shutdown. The replica starts no further elections, and resigns if it is the leader.
@@ -137,6 +137,6 @@ extension Raft {
         case .prospective: losePreVote(now: now, &effects)
         case .candidate, .unattached, .follower, .resigned: break
         }
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 }

@@ -14,67 +14,67 @@ extension Raft {
     ) {
         defer { assertInvariants() }
         if let clusterID, clusterID != configuration.clusterID {
-            effects.append(.reply(token, refusal(of: request, .inconsistentClusterId)))
+            effects.append(.reply(token, errorResponse(to: request, .inconsistentClusterId)))
             return
         }
-        guard isPossible(request.term) else {
-            effects.append(.reply(token, refusal(of: request, .invalidRequest)))
+        guard isPlausibleTerm(request.term) else {
+            effects.append(.reply(token, errorResponse(to: request, .invalidRequest)))
             return
         }
-        if let sender = request.sender { links.heard(.replica(sender)) }
+        if let sender = request.sender { peerRequests.messageReceived(.replica(sender)) }
         switch request {
-        case .vote(let vote): voteRequested(vote, token: token, now: now, &effects)
-        case .beginEpoch(let begin): epochBegan(begin, token: token, now: now, &effects)
-        case .endEpoch(let end): epochEnded(end, token: token, now: now, &effects)
+        case .vote(let vote): handleVoteRequest(vote, token: token, now: now, &effects)
+        case .beginEpoch(let begin): handleBeginQuorumEpochRequest(begin, token: token, now: now, &effects)
+        case .endEpoch(let end): handleEndQuorumEpochRequest(end, token: token, now: now, &effects)
         case .fetch(let fetch):
-            fetchRequested(fetch, token: token, now: now, wallTime: wallTime, &effects)
+            handleFetchRequest(fetch, token: token, now: now, wallTime: wallTime, &effects)
         case .fetchSnapshot(let fetch):
-            snapshotRequested(fetch, token: token, now: now, &effects)
-        case .addVoter(let add): additionRequested(add, token: token, now: now, &effects)
+            handleFetchSnapshotRequest(fetch, token: token, now: now, &effects)
+        case .addVoter(let add): handleAddVoterRequest(add, token: token, now: now, &effects)
         case .removeVoter(let remove):
-            removalRequested(remove, token: token, now: now, &effects)
+            handleRemoveVoterRequest(remove, token: token, now: now, &effects)
         case .updateVoter(let update):
-            updateRequested(update, token: token, now: now, &effects)
+            handleUpdateVoterRequest(update, token: token, now: now, &effects)
         case .features:
             preconditionFailure("the driver must handle ApiVersions, not the state machine")
         }
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Returns whether the sender's term is low enough to be the result of real elections.
-    private func isPossible(_ term: Term) -> Bool {
-        let ahead = min(self.term.rawValue, Limit.lastTerm.rawValue - Limit.electionsMissed)
-        return term <= max(Limit.term, Term(ahead + Limit.electionsMissed))
+    private func isPlausibleTerm(_ term: Term) -> Bool {
+        let ahead = min(self.term.rawValue, Limit.lastTerm.rawValue - Limit.missedElectionsMax)
+        return term <= max(Limit.term, Term(ahead + Limit.missedElectionsMax))
     }
 
     /// Builds an error response that carries only the error code and the current term and leader.
-    func refusal(of request: Request, _ error: ErrorCode) -> Response {
+    func errorResponse(to request: Request, _ error: ErrorCode) -> Response {
         switch request {
-        case .vote: .vote(Response.VoteResponse(error: error, standing: standing))
-        case .beginEpoch: .beginEpoch(Response.EpochResponse(error: error, standing: standing))
-        case .endEpoch: .endEpoch(Response.EpochResponse(error: error, standing: standing))
-        case .fetch: .fetch(refusal(error))
+        case .vote: .vote(Response.VoteResponse(error: error, knownLeader: knownLeader))
+        case .beginEpoch: .beginEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))
+        case .endEpoch: .endEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))
+        case .fetch: .fetch(fetchErrorResponse(error))
         case .fetchSnapshot(let fetch):
             .fetchSnapshot(
-                Response.FetchSnapshotResponse(error: error, standing: standing, id: fetch.id))
-        case .addVoter, .removeVoter, .updateVoter: .change(changeRefusal(error))
-        case .features: .features(.init(error: error, kraftVersions: nil, takesVotes: false))
+                Response.FetchSnapshotResponse(error: error, knownLeader: knownLeader, id: fetch.id))
+        case .addVoter, .removeVoter, .updateVoter: .change(voterChangeError(error))
+        case .features: .features(.init(error: error, kraftVersions: nil, supportsVoteAPI: false))
         }
     }
 
-    func refusal(_ error: ErrorCode) -> Response.FetchResponse {
-        Response.FetchResponse(error: error, standing: standing)
+    func fetchErrorResponse(_ error: ErrorCode) -> Response.FetchResponse {
+        Response.FetchResponse(error: error, knownLeader: knownLeader)
     }
 
     /// Validates a request that only voters send. Returns the error, or nil if the request is valid.
-    func errorOfVoterRequest(term: Term, sender: BrokerID) -> ErrorCode? {
+    func validateVoterRequest(term: Term, sender: BrokerID) -> ErrorCode? {
         if term < self.term { return .fencedLeaderEpoch }
         if sender.rawValue < 0 || sender == configuration.id { return .invalidRequest }
         return nil
     }
 
     /// Validates a request that only the leader serves. Returns the error, or nil if the request is valid.
-    func errorOfLeaderRequest(term: Term, sender: BrokerID) -> ErrorCode? {
+    func validateLeaderRequest(term: Term, sender: BrokerID) -> ErrorCode? {
         if term < self.term { return .fencedLeaderEpoch }
         if term > self.term { return .unknownLeaderEpoch }
         if isShuttingDown { return .brokerNotAvailable }
@@ -84,7 +84,7 @@ extension Raft {
     }
 
     /// Returns whether the request's voter key is absent or matches this replica.
-    func isMeantForUs(_ voter: ReplicaKey?) -> Bool {
+    func matchesLocalVoterKey(_ voter: ReplicaKey?) -> Bool {
         guard let voter else { return true }
         guard voter.id == configuration.id else { return false }
         return voter.directoryID == .unassigned || voter.directoryID == configuration.directoryID
@@ -97,31 +97,31 @@ extension Raft {
         _ response: Response, to id: RequestID, now: Instant, _ effects: inout [Effect]
     ) {
         defer { assertInvariants() }
-        guard let (peer, inFlight) = links.ended(id) else { return }
+        guard let (peer, inFlight) = peerRequests.completeRequest(id) else { return }
         let request = inFlight.request
-        measure(inFlight, response, from: peer, now: now)
-        links.heard(peer)
-        if response.error != .none { links.rest(peer, until: now + configuration.retryBackoff) }
-        learn(response.standing, now: now, &effects)
+        recordLatency(inFlight, response, from: peer, now: now)
+        peerRequests.messageReceived(peer)
+        if response.error != .none { peerRequests.backOff(peer, until: now + configuration.retryBackoff) }
+        updateTermAndLeader(response.knownLeader, now: now, &effects)
         switch (request, response) {
-        case (.vote(let vote), .vote(let answer)):
-            voteAnswered(answer, to: vote, from: peer, now: now, &effects)
-        case (.beginEpoch(let begin), .beginEpoch(let answer)):
-            beginAnswered(answer, to: begin, from: peer)
-        case (.endEpoch(let end), .endEpoch(let answer)):
-            endAnswered(answer, to: end, from: peer)
-        case (.fetch(let fetch), .fetch(let answer)):
-            fetchAnswered(answer, to: fetch, from: peer, now: now, &effects)
-        case (.fetchSnapshot(let fetch), .fetchSnapshot(let answer)):
-            snapshotAnswered(answer, to: fetch, from: peer, now: now, &effects)
-        case (.features, .features(let answer)):
-            featuresAnswered(answer, from: peer, now: now, &effects)
-        case (.updateVoter(let update), .change(let answer)):
-            announced(answer, in: update.term, now: now)
+        case (.vote(let vote), .vote(let response)):
+            handleVoteResponse(response, to: vote, from: peer, now: now, &effects)
+        case (.beginEpoch(let begin), .beginEpoch(let response)):
+            handleBeginQuorumEpochResponse(response, to: begin, from: peer)
+        case (.endEpoch(let end), .endEpoch(let response)):
+            handleEndQuorumEpochResponse(response, to: end, from: peer)
+        case (.fetch(let fetch), .fetch(let response)):
+            handleFetchResponse(response, to: fetch, from: peer, now: now, &effects)
+        case (.fetchSnapshot(let fetch), .fetchSnapshot(let response)):
+            handleFetchSnapshotResponse(response, to: fetch, from: peer, now: now, &effects)
+        case (.features, .features(let response)):
+            handleApiVersionsResponse(response, from: peer, now: now, &effects)
+        case (.updateVoter(let update), .change(let response)):
+            handleUpdateVoterResponse(response, in: update.term, now: now)
         case (.addVoter, .change), (.removeVoter, .change): break  // retried when next due
-        default: links.rest(peer, until: now + configuration.retryBackoff)
+        default: peerRequests.backOff(peer, until: now + configuration.retryBackoff)
         }
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Handles a transport failure: the connection was refused or reset, the host could not be resolved, or the
@@ -130,10 +130,10 @@ extension Raft {
         _ id: RequestID, now: Instant, _ effects: inout [Effect]
     ) {
         defer { assertInvariants() }
-        guard let (peer, inFlight) = links.ended(id) else { return }
-        links.failed(peer, now: now, pause: configuration.retryBackoff)
+        guard let (peer, inFlight) = peerRequests.completeRequest(id) else { return }
+        peerRequests.requestFailed(peer, now: now, backoff: configuration.retryBackoff)
         voterRequestFailed(inFlight.request, to: peer, now: now, &effects)
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Handles the loss of an established connection to `peer`. If the peer is the leader, this can reveal its failure
@@ -143,37 +143,37 @@ extension Raft {
     ) {
         defer { assertInvariants() }
         if case .follower(let follower) = role, peer == .replica(follower.leader) {
-            doubtLeader(now: now)
+            suspectLeaderFailure(now: now)
         }
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Shortens the fetch timeout, so that this voter starts an election soon unless the leader responds to a Fetch.
     /// The timeout is drawn from the upper half of `connectionGrace`. Without this jitter, all followers would start
     /// together and split the vote.
-    mutating func doubtLeader(now: Instant) {
-        let patience = random.jittered(configuration.connectionGrace / 2)
-        changeFollower { follower in
-            guard !follower.isSuspicious else { return }
-            follower.isSuspicious = true
-            follower.fetchDeadline = min(follower.fetchDeadline, now + patience)
+    mutating func suspectLeaderFailure(now: Instant) {
+        let timeout = random.jittered(configuration.connectionGrace / 2)
+        withFollowerState { follower in
+            guard !follower.suspectsLeaderFailure else { return }
+            follower.suspectsLeaderFailure = true
+            follower.fetchDeadline = min(follower.fetchDeadline, now + timeout)
         }
     }
 
     /// Updates the local term and leader from those reported by a peer (KIP-595, KIP-853).
-    mutating func learn(
-        _ standing: Response.Standing, now: Instant, _ effects: inout [Effect]
+    mutating func updateTermAndLeader(
+        _ knownLeader: Response.KnownLeader, now: Instant, _ effects: inout [Effect]
     ) {
-        guard standing.term >= term, standing.term <= Limit.lastTerm else { return }
-        let claimed = standing.leader.flatMap { $0.rawValue >= 0 ? $0 : nil }
+        guard knownLeader.term >= term, knownLeader.term <= Limit.lastTerm else { return }
+        let claimed = knownLeader.leader.flatMap { $0.rawValue >= 0 ? $0 : nil }
         let address =
-            standing.address
+            knownLeader.address
             ?? claimed.flatMap { voters.address(of: $0, listeners: configuration.listeners) }
-        if standing.term > term {
+        if knownLeader.term > term {
             if let claimed, claimed != configuration.id, let address {
-                becomeFollower(of: claimed, at: address, in: standing.term, now: now, &effects)
+                becomeFollower(of: claimed, at: address, in: knownLeader.term, now: now, &effects)
             } else {
-                becomeUnattached(in: standing.term, leader: claimed, now: now, &effects)
+                becomeUnattached(in: knownLeader.term, leader: claimed, now: now, &effects)
             }
         } else if let claimed {
             learnLeaderOfTerm(claimed, at: address, now: now, &effects)
@@ -199,7 +199,7 @@ extension Raft {
                 state.leader = claimed
                 role = .unattached(state)
                 persist(&effects)
-                announce(&effects)
+                reportLeadershipChange(&effects)
             }
         case .candidate:
             guard claimed != configuration.id, let address else { return }
@@ -210,7 +210,7 @@ extension Raft {
             becomeFollower(of: claimed, at: address, in: term, now: now, &effects)
         case .follower:
             guard let address else { return }
-            changeFollower { $0.address = address }
+            withFollowerState { $0.address = address }
         }
     }
 }

@@ -2,19 +2,19 @@ import Model
 
 /// Outbound requests. After every event, the current role sends the requests that are due to peers that are ready.
 extension Raft {
-    mutating func sendWhatIsDue(now: Instant, _ effects: inout [Effect]) {
+    mutating func sendDueRequests(now: Instant, _ effects: inout [Effect]) {
         switch role {
         case .unattached: discoverLeader(now: now, &effects)
-        case .prospective, .candidate: sendVotes(now: now, &effects)
-        case .leader: sendBegins(now: now, &effects)
-        case .resigned: sendEnds(now: now, &effects)
+        case .prospective, .candidate: sendVoteRequests(now: now, &effects)
+        case .leader: sendBeginQuorumEpochRequests(now: now, &effects)
+        case .resigned: sendEndQuorumEpochRequests(now: now, &effects)
         case .follower(let state):
             guard !state.isAppending, state.download?.isComplete != true else { return }
             let peer = Peer.replica(state.leader)
-            if links.isReady(peer, now: now) {
+            if peerRequests.isReady(peer, now: now) {
                 if sendVoterRequest(to: state, now: now, &effects) { return }
                 sendFetch(to: state, now: now, &effects)
-            } else if links.isResting(peer, now: now) || state.fetchDeadline <= now {
+            } else if peerRequests.isBackingOff(peer, now: now) || state.fetchDeadline <= now {
                 discoverLeader(now: now, &effects)
             }
         }
@@ -25,7 +25,7 @@ extension Raft {
         _ effects: inout [Effect]
     ) {
         let timeout = timeout(of: request)
-        let id = links.sent(request, to: peer, now: now, timeout: timeout)
+        let id = peerRequests.requestSent(request, to: peer, now: now, timeout: timeout)
         effects.append(.send(id, to: peer, at: address, request))
     }
 
@@ -47,7 +47,7 @@ extension Raft {
         _ effects: inout [Effect]
     ) {
         let peer = Peer.replica(voter.key.id)
-        guard links.isReady(peer, now: now) else { return }
+        guard peerRequests.isReady(peer, now: now) else { return }
         guard
             let address = VoterSet.address(
                 in: voter.endpoints, listeners: configuration.listeners)
@@ -71,7 +71,7 @@ extension Raft {
             return
         }
         guard mayFetch else { return }
-        let wait = follower.isSuspicious ? Duration.zero : configuration.fetchMaxWait
+        let wait = follower.suspectsLeaderFailure ? Duration.zero : configuration.fetchMaxWait
         send(.fetch(fetch(maxWait: wait)), to: peer, at: follower.address, now: now, &effects)
     }
 
@@ -100,15 +100,15 @@ extension Raft {
             else { continue }
             choices.append((.replica(voter.key.id), address))
         }
-        choices.removeAll { !links.isReady($0.peer, now: now) }
+        choices.removeAll { !peerRequests.isReady($0.peer, now: now) }
         guard !choices.isEmpty else { return }
         let since = discoverySince ?? now
         discoverySince = since
-        var pause = configuration.retryBackoff
+        var delay = configuration.retryBackoff
         if now - since > configuration.fetchTimeout {
-            pause = min(max(pause, (now - since) / 16), pause * Links.pauseGrowthMax)
+            delay = min(max(delay, (now - since) / 16), delay * PeerRequestManager.backoffMultiplierMax)
         }
-        discoveryNotBefore = now + pause
+        discoveryNotBefore = now + delay
         let choice = choices[random.below(choices.count)]
         send(
             .fetch(fetch(maxWait: .zero)), to: choice.peer, at: choice.address, now: now,

@@ -21,7 +21,7 @@ extension Raft {
         // The file and its directory are synced one after the other.
         backoff.syncCompleted(in: duration / 2)
         guard duration > TimeoutBackoff.toleratedLatency else { return }
-        links.postpone(by: duration)
+        peerRequests.postpone(by: duration)
         switch role {
         case .unattached(var state):
             state.electionDeadline = state.electionDeadline + duration
@@ -32,10 +32,10 @@ extension Raft {
         case .candidate(var state):
             state.electionDeadline = state.electionDeadline + duration
             role = .candidate(state)
-        case .follower: changeFollower { $0.fetchDeadline = $0.fetchDeadline + duration }
+        case .follower: withFollowerState { $0.fetchDeadline = $0.fetchDeadline + duration }
         case .leader(let state):
             guard state.checkQuorumDeadline != .distantFuture else { return }
-            changeLeader { $0.checkQuorumDeadline = $0.checkQuorumDeadline + duration }
+            withLeaderState { $0.checkQuorumDeadline = $0.checkQuorumDeadline + duration }
         case .resigned: break
         }
     }
@@ -48,19 +48,19 @@ extension Raft {
     ///   - receivedAt: When bytes of the response last arrived, or nil if none have.
     public mutating func requestProgressed(to peer: Peer, expectedAt: Instant, receivedAt: Instant?)
     {
-        links.progressed(peer, at: receivedAt ?? expectedAt)
+        peerRequests.requestProgressed(peer, at: receivedAt ?? expectedAt)
         guard let receivedAt, case .follower(let state) = role, peer == .replica(state.leader)
         else { return }
         let deadline = receivedAt + fetchTimeout
-        changeFollower { $0.fetchDeadline = max($0.fetchDeadline, deadline) }
+        withFollowerState { $0.fetchDeadline = max($0.fetchDeadline, deadline) }
     }
 
     /// Updates the backoff with the latency of a response.
-    mutating func measure(
-        _ inFlight: Links.InFlight, _ response: Response, from peer: Peer, now: Instant
+    mutating func recordLatency(
+        _ inFlight: PeerRequestManager.InFlightRequest, _ response: Response, from peer: Peer, now: Instant
     ) {
         let latency = now - inFlight.sentAt
-        if latency <= timeout(of: inFlight.request) { links.respondedInTime(peer) }
+        if latency <= timeout(of: inFlight.request) { peerRequests.respondedInTime(peer) }
         switch inFlight.request {
         case .vote:
             // A round may need three round trips: a request still in flight, the pre-vote and the vote.

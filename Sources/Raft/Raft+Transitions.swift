@@ -4,8 +4,8 @@ import Model
 /// table in `Role`, persists the election state and reports any leader change.
 extension Raft {
     /// Returns the role in which a replica starts, given its persisted election state.
-    static func restored(
-        _ stored: ElectionState, configuration: Configuration, log: LogShape,
+    static func restoredRole(
+        _ stored: ElectionState, configuration: Configuration, log: RaftLogState,
         electionDeadline: Instant, now: Instant
     ) -> Role {
         let voters = log.voters.voters
@@ -29,7 +29,7 @@ extension Raft {
             configuration.isController, voters.contains(own), lastTerm < stored.term
         {
             return .candidate(
-                Candidate(ballots: Ballots(own: own), electionDeadline: electionDeadline))
+                Candidate(tally: VoteTally(own: own), electionDeadline: electionDeadline))
         }
         return .unattached(
             Unattached(
@@ -55,11 +55,11 @@ extension Raft {
         }
         term = newTerm
         persist(&effects)
-        leave(before, &effects)
+        cleanUpRole(before, &effects)
         if before.name != next.name {
             effects.append(.report(.roleChanged(from: before.name, to: next.name, term)))
         }
-        announce(&effects)
+        reportLeadershipChange(&effects)
     }
 
     /// Emits a `persist` effect if the term, vote or leader differs from the persisted state.
@@ -87,14 +87,14 @@ extension Raft {
     }
 
     /// Cleans up the previous role: fails a leader's pending requests, or abandons a follower's snapshot download.
-    private mutating func leave(_ before: Role, _ effects: inout [Effect]) {
+    private mutating func cleanUpRole(_ before: Role, _ effects: inout [Effect]) {
         switch before {
         case .leader(let leader):
-            for fetch in leader.parked {
-                effects.append(.reply(fetch.token, .fetch(refusal(.notLeaderOrFollower))))
+            for fetch in leader.delayedFetches {
+                effects.append(.reply(fetch.token, .fetch(fetchErrorResponse(.notLeaderOrFollower))))
             }
             if let token = leader.change?.token {
-                effects.append(.reply(token, .change(changeRefusal(.notLeaderOrFollower))))
+                effects.append(.reply(token, .change(voterChangeError(.notLeaderOrFollower))))
             }
         case .follower(let follower):
             guard let download = follower.download, !download.isComplete else { return }
@@ -103,16 +103,16 @@ extension Raft {
         }
     }
 
-    mutating func announce(_ effects: inout [Effect]) {
+    mutating func reportLeadershipChange(_ effects: inout [Effect]) {
         // A resigned leader still names itself in responses, but the application must not treat it as the leader.
         let isResigned = role.name == .resigned
         let now = LeaderAndTerm(leader: isResigned ? nil : leader, term: term)
         // A restarted replica may know the leader's id before its address. Report again once the address is known.
-        let isFound = isToldUnreachable && leaderAddress != nil
-        guard now != told || isFound else { return }
-        told = now
+        let isFound = wasLeaderAddressUnknown && leaderAddress != nil
+        guard now != reportedLeadership || isFound else { return }
+        reportedLeadership = now
         let isOther = now.leader != nil && now.leader != configuration.id
-        isToldUnreachable = isOther && leaderAddress == nil
+        wasLeaderAddressUnknown = isOther && leaderAddress == nil
         effects.append(.leadershipChanged(now))
     }
 
@@ -143,20 +143,20 @@ extension Raft {
     }
 
     mutating func becomeProspective(now: Instant, _ effects: inout [Effect]) {
-        precondition(canStand, "only an eligible voter can start an election")
+        precondition(canBecomeCandidate, "only an eligible voter can start an election")
         let prospective = Prospective(
             leader: leader, leaderAddress: leaderAddress, voted: electionState.voted,
-            ballots: Ballots(own: key), electionDeadline: drawElectionDeadline(now: now))
+            tally: VoteTally(own: key), electionDeadline: drawElectionDeadline(now: now))
         enter(.prospective(prospective), in: term, &effects)
         if voters.isOnly(key) { becomeCandidate(now: now, &effects) }
     }
 
     mutating func becomeCandidate(now: Instant, _ effects: inout [Effect]) {
-        precondition(canStand, "only an eligible voter can start an election")
+        precondition(canBecomeCandidate, "only an eligible voter can start an election")
         // Only a malicious peer can have driven the term this high.
         guard term < Limit.lastTerm else { return }
         let candidate = Candidate(
-            ballots: Ballots(own: key), electionDeadline: drawElectionDeadline(now: now))
+            tally: VoteTally(own: key), electionDeadline: drawElectionDeadline(now: now))
         enter(.candidate(candidate), in: term.next, &effects)
         if voters.isOnly(key) { becomeLeader(grantedBy: [key], now: now, &effects) }
     }
@@ -164,15 +164,15 @@ extension Raft {
     mutating func becomeLeader(
         grantedBy: [ReplicaKey], now: Instant, _ effects: inout [Effect]
     ) {
-        precondition(canStand, "only an eligible voter can become leader")
+        precondition(canBecomeCandidate, "only an eligible voter can become leader")
         precondition(log.lastEpoch.rawValue < term.rawValue, "the log must have no record of the new term")
         let isAlone = voters.isOnly(key)
         let leader = Leader(
             epochStart: log.end, grantedBy: grantedBy,
-            predecessorSteppedDownAt: stepDown(whenElectedBy: grantedBy, at: now),
+            predecessorSteppedDownAt: stepDownTime(whenElectedBy: grantedBy, at: now),
             checkQuorumDeadline: isAlone ? .distantFuture : now + checkQuorumTimeout,
             beginDeadline: isAlone ? .distantFuture : now + beginInterval,
-            untold: otherVoters.map(\.key.id))
+            unacknowledgedVoters: otherVoters.map(\.key.id))
         enter(.leader(leader), in: term, &effects)
         let bootstrap = LeaderChange.Bootstrap(
             kraftVersion: log.voters.kraftVersion, voters: voters)
@@ -203,7 +203,7 @@ extension Raft {
 
     /// Returns when the previous leader stepped down, or nil if it may have failed. A leader is known to have stepped
     /// down if it reported so or voted for its successor.
-    private func stepDown(whenElectedBy voters: [ReplicaKey], at now: Instant) -> Instant? {
+    private func stepDownTime(whenElectedBy voters: [ReplicaKey], at now: Instant) -> Instant? {
         guard let lastLeader else { return nil }
         if let known = lastLeader.steppedDownAt { return known }
         let isVoter = voters.contains { $0.id == lastLeader.id && $0.id != configuration.id }
@@ -216,20 +216,20 @@ extension Raft {
     var beginInterval: Duration { configuration.fetchTimeout / 2 }
 
     /// Runs at the end of every event: fires expired timers, proposes a pending voter change and sends due requests.
-    mutating func settle(now: Instant, _ effects: inout [Effect]) {
+    mutating func finishEvent(now: Instant, _ effects: inout [Effect]) {
         runTimers(now: now, &effects)
         countNewTerm(now: now)
         proposeVoters(now: now, &effects)
-        sendWhatIsDue(now: now, &effects)
+        sendDueRequests(now: now, &effects)
     }
 
     private mutating func runTimers(now: Instant, _ effects: inout [Effect]) {
         switch role {
         case .unattached(let state):
-            guard canStand, state.electionDeadline <= now else { return }
+            guard canBecomeCandidate, state.electionDeadline <= now else { return }
             becomeProspective(now: now, &effects)
         case .follower(let state):
-            guard canStand, state.fetchDeadline <= now else { return }
+            guard canBecomeCandidate, state.fetchDeadline <= now else { return }
             // A pending append or snapshot installation belongs to this leader's term. Let it finish first.
             guard !state.isAppending, state.download?.isComplete != true else { return }
             becomeProspective(now: now, &effects)
@@ -238,7 +238,7 @@ extension Raft {
             losePreVote(now: now, &effects)
         case .candidate(let state):
             guard state.electionDeadline <= now else { return }
-            guard canStand else { return becomeUnattached(in: term.next, now: now, &effects) }
+            guard canBecomeCandidate else { return becomeUnattached(in: term.next, now: now, &effects) }
             becomeProspective(now: now, &effects)
         case .leader(let state): runLeaderTimers(state, now: now, &effects)
         case .resigned(let state):
@@ -256,7 +256,7 @@ extension Raft {
         }
         if isRemoved { return becomeResigned(now: now, &effects) }
         if let change = state.change, change.deadline <= now {
-            endChange(
+            failVoterChange(
                 .requestTimedOut, "The voter change was not committed before the timeout", &effects)
         }
         guard state.beginDeadline <= now else { return }
@@ -265,14 +265,14 @@ extension Raft {
             state.progress(of: voter).map { $0.lastFetch <= silentSince } ?? true
         }
         let next = now + beginInterval
-        changeLeader { leader in
-            leader.untold = silent.map(\.key.id)
+        withLeaderState { leader in
+            leader.unacknowledgedVoters = silent.map(\.key.id)
             leader.beginDeadline = next
         }
     }
 
     /// Elects the only voter of a quorum immediately, without waiting for a timeout.
-    mutating func settleAlone(now: Instant, _ effects: inout [Effect]) {
+    mutating func electSoleVoter(now: Instant, _ effects: inout [Effect]) {
         switch role {
         case .unattached, .follower: becomeProspective(now: now, &effects)
         case .candidate: becomeLeader(grantedBy: [key], now: now, &effects)
@@ -285,14 +285,14 @@ extension Raft {
 
     // MARK: In-place mutation
 
-    mutating func changeLeader<R>(_ body: (inout Leader) -> R) -> R {
+    mutating func withLeaderState<R>(_ body: (inout Leader) -> R) -> R {
         guard case .leader(var leader) = role else { preconditionFailure("the replica is not the leader") }
         role = .unattached(Unattached(electionDeadline: .zero))  // avoids copy-on-write
         defer { role = .leader(leader) }
         return body(&leader)
     }
 
-    mutating func changeFollower<R>(_ body: (inout Follower) -> R) -> R {
+    mutating func withFollowerState<R>(_ body: (inout Follower) -> R) -> R {
         guard case .follower(var follower) = role else {
             preconditionFailure("the replica is not a follower")
         }

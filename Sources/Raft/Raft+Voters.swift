@@ -6,108 +6,108 @@ public import Model
 /// A change starts only after a record of this term and the previous voter set are both committed. Without the first
 /// condition, two leaders could each append a voter set that the other has not seen.
 extension Raft {
-    mutating func additionRequested(
+    mutating func handleAddVoterRequest(
         _ add: Request.AddVoterRequest, token: RequestToken, now: Instant,
         _ effects: inout [Effect]
     ) {
-        if let refusal = refusalAsLeader() ?? refusal(of: add) ?? refusalOfChange()
-            ?? refusalOfNewcomer(add.voter)
+        if let rejection = rejectionIfNotLeader() ?? rejection(of: add) ?? rejectionOfVoterChange()
+            ?? rejectionOfNewVoter(add.voter)
         {
-            effects.append(.reply(token, .change(refusal)))
+            effects.append(.reply(token, .change(rejection)))
             return
         }
         let peer = Peer.replica(add.voter.id)
-        guard let address = defaultAddress(in: add.endpoints), links.inFlight(to: peer) == nil
+        guard let address = defaultAddress(in: add.endpoints), peerRequests.inFlight(to: peer) == nil
         else {
-            let refusal = changeRefusal(
+            let rejection = voterChangeError(
                 .requestTimedOut, "The leader cannot contact voter \(add.voter) yet. Retry later")
-            effects.append(.reply(token, .change(refusal)))
+            effects.append(.reply(token, .change(rejection)))
             return
         }
-        let patience = add.timeout > .zero ? add.timeout : requestTimeout
-        begin(
-            .asking(add.voter, endpoints: add.endpoints), token: token,
+        let timeout = add.timeout > .zero ? add.timeout : requestTimeout
+        beginVoterChange(
+            .awaitingApiVersions(add.voter, endpoints: add.endpoints), token: token,
             waitsForCommit: add.waitsForCommit,
-            deadline: now + min(patience, requestTimeout))
+            deadline: now + min(timeout, requestTimeout))
         send(.features, to: peer, at: address, now: now, &effects)
     }
 
-    mutating func removalRequested(
+    mutating func handleRemoveVoterRequest(
         _ remove: Request.RemoveVoterRequest, token: RequestToken, now: Instant,
         _ effects: inout [Effect]
     ) {
-        if let refusal = refusalAsLeader() ?? refusalOfKey(remove.voter) ?? refusalOfChange()
-            ?? refusalOfRemoval(remove.voter)
+        if let rejection = rejectionIfNotLeader() ?? rejectionIfKeyIsInvalid(remove.voter) ?? rejectionOfVoterChange()
+            ?? rejectionOfRemoval(remove.voter)
         {
-            effects.append(.reply(token, .change(refusal)))
+            effects.append(.reply(token, .change(rejection)))
             return
         }
         let record = VotersRecord(voters: voters.removing(remove.voter), kraftVersion: nil)
-        begin(
+        beginVoterChange(
             .proposed(record), token: token, waitsForCommit: true,
             deadline: now + requestTimeout)
     }
 
-    mutating func updateRequested(
+    mutating func handleUpdateVoterRequest(
         _ update: Request.UpdateVoterRequest, token: RequestToken, now: Instant,
         _ effects: inout [Effect]
     ) {
-        let error = errorOfLeaderRequest(term: update.term, sender: update.voter.key.id)
-        let refusal =
-            error.map { changeRefusal($0) } ?? refusalOfKey(update.voter.key)
-            ?? refusalOfEarliness() ?? refusal(of: update.voter)
-        if let refusal {
-            effects.append(.reply(token, .change(refusal)))
+        let error = validateLeaderRequest(term: update.term, sender: update.voter.key.id)
+        let rejection =
+            error.map { voterChangeError($0) } ?? rejectionIfKeyIsInvalid(update.voter.key)
+            ?? rejectionIfTermIsUncommitted() ?? rejection(of: update.voter)
+        if let rejection {
+            effects.append(.reply(token, .change(rejection)))
             return
         }
         if log.voters.kraftVersion == 0 {
-            changeLeader { $0.announced(update.voter) }
+            withLeaderState { $0.recordVoterUpdate(update.voter) }
         } else if let updated = voters.updating(update.voter) {
-            if let refusal = refusalOfChange() {
-                effects.append(.reply(token, .change(refusal)))
+            if let rejection = rejectionOfVoterChange() {
+                effects.append(.reply(token, .change(rejection)))
                 return
             }
-            return begin(
+            return beginVoterChange(
                 .proposed(VotersRecord(voters: updated, kraftVersion: nil)), token: token,
                 waitsForCommit: false, deadline: now + requestTimeout)
         }
-        effects.append(.reply(token, .change(.init(standing: standing))))
+        effects.append(.reply(token, .change(.init(knownLeader: knownLeader))))
     }
 
     /// Handles the new voter's ApiVersions response, and proposes the new voter set if the remaining checks pass.
-    mutating func featuresAnswered(
-        _ answer: Response.FeaturesResponse, from peer: Peer, now: Instant,
+    mutating func handleApiVersionsResponse(
+        _ response: Response.FeaturesResponse, from peer: Peer, now: Instant,
         _ effects: inout [Effect]
     ) {
         guard case .leader(let state) = role, let change = state.change,
-            case .asking(let newcomer, let endpoints) = change.step,
-            peer == .replica(newcomer.id)
+            case .awaitingApiVersions(let newVoter, let endpoints) = change.step,
+            peer == .replica(newVoter.id)
         else { return }
-        guard answer.error == .none else {
-            return endChange(
-                .requestTimedOut, "Voter \(newcomer) responded to ApiVersions with \(answer.error)",
+        guard response.error == .none else {
+            return failVoterChange(
+                .requestTimedOut, "Voter \(newVoter) responded to ApiVersions with \(response.error)",
                 &effects)
         }
         let level = log.voters.kraftVersion
-        guard let levels = answer.kraftVersions, levels.contains(level), answer.takesVotes else {
-            return endChange(
+        guard let levels = response.kraftVersions, levels.contains(level), response.supportsVoteAPI else {
+            return failVoterChange(
                 .invalidRequest,
-                "Voter \(newcomer) does not support kraft.version \(level) or is not a controller",
+                "Voter \(newVoter) does not support kraft.version \(level) or is not a controller",
                 &effects)
         }
-        guard isCaughtUp(newcomer, now: now) else {
-            return endChange(.requestTimedOut, "Voter \(newcomer) is lagging behind", &effects)
+        guard isCaughtUp(newVoter, now: now) else {
+            return failVoterChange(.requestTimedOut, "Voter \(newVoter) is lagging behind", &effects)
         }
-        let voter = VoterSet.Voter(newcomer, endpoints: endpoints, supportedVersions: levels)
+        let voter = VoterSet.Voter(newVoter, endpoints: endpoints, supportedVersions: levels)
         let record = VotersRecord(voters: voters.adding(voter), kraftVersion: nil)
-        changeLeader { $0.change?.step = .proposed(record) }
+        withLeaderState { $0.change?.step = .proposed(record) }
     }
 
     /// Returns whether the new voter has reached the log end offset at some point and has fetched recently. Such a
     /// voter will not delay the high watermark for long.
-    private func isCaughtUp(_ newcomer: ReplicaKey, now: Instant) -> Bool {
+    private func isCaughtUp(_ newVoter: ReplicaKey, now: Instant) -> Bool {
         guard case .leader(let state) = role,
-            let progress = state.replicas.first(where: { $0.key == newcomer })
+            let progress = state.replicas.first(where: { $0.key == newVoter })
         else { return false }
         return progress.lastCaughtUpTime != .none
             && progress.lastFetch > now - Limit.caughtUpAge
@@ -116,17 +116,17 @@ extension Raft {
     // MARK: Upgrade from static to dynamic voters
 
     /// Returns the reason why `kraft.version` cannot be raised to `level` now, or nil if it can.
-    public func refusalOfUpgrade(to level: Int16) -> Response.ChangeResponse? {
-        if let refusal = refusalAsLeader() ?? refusalOfEarliness() ?? refusalOfConcurrency() {
-            return refusal
+    public func rejectionOfUpgrade(to level: Int16) -> Response.VoterChangeResponse? {
+        if let rejection = rejectionIfNotLeader() ?? rejectionIfTermIsUncommitted() ?? rejectionIfChangeIsPending() {
+            return rejection
         }
         guard level == log.voters.kraftVersion + 1, Limit.kraftVersions.contains(level) else {
-            return changeRefusal(.invalidUpdateVersion, "kraft.version cannot become \(level)")
+            return voterChangeError(.invalidUpdateVersion, "kraft.version cannot become \(level)")
         }
-        let missing = voters.voters.filter { announcement(of: $0, supporting: level) == nil }
+        let missing = voters.voters.filter { reportedVoter(of: $0, supporting: level) == nil }
         guard missing.isEmpty else {
             let names = missing.map { "\($0.key.id.rawValue)" }.joined(separator: ", ")
-            return changeRefusal(
+            return voterChangeError(
                 .invalidUpdateVersion,
                 "kraft.version cannot become \(level): these voters have not reported "
                 + "their endpoints and support for this version to the leader: \(names)")
@@ -140,45 +140,45 @@ extension Raft {
         to level: Int16, now: Instant, _ effects: inout [Effect]
     ) {
         defer { assertInvariants() }
-        guard refusalOfUpgrade(to: level) == nil else { return }
-        let known = voters.voters.compactMap { announcement(of: $0, supporting: level) }
+        guard rejectionOfUpgrade(to: level) == nil else { return }
+        let known = voters.voters.compactMap { reportedVoter(of: $0, supporting: level) }
         precondition(known.count == voters.voters.count, "every voter must have sent UpdateRaftVoter")
-        begin(
+        beginVoterChange(
             .proposed(VotersRecord(voters: VoterSet(known), kraftVersion: level)), token: nil,
             waitsForCommit: false, deadline: .distantFuture)
-        settle(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Returns the details that a static voter last sent in UpdateRaftVoter, provided that they support `level` and
     /// match the directory id with which the voter now fetches.
-    private func announcement(of voter: VoterSet.Voter, supporting level: Int16) -> VoterSet.Voter?
+    private func reportedVoter(of voter: VoterSet.Voter, supporting level: Int16) -> VoterSet.Voter?
     {
         guard case .leader(let state) = role else { return nil }
-        if voter.matches(key) { return ownVoter }
-        guard let told = state.announced.first(where: { $0.key.id == voter.key.id }),
-            told.supportedVersions.contains(level)
+        if voter.matches(key) { return localVoter }
+        guard let reported = state.voterUpdates.first(where: { $0.key.id == voter.key.id }),
+            reported.supportedVersions.contains(level)
         else { return nil }
-        return state.progress(of: voter)?.key == told.key ? told : nil
+        return state.progress(of: voter)?.key == reported.key ? reported : nil
     }
 
     /// This replica's voter set entry, built from its configuration.
-    var ownVoter: VoterSet.Voter {
+    var localVoter: VoterSet.Voter {
         VoterSet.Voter(
             key, endpoints: configuration.endpoints, supportedVersions: Limit.kraftVersions)
     }
 
     /// The voter set with this replica's entry updated, or nil if the entry needs no update.
-    var setWithOwnNews: VoterSet? {
+    var votersWithLocalUpdate: VoterSet? {
         guard log.voters.kraftVersion > 0, !configuration.endpoints.isEmpty else { return nil }
-        return voters.updating(ownVoter)
+        return voters.updating(localVoter)
     }
 
     // MARK: Appending voter sets
 
-    private mutating func begin(
+    private mutating func beginVoterChange(
         _ step: VoterChange.Step, token: RequestToken?, waitsForCommit: Bool, deadline: Instant
     ) {
-        changeLeader { leader in
+        withLeaderState { leader in
             precondition(leader.change == nil, "only one voter change may be in progress")
             leader.change = VoterChange(
                 token: token, waitsForCommit: waitsForCommit, step: step, deadline: deadline)
@@ -189,8 +189,8 @@ extension Raft {
     /// event.
     mutating func proposeVoters(now: Instant, _ effects: inout [Effect]) {
         guard case .leader(let state) = role else { return }
-        if state.change == nil, let updated = setWithOwnNews, refusalOfChange() == nil {
-            begin(
+        if state.change == nil, let updated = votersWithLocalUpdate, rejectionOfVoterChange() == nil {
+            beginVoterChange(
                 .proposed(VotersRecord(voters: updated, kraftVersion: nil)), token: nil,
                 waitsForCommit: false, deadline: .distantFuture)
         }
@@ -199,7 +199,7 @@ extension Raft {
         precondition(
             log.voters.latestOffset < highWatermark ?? .none,
             "the previous voter set must be committed first")
-        changeLeader { $0.change?.step = .writing }
+        withLeaderState { $0.change?.step = .writing }
         effects.append(.appendVoters(record))
     }
 
@@ -207,25 +207,25 @@ extension Raft {
     mutating func votersWritten(now: Instant, _ effects: inout [Effect]) {
         let isAlone = voters.isOnly(key)
         let members = voters
-        let (patience, at) = (now + checkQuorumTimeout, log.voters.latestOffset)
-        changeLeader { leader in
+        let (quorumDeadline, at) = (now + checkQuorumTimeout, log.voters.latestOffset)
+        withLeaderState { leader in
             let wasAlone = leader.checkQuorumDeadline == .distantFuture
             if isAlone {
                 leader.checkQuorumDeadline = .distantFuture
                 leader.beginDeadline = .distantFuture
             } else if wasAlone {
-                leader.checkQuorumDeadline = patience
+                leader.checkQuorumDeadline = quorumDeadline
                 leader.beginDeadline = now
             }
-            leader.untold.removeAll { members[$0] == nil }
+            leader.unacknowledgedVoters.removeAll { members[$0] == nil }
             leader.recentFetchers.removeAll { members[$0] == nil }
         }
         guard case .leader(let state) = role, let change = state.change,
             case .writing = change.step
         else { return }
-        changeLeader { $0.change = change.waitsForCommit ? $0.change?.written(at: at) : nil }
+        withLeaderState { $0.change = change.waitsForCommit ? $0.change?.written(at: at) : nil }
         if !change.waitsForCommit, let token = change.token {
-            effects.append(.reply(token, .change(.init(standing: standing))))
+            effects.append(.reply(token, .change(.init(knownLeader: knownLeader))))
         }
     }
 
@@ -233,26 +233,26 @@ extension Raft {
     public mutating func votersNotAppended(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
-        endChange(.kafkaStorageError, "The leader cannot append to its metadata log", &effects)
-        settle(now: now, &effects)
+        failVoterChange(.kafkaStorageError, "The leader cannot append to its metadata log", &effects)
+        finishEvent(now: now, &effects)
     }
 
     /// Completes the pending change if the high watermark has passed its record.
-    mutating func changeCommitted(_ effects: inout [Effect]) {
+    mutating func completeVoterChangeIfCommitted(_ effects: inout [Effect]) {
         guard case .leader(let state) = role, let change = state.change,
             case .written(let at) = change.step, at < highWatermark ?? .none
         else { return }
-        changeLeader { $0.change = nil }
+        withLeaderState { $0.change = nil }
         guard let token = change.token else { return }
-        effects.append(.reply(token, .change(.init(standing: standing))))
+        effects.append(.reply(token, .change(.init(knownLeader: knownLeader))))
     }
 
     /// Fails the pending change. A record that was already appended stays in the log and may still be committed.
-    mutating func endChange(_ error: ErrorCode, _ message: String, _ effects: inout [Effect]) {
+    mutating func failVoterChange(_ error: ErrorCode, _ message: String, _ effects: inout [Effect]) {
         guard case .leader(let state) = role, let change = state.change else { return }
-        changeLeader { $0.change = nil }
+        withLeaderState { $0.change = nil }
         guard let token = change.token else { return }
-        effects.append(.reply(token, .change(changeRefusal(error, message))))
+        effects.append(.reply(token, .change(voterChangeError(error, message))))
     }
 
     /// Whether this leader's removal from the voter set is committed. It then resigns, and the remaining voters elect a
@@ -273,9 +273,9 @@ extension VoterChange {
 
 extension Leader {
     /// Stores the details that a static voter sent in UpdateRaftVoter.
-    fileprivate mutating func announced(_ voter: VoterSet.Voter) {
-        announced.removeAll { $0.key.id == voter.key.id }
-        let at = announced.firstIndex { $0.key.id > voter.key.id } ?? announced.endIndex
-        announced.insert(voter, at: at)
+    fileprivate mutating func recordVoterUpdate(_ voter: VoterSet.Voter) {
+        voterUpdates.removeAll { $0.key.id == voter.key.id }
+        let at = voterUpdates.firstIndex { $0.key.id > voter.key.id } ?? voterUpdates.endIndex
+        voterUpdates.insert(voter, at: at)
     }
 }

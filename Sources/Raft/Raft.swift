@@ -29,7 +29,7 @@ public import Model
 public struct Raft: Sendable {
     public let configuration: Configuration
     /// The offsets, epochs, snapshots and voter records of the log on disk.
-    public internal(set) var log: LogShape
+    public internal(set) var log: RaftLogState
 
     public internal(set) var term: Term
     /// The offset below which all records are committed, or nil until it is first learned. It never decreases while the
@@ -39,22 +39,22 @@ public struct Raft: Sendable {
     var role: Role
     /// The most recent leader known to this replica.
     var lastLeader: LastLeader?
-    var links = Links()
+    var peerRequests = PeerRequestManager()
     var backoff = TimeoutBackoff()
     /// The latest term that `backoff` has counted.
     var countedTerm: Term
     var isShuttingDown = false
     /// Whether this replica lost durable log data and has not yet caught up with everything committed.
-    var hasForgotten: Bool
+    var hasLostLogData: Bool
     /// The earliest time at which the next leader discovery request may be sent.
     var discoveryNotBefore: Instant
     /// When leader discovery started. A successful response from a leader resets it to nil.
     var discoverySince: Instant?
     /// The election state in the most recent `persist` effect.
     var persisted: ElectionState
-    var told: LeaderAndTerm
+    var reportedLeadership: LeaderAndTerm
     /// Whether the last `leadershipChanged` effect named a leader whose address was unknown.
-    var isToldUnreachable = false
+    var wasLeaderAddressUnknown = false
     var random: PRNG
 
     /// Creates a replica from its state on disk. `start` must be the first event.
@@ -62,12 +62,12 @@ public struct Raft: Sendable {
     /// - Parameters:
     ///   - stored: The contents of `quorum-state`, or `.initial`.
     ///   - log: The log and the latest snapshot, which must be durable.
-    ///   - hasForgotten: Whether the log was truncated because of corruption. Commits may have relied on the lost
+    ///   - hasLostLogData: Whether the log was truncated because of corruption. Commits may have relied on the lost
     ///     records, so the replica neither votes nor campaigns until it has all committed records again.
     ///     `Effect.remembers` signals that point.
     public init(
-        configuration: Configuration, stored: ElectionState, log: LogShape,
-        hasForgotten: Bool = false, now: Instant, seed: UInt64
+        configuration: Configuration, stored: ElectionState, log: RaftLogState,
+        hasLostLogData: Bool = false, now: Instant, seed: UInt64
     ) {
         precondition(log.isDurable, "the log must be durable at startup")
         precondition(
@@ -75,7 +75,7 @@ public struct Raft: Sendable {
             "a replica with a stored vote must have a node id")
         self.configuration = configuration
         self.log = log
-        self.hasForgotten = hasForgotten
+        self.hasLostLogData = hasLostLogData
         persisted = stored
         random = PRNG(seed: seed)
         discoveryNotBefore = now
@@ -84,12 +84,12 @@ public struct Raft: Sendable {
         countedTerm = max(stored.term, lastTerm)
         role = .unattached(Unattached(electionDeadline: now))
         lastLeader = stored.leader.map { LastLeader(id: $0, term: stored.term) }
-        told = LeaderAndTerm(leader: nil, term: .zero)
+        reportedLeadership = LeaderAndTerm(leader: nil, term: .zero)
         let electionDeadline = now + random.jittered(configuration.electionTimeout)
         if stored.term < lastTerm {
             role = .unattached(Unattached(electionDeadline: electionDeadline))
         } else {
-            role = Self.restored(
+            role = Self.restoredRole(
                 stored, configuration: configuration, log: log,
                 electionDeadline: electionDeadline, now: now)
         }
@@ -99,30 +99,30 @@ public struct Raft: Sendable {
     public mutating func start(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         persist(&effects)
-        announce(&effects)
-        if canStand, voters.isOnly(key), !isLeader { settleAlone(now: now, &effects) }
-        settle(now: now, &effects)
+        reportLeadershipChange(&effects)
+        if canBecomeCandidate, voters.isOnly(key), !isLeader { electSoleVoter(now: now, &effects) }
+        finishEvent(now: now, &effects)
     }
 
     /// The earliest time at which `deadlineReached` has something to do.
     public func nextDeadline(after now: Instant) -> Instant {
-        var next = links.nextDeadline(after: now)
+        var next = peerRequests.nextDeadline(after: now)
         switch role {
         case .unattached(let state):
-            if canStand { next = min(next, state.electionDeadline) }
+            if canBecomeCandidate { next = min(next, state.electionDeadline) }
             if discoveryNotBefore > now { next = min(next, discoveryNotBefore) }
         case .prospective(let state): next = min(next, state.electionDeadline)
         case .candidate(let state): next = min(next, state.electionDeadline)
         case .follower(let state):
             let isInstalling = state.isAppending || state.download?.isComplete == true
-            if canStand && !isInstalling || state.fetchDeadline > now {
+            if canBecomeCandidate && !isInstalling || state.fetchDeadline > now {
                 next = min(next, state.fetchDeadline)
             }
             if discoveryNotBefore > now { next = min(next, discoveryNotBefore) }
         case .resigned(let state): next = min(next, state.electionDeadline)
         case .leader(let state):
             next = min(next, min(state.checkQuorumDeadline, state.beginDeadline))
-            for fetch in state.parked { next = min(next, fetch.deadline) }
+            for fetch in state.delayedFetches { next = min(next, fetch.deadline) }
             if let change = state.change { next = min(next, change.deadline) }
         }
         return next
@@ -131,13 +131,13 @@ public struct Raft: Sendable {
     /// Processes expired timers and request timeouts. It is safe to call when nothing is due.
     public mutating func deadlineReached(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
-        for overdue in links.takeOverdue(now: now) {
+        for overdue in peerRequests.removeTimedOutRequests(now: now) {
             effects.append(.cancel(overdue.inFlight.id, to: overdue.peer))
-            links.rest(overdue.peer, until: now + configuration.retryBackoff)
+            peerRequests.backOff(overdue.peer, until: now + configuration.retryBackoff)
             voterRequestFailed(overdue.inFlight.request, to: overdue.peer, now: now, &effects)
         }
-        expireParked(now: now, &effects)
-        settle(now: now, &effects)
+        expireDelayedFetches(now: now, &effects)
+        finishEvent(now: now, &effects)
     }
 
     // MARK: Queries
@@ -156,7 +156,7 @@ public struct Raft: Sendable {
 
     /// Returns whether this replica is the leader and a majority has fetched recently enough that its fetch timeouts
     /// will not expire for another quarter of the timeout.
-    public func isFollowed(at now: Instant) -> Bool {
+    public func hasActiveMajority(at now: Instant) -> Bool {
         guard case .leader(let state) = role else { return false }
         let since = now - configuration.fetchTimeout * 3 / 4
         let following = voters.voters.count { voter in
@@ -236,21 +236,21 @@ public struct Raft: Sendable {
     }
 
     /// The current term and leader, as included in every response.
-    var standing: Response.Standing {
-        Response.Standing(term: term, leader: leader, address: leaderAddress)
+    var knownLeader: Response.KnownLeader {
+        Response.KnownLeader(term: term, leader: leader, address: leaderAddress)
     }
 
-    var canStand: Bool {
-        configuration.isController && !isShuttingDown && !hasForgotten
-            && (isVoter || isStillNeeded)
+    var canBecomeCandidate: Bool {
+        configuration.isController && !isShuttingDown && !hasLostLogData
+            && (isVoter || isRemovalUncommitted)
     }
 
     /// Whether the latest voter set removes this replica but is not known to be committed. This replica may have the
     /// only copy of that record, in which case it denies its vote to the other voters and they may be unable to elect a
     /// leader. It therefore still campaigns, without counting its own vote (Ongaro's dissertation §4.2.2).
-    private var isStillNeeded: Bool {
+    private var isRemovalUncommitted: Bool {
         !isVoter && log.voters.latestOffset >= highWatermark ?? .zero
-            && log.voters.votersBefore.contains(key)
+            && log.voters.previousVoters.contains(key)
     }
 
     /// Other voters, in ascending order of id.

@@ -26,7 +26,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
     /// Some records failed validation. At most `BatchValidator.rejectionsMax` of them are listed.
     case invalidRecords([RecordRejection])
     /// Recompressing the records with the topic's codec failed.
-    case cannotRepack(CompressionError)
+    case recompressionFailed(CompressionError)
 
     /// The error code for the Produce response.
     public var errorCode: ErrorCode {
@@ -38,8 +38,8 @@ public enum BatchRejection: Error, Hashable, Sendable {
         case .tooLarge: .messageTooLarge
         case .largerThanSegment: .recordListTooLarge
         case .invalidRecords(let records):
-            records.contains(where: \.isAboutTime) ? .invalidTimestamp : .invalidRecord
-        case .cannotRepack: .unknownServerError
+            records.contains(where: \.isTimestampError) ? .invalidTimestamp : .invalidRecord
+        case .recompressionFailed: .unknownServerError
         case .malformed(let error): error.errorCodeForProducer
         }
     }
@@ -68,7 +68,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
             "the batch of \(size) bytes exceeds the segment size of \(segmentBytes) bytes"
         case .invalidRecords(let records):
             "\(records.count) or more records were rejected. First error: \(records.first?.message ?? "")"
-        case .cannotRepack(let error): "the records could not be recompressed: \(error)"
+        case .recompressionFailed(let error): "the records could not be recompressed: \(error)"
         }
     }
 }
@@ -94,8 +94,8 @@ extension RecordBatchError {
 }
 
 extension BatchRejection {
-    /// True if decompression exceeded `BatchRules.unpackedMax`. The batch may be valid under a higher limit.
-    public var exceedsUnpackedMax: Bool {
+    /// True if decompression exceeded `BatchValidationConfig.maxDecompressedBytes`. The batch may be valid under a higher limit.
+    public var exceedsDecompressionLimit: Bool {
         if case .malformed(.compression(.limitExceeded)) = self { true } else { false }
     }
 }

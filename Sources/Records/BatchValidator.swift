@@ -21,42 +21,42 @@ public enum BatchValidator {
     ///
     /// - Parameter now: the leader's wall-clock time, used for the allowed timestamp range and for `LogAppendTime`.
     public static func validate(
-        _ payload: SharedBytes, rules: BatchRules, now: Timestamp
+        _ payload: SharedBytes, rules: BatchValidationConfig, now: Timestamp
     ) throws(BatchRejection) -> ValidatedBatch {
         let batch = try onlyBatch(in: payload, rules: rules)
         try checkHeader(batch.header)
         let records: SharedBytes
-        var scan = RecordScan(batch.header, rules: rules, now: now)
+        var scan = RecordValidationPass(batch.header, rules: rules, now: now)
         do {
-            records = try batch.unpacked(limit: rules.unpackedMax)
+            records = try batch.decompressed(limit: rules.maxDecompressedBytes)
             try scan.run(over: records)
         } catch {
             throw .malformed(error)
         }
         guard scan.rejections.isEmpty else { throw .invalidRecords(scan.rejections) }
 
-        var kept = try stored(
+        var storedBatch = try stored(
             batch, records: records, renumbers: scan.hasWrongOffsets, rules: rules)
-        guard kept.sizeInBytes <= rules.segmentBytes else {
-            throw .largerThanSegment(size: kept.sizeInBytes, segmentBytes: rules.segmentBytes)
+        guard storedBatch.sizeInBytes <= rules.segmentBytes else {
+            throw .largerThanSegment(size: storedBatch.sizeInBytes, segmentBytes: rules.segmentBytes)
         }
         let isAppendTime = rules.timestampType == .logAppendTime
         let maxTimestamp = isAppendTime ? now : scan.maxTimestamp
-        kept.stamp(timestampType: rules.timestampType, maxTimestamp: maxTimestamp)
+        storedBatch.stamp(timestampType: rules.timestampType, maxTimestamp: maxTimestamp)
         return ValidatedBatch(
-            batch: kept, maxTimestamp: maxTimestamp,
+            batch: storedBatch, maxTimestamp: maxTimestamp,
             maxTimestampOffsetDelta: isAppendTime ? 0 : scan.maxTimestampOffsetDelta,
-            unpackedBytes: batch.compression == .none ? 0 : records.count,
-            isRepacked: kept.compression != batch.compression)
+            decompressedBytes: batch.compression == .none ? 0 : records.count,
+            isRecompressed: storedBatch.compression != batch.compression)
     }
 
     private static func onlyBatch(
-        in payload: SharedBytes, rules: BatchRules
+        in payload: SharedBytes, rules: BatchValidationConfig
     ) throws(BatchRejection) -> RecordBatchView {
         guard !payload.isEmpty else { throw .noBatch }
         let batch: RecordBatchView
         do { batch = try RecordBatchView(payload) } catch {
-            throw .malformed(damage(to: payload, behind: error))
+            throw .malformed(classifyHeaderError(in: payload, original: error))
         }
         if batch.compression == .zstd, !rules.isZstdAllowed { throw .zstdNotAllowed }
         guard batch.sizeInBytes == payload.count else { throw .moreThanOneBatch }
@@ -70,16 +70,16 @@ public enum BatchValidator {
 
     /// Reports an invalid header field as a CRC mismatch if the CRC is wrong too. The batch was then corrupted in
     /// transit, and a retry can succeed. With a correct CRC, the producer wrote the invalid value.
-    private static func damage(
-        to payload: SharedBytes, behind error: RecordBatchError
+    private static func classifyHeaderError(
+        in payload: SharedBytes, original error: RecordBatchError
     ) -> RecordBatchError {
         switch error {
         case .unknownCodec, .invalidOffsets, .invalidRecordCount:
-            let stored: UInt32 = payload.integer(at: RecordBatchHeader.At.crc)
-            let length: Int32 = payload.integer(at: RecordBatchHeader.At.batchLength)
+            let stored: UInt32 = payload.integer(at: RecordBatchHeader.FieldOffset.crc)
+            let length: Int32 = payload.integer(at: RecordBatchHeader.FieldOffset.batchLength)
             let size = Int(length) + RecordBatchHeader.lengthPrefix
             guard size <= payload.count else { return error }
-            let computed = payload.crc32c(RecordBatchHeader.At.attributes..<size)
+            let computed = payload.crc32c(RecordBatchHeader.FieldOffset.attributes..<size)
             return stored == computed ? error : .crcMismatch(stored: stored, computed: computed)
         case .truncated, .tooSmall, .unsupportedMagic, .crcMismatch, .malformedRecord,
             .trailingBytes, .compression, .malformedControlRecord:
@@ -101,10 +101,10 @@ public enum BatchValidator {
 
     /// The batch as the log stores it: `batch` itself, unless its codec, offset deltas or attributes must change.
     private static func stored(
-        _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool, rules: BatchRules
+        _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool, rules: BatchValidationConfig
     ) throws(BatchRejection) -> RecordBatchView {
         var (codec, level): (CompressionCodec, Int?) = (batch.compression, nil)
-        if case .repacked(let topicCodec, let topicLevel) = rules.packing {
+        if case .recompressed(let topicCodec, let topicLevel) = rules.compressionPolicy {
             (codec, level) = (topicCodec, topicLevel)
         }
         let changesPayload = renumbers || codec != batch.compression
@@ -116,7 +116,7 @@ public enum BatchValidator {
         if changesPayload {
             let plain = renumbers ? renumbered(records, count: header.recordCount) : records
             do { payload = try codec.compress(plain, level: level) } catch {
-                throw .cannotRepack(error)
+                throw .recompressionFailed(error)
             }
         }
         // Kafka stores an uncompressed batch unchanged, so longer offset deltas must not make it too large.
@@ -129,7 +129,7 @@ public enum BatchValidator {
         }
     }
 
-    /// A copy of `records`, which `RecordScan` has checked, with the offset deltas 0, 1, 2 ….
+    /// A copy of `records`, which `RecordValidationPass` has checked, with the offset deltas 0, 1, 2 ….
     private static func renumbered(_ records: SharedBytes, count: Int32) -> SharedBytes {
         var reader = ByteReader(records)
         var writer = ByteWriter(capacity: records.count + Int(count))

@@ -111,10 +111,10 @@ extension RecordBatchBuilder {
         let delta = lastOffset.map { $0 - options.baseOffset } ?? Int64(lastOffsetDelta)
         precondition(delta >= Int64(max(lastOffsetDelta, 0)), "the last offset must cover all records")
         precondition(delta <= Int64(Int32.max), "a batch spans less than 2^31 offsets")
-        let isPacked = options.compression != .none && recordCount > 0
-        let header = header(lastOffsetDelta: Int32(delta), isPacked: isPacked)
+        let isCompressed = options.compression != .none && recordCount > 0
+        let header = header(lastOffsetDelta: Int32(delta), isCompressed: isCompressed)
         let plain = writer.finish()
-        guard isPacked else {
+        guard isCompressed else {
             header.stamp(on: plain)
             return plain
         }
@@ -123,11 +123,11 @@ extension RecordBatchBuilder {
         return header.batch(with: payload)
     }
 
-    private func header(lastOffsetDelta: Int32, isPacked: Bool) -> RecordBatchHeader {
+    private func header(lastOffsetDelta: Int32, isCompressed: Bool) -> RecordBatchHeader {
         RecordBatchHeader(
             baseOffset: options.baseOffset, partitionLeaderEpoch: options.partitionLeaderEpoch,
             attributes: RecordBatchAttributes(
-                compression: isPacked ? options.compression : .none,
+                compression: isCompressed ? options.compression : .none,
                 timestampType: options.timestampType,
                 isTransactional: options.isTransactional, isControl: options.isControl,
                 hasDeleteHorizon: options.deleteHorizon != nil),

@@ -17,7 +17,7 @@ public enum RecordBatchError: Error, Hashable, Sendable {
     /// The record count is negative or does not match the records.
     case invalidRecordCount(Int32)
     /// A record that does not follow the format; `index` counts from 0.
-    case malformedRecord(index: Int, RecordFault)
+    case malformedRecord(index: Int, RecordFormatError)
     /// Bytes left over after the last record.
     case trailingBytes(Int)
     /// The records could not be decompressed.
@@ -48,7 +48,7 @@ extension RecordBatchError: CustomStringConvertible {
 }
 
 /// An error in the encoding of one record.
-public enum RecordFault: Hashable, Sendable {
+public enum RecordFormatError: Hashable, Sendable {
     /// The data ends in the middle of the record.
     case truncated
     /// The record's length field does not match the total size of its fields.
@@ -63,7 +63,7 @@ public enum RecordFault: Hashable, Sendable {
     case timestampOverflow
 }
 
-extension RecordFault: CustomStringConvertible {
+extension RecordFormatError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .truncated: "it is truncated"

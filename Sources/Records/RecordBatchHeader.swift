@@ -19,7 +19,7 @@ public struct RecordBatchHeader: Hashable, Sendable {
     @usableFromInline static let oldMessageSizeMin = 26
 
     /// The byte positions of the fields, relative to the start of the batch.
-    public enum At {
+    public enum FieldOffset {
         public static let baseOffset = 0
         public static let batchLength = 8
         public static let partitionLeaderEpoch = 12
@@ -68,9 +68,9 @@ public struct RecordBatchHeader: Hashable, Sendable {
         guard available >= Self.probeSize else {
             throw .truncated(needed: Self.size, available: available)
         }
-        let length: Int32 = bytes.integer(at: index + At.batchLength)
+        let length: Int32 = bytes.integer(at: index + FieldOffset.batchLength)
         sizeInBytes = Int(length) + Self.lengthPrefix
-        let magic: Int8 = bytes.integer(at: index + At.magic)
+        let magic: Int8 = bytes.integer(at: index + FieldOffset.magic)
         guard magic == 2 else {
             // Messages of formats 0 and 1 may be smaller than the header of a batch.
             let isMessage = sizeInBytes >= Self.oldMessageSizeMin
@@ -80,17 +80,17 @@ public struct RecordBatchHeader: Hashable, Sendable {
         guard available >= Self.size else {
             throw .truncated(needed: Self.size, available: available)
         }
-        baseOffset = Offset(bytes.integer(at: index + At.baseOffset))
-        partitionLeaderEpoch = LeaderEpoch(bytes.integer(at: index + At.partitionLeaderEpoch))
-        crc = bytes.integer(at: index + At.crc)
-        attributes = RecordBatchAttributes(rawValue: bytes.integer(at: index + At.attributes))
-        lastOffsetDelta = bytes.integer(at: index + At.lastOffsetDelta)
-        baseTimestamp = Timestamp(bytes.integer(at: index + At.baseTimestamp))
-        maxTimestamp = Timestamp(bytes.integer(at: index + At.maxTimestamp))
-        producerID = ProducerID(bytes.integer(at: index + At.producerID))
-        producerEpoch = bytes.integer(at: index + At.producerEpoch)
-        baseSequence = bytes.integer(at: index + At.baseSequence)
-        recordCount = bytes.integer(at: index + At.recordCount)
+        baseOffset = Offset(bytes.integer(at: index + FieldOffset.baseOffset))
+        partitionLeaderEpoch = LeaderEpoch(bytes.integer(at: index + FieldOffset.partitionLeaderEpoch))
+        crc = bytes.integer(at: index + FieldOffset.crc)
+        attributes = RecordBatchAttributes(rawValue: bytes.integer(at: index + FieldOffset.attributes))
+        lastOffsetDelta = bytes.integer(at: index + FieldOffset.lastOffsetDelta)
+        baseTimestamp = Timestamp(bytes.integer(at: index + FieldOffset.baseTimestamp))
+        maxTimestamp = Timestamp(bytes.integer(at: index + FieldOffset.maxTimestamp))
+        producerID = ProducerID(bytes.integer(at: index + FieldOffset.producerID))
+        producerEpoch = bytes.integer(at: index + FieldOffset.producerEpoch)
+        baseSequence = bytes.integer(at: index + FieldOffset.baseSequence)
+        recordCount = bytes.integer(at: index + FieldOffset.recordCount)
         try check()
     }
 

@@ -3,7 +3,7 @@ public import Bytes
 /// An iterator over the record batches in a buffer.
 ///
 /// A fetch response may end with a partial batch. That ends the iteration without an error and is reported in
-/// `cutOffTail`. Any other invalid data is an error.
+/// `partialTailBytes`. Any other invalid data is an error.
 @frozen
 public struct RecordBatchSequence: Sendable {
     @usableFromInline let bytes: SharedBytes
@@ -16,7 +16,7 @@ public struct RecordBatchSequence: Sendable {
     @usableFromInline var cursor = 0
 
     /// The size in bytes of the partial batch at the end, or 0. Valid once `next` has returned nil.
-    public private(set) var cutOffTail: Int {
+    public private(set) var partialTailBytes: Int {
         @inlinable get { tail }
         set { tail = newValue }
     }
@@ -24,7 +24,7 @@ public struct RecordBatchSequence: Sendable {
 
     @inlinable public init(_ bytes: SharedBytes) { self.bytes = bytes }
 
-    /// Returns the next complete batch, or nil at the end. Check `cutOffTail` for a trailing partial batch.
+    /// Returns the next complete batch, or nil at the end. Check `partialTailBytes` for a trailing partial batch.
     @inlinable
     public mutating func next() throws(RecordBatchError) -> RecordBatchView? {
         guard cursor < bytes.count else { return nil }

@@ -36,7 +36,7 @@ public struct RecordBatchView: Sendable {
     /// Computes the CRC of the current bytes. Reads the whole batch.
     @inlinable
     public func computedCRC() -> UInt32 {
-        bytes.crc32c(RecordBatchHeader.At.attributes..<bytes.count)
+        bytes.crc32c(RecordBatchHeader.FieldOffset.attributes..<bytes.count)
     }
 
     /// Returns true if the stored CRC matches the data. Reads the whole batch.
@@ -86,7 +86,7 @@ extension RecordBatchView {
         precondition(
             baseOffset.rawValue < Int64.max - Int64(fields.lastOffsetDelta), "offset overflow")
         fields.baseOffset = baseOffset
-        bytes.overwrite(baseOffset.rawValue, at: RecordBatchHeader.At.baseOffset)
+        bytes.overwrite(baseOffset.rawValue, at: RecordBatchHeader.FieldOffset.baseOffset)
     }
 
     /// Sets the partition leader epoch in place. The CRC does not cover this field.
@@ -94,7 +94,7 @@ extension RecordBatchView {
     public mutating func stamp(partitionLeaderEpoch: LeaderEpoch) {
         fields.partitionLeaderEpoch = partitionLeaderEpoch
         bytes.overwrite(
-            partitionLeaderEpoch.rawValue, at: RecordBatchHeader.At.partitionLeaderEpoch)
+            partitionLeaderEpoch.rawValue, at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch)
     }
 
     /// Sets the timestamp type and the maximum timestamp in place, and recomputes the CRC if either changed.
@@ -105,9 +105,9 @@ extension RecordBatchView {
         }
         fields.attributes.timestampType = timestampType
         fields.maxTimestamp = maxTimestamp
-        bytes.overwrite(fields.attributes.rawValue, at: RecordBatchHeader.At.attributes)
-        bytes.overwrite(maxTimestamp.rawValue, at: RecordBatchHeader.At.maxTimestamp)
+        bytes.overwrite(fields.attributes.rawValue, at: RecordBatchHeader.FieldOffset.attributes)
+        bytes.overwrite(maxTimestamp.rawValue, at: RecordBatchHeader.FieldOffset.maxTimestamp)
         fields.crc = computedCRC()
-        bytes.overwrite(fields.crc, at: RecordBatchHeader.At.crc)
+        bytes.overwrite(fields.crc, at: RecordBatchHeader.FieldOffset.crc)
     }
 }

@@ -7,7 +7,7 @@ internal import Model
 /// Offsets must ascend within the batch's range, but may have gaps from compaction. After an error, `next` returns nil.
 public struct RecordCursor {
     private let header: RecordBatchHeader
-    private let unpacked: SharedBytes
+    private let decompressed: SharedBytes
     private var reader: ByteReader
     private var index: Int32 = 0
     private var lastDelta: Int32 = -1
@@ -16,8 +16,8 @@ public struct RecordCursor {
     /// - Parameter limit: the maximum decompressed size in bytes.
     init(_ batch: RecordBatchView, limit: Int) throws(RecordBatchError) {
         header = batch.header
-        unpacked = try batch.unpacked(limit: limit)
-        reader = ByteReader(unpacked)
+        decompressed = try batch.decompressed(limit: limit)
+        reader = ByteReader(decompressed)
     }
 
     /// The next record, or nil after the last.
@@ -36,7 +36,7 @@ public struct RecordCursor {
 
     private mutating func decode() throws(RecordBatchError) -> Record {
         let fields: RecordFields
-        do { fields = try RecordFields(&reader) } catch { throw malformed(RecordFault(error)) }
+        do { fields = try RecordFields(&reader) } catch { throw malformed(RecordFormatError(error)) }
         guard fields.offsetDelta > lastDelta, fields.offsetDelta <= header.lastOffsetDelta else {
             throw malformed(.offsetOutOfOrder)
         }
@@ -47,12 +47,12 @@ public struct RecordCursor {
             key: slice(fields.keyStart, fields.keyCount),
             value: slice(fields.valueStart, fields.valueCount), headerCount: fields.headerCount,
             headerBytes: fields.headerCount == 0
-                ? .empty : unpacked[fields.headersStart..<reader.position],
+                ? .empty : decompressed[fields.headersStart..<reader.position],
             sizeInBytes: fields.sizeInBytes)
     }
 
     private func slice(_ start: Int, _ count: Int) -> SharedBytes? {
-        count < 0 ? nil : unpacked[start..<start + count]
+        count < 0 ? nil : decompressed[start..<start + count]
     }
 
     /// Computes a record's timestamp. The addition wraps like the builder's subtraction, because compaction can set a
@@ -64,24 +64,24 @@ public struct RecordCursor {
         }
     }
 
-    private func malformed(_ fault: RecordFault) -> RecordBatchError {
+    private func malformed(_ fault: RecordFormatError) -> RecordBatchError {
         .malformedRecord(index: Int(index), fault)
     }
 }
 
 extension RecordBatchView {
     /// The default limit in bytes for the decompressed records of one batch.
-    public static let unpackedMax = 256 << 20
+    public static let maxDecompressedBytes = 256 << 20
 
     /// Returns an iterator over the records. Decompressing them allocates up to `limit` bytes.
     public func records(
-        limit: Int = unpackedMax
+        limit: Int = maxDecompressedBytes
     ) throws(RecordBatchError) -> RecordCursor {
         try RecordCursor(self, limit: limit)
     }
 
     /// Returns the decompressed bytes of the records.
-    public func unpacked(limit: Int = unpackedMax) throws(RecordBatchError) -> SharedBytes {
+    public func decompressed(limit: Int = maxDecompressedBytes) throws(RecordBatchError) -> SharedBytes {
         // Compaction can leave an empty batch, which has no payload to decompress.
         if payload.isEmpty, recordCount == 0 { return payload }
         do {

@@ -63,7 +63,7 @@ struct RecordFields {
     }
 }
 
-extension RecordFault {
+extension RecordFormatError {
     /// Maps a decoding error to the corresponding record error.
     init(_ error: DecodeError) {
         switch error {

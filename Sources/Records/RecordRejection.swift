@@ -29,7 +29,7 @@ public struct RecordRejection: Hashable, Sendable {
     }
 
     /// True for a timestamp error, which makes the batch's error code INVALID_TIMESTAMP instead of INVALID_RECORD.
-    public var isAboutTime: Bool {
+    public var isTimestampError: Bool {
         switch reason {
         case .missingKey: false
         case .timestampOutOfRange, .appendTimeFromProducer: true

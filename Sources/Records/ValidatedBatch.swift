@@ -9,7 +9,7 @@ public struct ValidatedBatch: Sendable {
     /// The offset delta of the first record with `maxTimestamp`.
     public let maxTimestampOffsetDelta: Int32
     /// The decompressed size of the records in bytes, or 0 if the batch was not compressed.
-    public let unpackedBytes: Int
+    public let decompressedBytes: Int
     /// True if the batch was recompressed with the topic's codec.
-    public let isRepacked: Bool
+    public let isRecompressed: Bool
 }

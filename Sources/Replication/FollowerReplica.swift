@@ -23,7 +23,7 @@ public struct FollowerReplica: Sendable {
     public private(set) var acknowledgedEnd: Offset
 
     public init(
-        state: AssignedState, logEnd: Offset, acknowledgedEnd: Offset, highWatermark: Offset
+        state: ReplicaAssignmentState, logEnd: Offset, acknowledgedEnd: Offset, highWatermark: Offset
     ) {
         precondition(acknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
         leader = state.leader
@@ -47,8 +47,8 @@ public struct FollowerReplica: Sendable {
     }
 
     /// Applies the leader's high watermark, capped at the local log end offset. Returns true if the local one advanced.
-    public mutating func leaderHighWatermark(_ told: Offset) -> Bool {
-        let next = min(told, logEnd)
+    public mutating func applyLeaderHighWatermark(_ reported: Offset) -> Bool {
+        let next = min(reported, logEnd)
         guard next > highWatermark else { return false }
         highWatermark = next
         return true
@@ -91,11 +91,11 @@ public struct FollowerReplica: Sendable {
     public mutating func logStartAdvanced(to offset: Offset) -> Bool {
         precondition(offset <= logEnd, "the log start offset must not exceed the log end offset")
         acknowledgedEnd = max(acknowledgedEnd, offset)
-        return leaderHighWatermark(offset)
+        return applyLeaderHighWatermark(offset)
     }
 
     /// Applies a newer partition state within the same leader epoch.
-    public mutating func stateChanged(_ state: AssignedState) {
+    public mutating func stateChanged(_ state: ReplicaAssignmentState) {
         precondition(
             state.leaderEpoch == leaderEpoch, "a new leader epoch requires a new FollowerReplica")
         partitionEpoch = max(partitionEpoch, state.partitionEpoch)

@@ -44,7 +44,7 @@ public enum FollowerFetchOutcome: Equatable, Sendable {
 }
 
 /// The part of the controller's partition state that replicas need.
-public struct AssignedState: Equatable, Sendable {
+public struct ReplicaAssignmentState: Equatable, Sendable {
     /// `.none` when there is no leader.
     public let leader: BrokerID
     public let leaderEpoch: LeaderEpoch
@@ -66,13 +66,13 @@ public struct AssignedState: Equatable, Sendable {
     }
 
     /// The placeholder state before any metadata has arrived.
-    public static let unknown = AssignedState(
+    public static let unknown = ReplicaAssignmentState(
         leader: .none, leaderEpoch: .none, partitionEpoch: PartitionEpoch(-1), replicas: [],
         inSyncReplicas: [])
 
     /// The same state with another list of replicas.
-    public func with(replicas: [BrokerID]) -> AssignedState {
-        AssignedState(
+    public func with(replicas: [BrokerID]) -> ReplicaAssignmentState {
+        ReplicaAssignmentState(
             leader: leader, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch,
             replicas: replicas, inSyncReplicas: inSyncReplicas, isRecovering: isRecovering)
     }

@@ -36,7 +36,7 @@ public struct LeaderReplica: Sendable {
     /// Replicas that an AlterPartition response removed from the ISR, but that the metadata still lists. An earlier
     /// metadata record may have raised `min.insync.replicas`, in which case the controller keeps them as eligible
     /// leaders (KIP-966). Records committed without them would be lost if one of them were elected.
-    public private(set) var leaving: [BrokerID] = []
+    public private(set) var pendingRemovals: [BrokerID] = []
     /// The in-flight ISR change that awaits the controller's response.
     public private(set) var pendingChange: ISRChange?
 
@@ -56,7 +56,7 @@ public struct LeaderReplica: Sendable {
     ///   - durableEnd: the offset below which the local log is synced.
     ///   - highWatermark: the highest high watermark that this replica knows. It must not exceed `logEnd`.
     public init(
-        id: BrokerID, state: AssignedState, logEnd: Offset, durableEnd: Offset,
+        id: BrokerID, state: ReplicaAssignmentState, logEnd: Offset, durableEnd: Offset,
         highWatermark: Offset,
         minInSync: Int, now: Instant
     ) {
@@ -79,7 +79,7 @@ public struct LeaderReplica: Sendable {
 
     /// Computes the initial high watermark. A leader that is the only ISR member commits its synced records
     /// immediately. Returns true if the high watermark advanced.
-    public mutating func begin() -> Bool { advanceHighWatermark() }
+    public mutating func initializeHighWatermark() -> Bool { advanceHighWatermark() }
 
     // MARK: Log events
 
@@ -128,7 +128,7 @@ public struct LeaderReplica: Sendable {
     }
 
     /// Records the log start offset that a follower reported.
-    public mutating func followerTold(_ follower: BrokerID, logStart: Offset) {
+    public mutating func followerReported(_ follower: BrokerID, logStart: Offset) {
         guard let index = followers.firstIndex(where: { $0.id == follower }) else { return }
         followers[index].logStart = logStart
     }
@@ -162,7 +162,7 @@ public struct LeaderReplica: Sendable {
 
     /// Proposes the immediate removal of a lagging follower whose disk is full, because every write would wait for it.
     /// Returns nil if it must stay, for example because the ISR would fall below `min.insync.replicas`.
-    public mutating func followerIsFull(_ follower: BrokerID) -> ISRChange? {
+    public mutating func followerDiskIsFull(_ follower: BrokerID) -> ISRChange? {
         defer { assertInvariants() }
         guard pendingChange == nil, inSyncReplicas.contains(follower) else { return nil }
         guard let end = acknowledgedEnd(of: follower), end < logEnd else { return nil }
@@ -220,18 +220,18 @@ public struct LeaderReplica: Sendable {
     /// A state with an older partition epoch is ignored. For the current partition epoch only the replica list is
     /// applied, because an AlterPartition response does not include it.
     ///
-    /// - Parameter isAnswer: true if the state comes from an AlterPartition response, false if from the metadata log.
+    /// - Parameter isResponse: true if the state comes from an AlterPartition response, false if from the metadata log.
     public mutating func stateChanged(
-        _ state: AssignedState, isAnswer: Bool = false, now: Instant
+        _ state: ReplicaAssignmentState, isResponse: Bool = false, now: Instant
     ) -> Bool {
         defer { assertInvariants() }
         precondition(
             state.leaderEpoch == leaderEpoch, "a new leader epoch requires a new LeaderReplica")
         guard state.partitionEpoch >= partitionEpoch else { return false }
-        if isAnswer {
-            leaving += inSyncReplicas.filter { !state.inSyncReplicas.contains($0) }
+        if isResponse {
+            pendingRemovals += inSyncReplicas.filter { !state.inSyncReplicas.contains($0) }
         } else {
-            leaving = []
+            pendingRemovals = []
         }
         if state.partitionEpoch > partitionEpoch {
             precondition(state.inSyncReplicas.contains(id), "the leader must be in the ISR")
@@ -268,7 +268,7 @@ public struct LeaderReplica: Sendable {
     /// True if the leader's own log alone determines the high watermark: no follower is in the maximal ISR or leaving
     /// it, and `min.insync.replicas` is satisfied.
     public var commitsWithoutFollowers: Bool {
-        hasEnoughInSync && !followers.contains { inMaximalISR($0.id) || leaving.contains($0.id) }
+        hasEnoughInSync && !followers.contains { inMaximalISR($0.id) || pendingRemovals.contains($0.id) }
     }
 
     /// Returns a follower's last fetch offset, or nil if it is unknown. Used for lag metrics.
@@ -278,17 +278,17 @@ public struct LeaderReplica: Sendable {
 
     /// Returns the lowest log start offset among the leader (`own`) and the live followers. Returns `.none` while any
     /// of those followers has not reported its offset (KIP-107).
-    public func lowestLogStart(own: Offset, isUp: (BrokerID) -> Bool) -> Offset {
-        followers.filter { isUp($0.id) }.reduce(own) { min($0, $1.logStart) }
+    public func lowestLogStart(own: Offset, isAlive: (BrokerID) -> Bool) -> Offset {
+        followers.filter { isAlive($0.id) }.reduce(own) { min($0, $1.logStart) }
     }
 
     /// Selects the preferred read replica for a consumer (KIP-392). Among the followers in the consumer's rack that
     /// have `offset`, it prefers the highest end offset, then the most recently caught up. Returns nil if there is
     /// none.
-    public func nearReplica(holding offset: Offset, isNear: (BrokerID) -> Bool) -> BrokerID? {
+    public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool) -> BrokerID? {
         let holders = followers.filter { follower in
             guard let end = follower.acknowledgedEnd else { return false }
-            return end >= offset && follower.logStart <= offset && isNear(follower.id)
+            return end >= offset && follower.logStart <= offset && isInSameRack(follower.id)
         }
         // Ties go to the lowest id, so that all consumers of a rack read from the same page cache.
         return holders.max { a, b in
@@ -302,10 +302,10 @@ public struct LeaderReplica: Sendable {
             || (pendingChange?.members.contains { $0.id == replica } ?? false)
     }
 
-    /// The lowest acknowledged end among the maximal ISR and `leaving`, or nil while any of them has not fetched yet.
+    /// The lowest acknowledged end among the maximal ISR and `pendingRemovals`, or nil while any of them has not fetched yet.
     private var lowestAcknowledgedEnd: Offset? {
         var lowest = ownAcknowledgedEnd
-        for follower in followers where inMaximalISR(follower.id) || leaving.contains(follower.id) {
+        for follower in followers where inMaximalISR(follower.id) || pendingRemovals.contains(follower.id) {
             guard let end = follower.acknowledgedEnd else { return nil }
             lowest = min(lowest, end)
         }

@@ -25,7 +25,7 @@ public import Model
 /// `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
 public struct LeadershipLease: Hashable, Sendable {
     /// The timeouts that determine the lease. The grace periods must match the controller's (`ControllerSettings`).
-    public struct Terms: Hashable, Sendable {
+    public struct Timeouts: Hashable, Sendable {
         /// The lease duration that a heartbeat response grants.
         public let leaseMax: Duration
         let connectionGrace: Duration
@@ -49,17 +49,17 @@ public struct LeadershipLease: Hashable, Sendable {
 
         /// The lease time left after a disconnect: half of the controller's grace period. The other half allows for
         /// this broker detecting the disconnect later than the controller.
-        var afterBreak: Duration { connectionGrace / 2 }
+        var remainingAfterDisconnect: Duration { connectionGrace / 2 }
 
         /// The part of a new controller's grace period that remains if this broker learns of it one heartbeat late.
-        var afterChange: Duration { max(activationGrace - heartbeatInterval, .zero) }
+        var remainingAfterControllerChange: Duration { max(activationGrace - heartbeatInterval, .zero) }
     }
 
-    private let terms: Terms
+    private let timeouts: Timeouts
     /// The expiry granted by the last heartbeat response, before any reduction for a disconnect.
     private var granted = Instant.zero
     /// The time at which the heartbeat connection failed, or nil if a heartbeat has succeeded since.
-    private var brokenAt: Instant?
+    private var disconnectedAt: Instant?
     /// When the lease ends.
     public private(set) var expiry = Instant.zero
     /// Until when the next heartbeat response is expected, judging by the latency of the previous ones. On a slow
@@ -70,12 +70,12 @@ public struct LeadershipLease: Hashable, Sendable {
     /// The limit for the wait that `renewalDeadline` allows.
     public static let renewalWaitMax = Duration.seconds(30)
 
-    public init(_ terms: Terms) { self.terms = terms }
+    public init(_ timeouts: Timeouts) { self.timeouts = timeouts }
 
     /// Extends the lease after a response to the heartbeat sent at `sentAt` has confirmed that the broker is unfenced.
-    public mutating func heartbeatAnswered(sentAt: Instant) {
-        brokenAt = nil
-        granted = max(granted, sentAt + terms.leaseMax)
+    public mutating func heartbeatSucceeded(sentAt: Instant) {
+        disconnectedAt = nil
+        granted = max(granted, sentAt + timeouts.leaseMax)
         expiry = granted
     }
 
@@ -87,27 +87,27 @@ public struct LeadershipLease: Hashable, Sendable {
 
     /// Shortens the lease because the heartbeat connection was closed.
     public mutating func connectionLost(at now: Instant) {
-        guard brokenAt == nil else { return }
-        brokenAt = now
-        shorten(to: now + terms.afterBreak)
+        guard disconnectedAt == nil else { return }
+        disconnectedAt = now
+        shorten(to: now + timeouts.remainingAfterDisconnect)
     }
 
     /// Restores part of the lease because the reconnect was refused. The controller is down and cannot fence the
     /// broker.
-    public mutating func controllerGone() {
-        guard let brokenAt else { return }
-        expiry = min(granted, max(expiry, brokenAt + terms.activationGrace))
+    public mutating func controllerIsDown() {
+        guard let disconnectedAt else { return }
+        expiry = min(granted, max(expiry, disconnectedAt + timeouts.activationGrace))
     }
 
     /// Shortens the lease because another controller is active or about to be.
     public mutating func controllerChanged(at now: Instant) {
-        // Cap the previous controller's grant too, so that `controllerGone` cannot restore it.
-        granted = min(granted, now + terms.afterChange)
+        // Cap the previous controller's grant too, so that `controllerIsDown` cannot restore it.
+        granted = min(granted, now + timeouts.remainingAfterControllerChange)
         shorten(to: granted)
     }
 
     /// Ends the lease immediately, because the broker is fenced or has lost its registration.
-    public mutating func lost() {
+    public mutating func revoke() {
         granted = .zero
         expiry = .zero
         renewalDeadline = .zero

@@ -18,7 +18,7 @@ public enum ClientCredentials: Hashable, Sendable {
     }
 
     /// An error for a missing or invalid login module option.
-    public struct Lack: Error, Hashable, Sendable, CustomStringConvertible {
+    public struct InvalidOption: Error, Hashable, Sendable, CustomStringConvertible {
         public let description: String
 
         public init(_ description: String) { self.description = description }
@@ -29,20 +29,20 @@ public enum ClientCredentials: Hashable, Sendable {
     ///   - token: The issued OAUTHBEARER token, or nil if the options describe an unsigned token.
     public init(
         _ mechanism: SASLMechanism, options: [Identifier: String], token: String? = nil
-    ) throws(Lack) {
+    ) throws(InvalidOption) {
         if mechanism == .oauthBearer {
             if let token {
-                self = .token(.given(token))
+                self = .token(.issued(token))
             } else {
                 self = .token(.unsigned(try UnsignedToken(options)))
             }
             return
         }
         guard let user = options["username"], !user.isEmpty else {
-            throw Lack("the login module has no username=\"…\"")
+            throw InvalidOption("the login module has no username=\"…\"")
         }
         guard let password = options["password"], !password.isEmpty else {
-            throw Lack("the login module has no password=\"…\"")
+            throw InvalidOption("the login module has no password=\"…\"")
         }
         guard case .scram(let mechanism) = mechanism else {
             self = .plain(user: user, password: password)
@@ -56,13 +56,13 @@ public enum ClientCredentials: Hashable, Sendable {
 /// The source of a client's OAUTHBEARER token.
 public enum BearerToken: Hashable, Sendable {
     /// A token issued by an identity provider.
-    case given(String)
+    case issued(String)
     /// An unsigned token that the client creates itself, for development only (KIP-255).
     case unsigned(UnsignedToken)
 
     func text(at now: Timestamp) -> String {
         switch self {
-        case .given(let text): text
+        case .issued(let text): text
         case .unsigned(let token): token.text(at: now)
         }
     }
@@ -70,18 +70,18 @@ public enum BearerToken: Hashable, Sendable {
 
 /// An unsigned JWT, configured by Kafka's `unsecuredLogin…` options.
 public struct UnsignedToken: Hashable, Sendable {
-    private var texts: [String: String] = [:]
-    private var lists: [String: [String]] = [:]
+    private var stringClaims: [String: String] = [:]
+    private var listClaims: [String: [String]] = [:]
     private var lifetime: Int64 = 3600
 
-    init(_ options: [Identifier: String]) throws(ClientCredentials.Lack) {
+    init(_ options: [Identifier: String]) throws(ClientCredentials.InvalidOption) {
         for (option, value) in options {
             if option.hasPrefix("unsecuredLoginStringClaim_") {
-                texts[String(option.text.dropFirst("unsecuredLoginStringClaim_".count))] = value
+                stringClaims[String(option.text.dropFirst("unsecuredLoginStringClaim_".count))] = value
             } else if option.hasPrefix("unsecuredLoginListClaim_") {
                 // The value's first character is the list delimiter.
                 let parts = value.first.map { value.dropFirst().split(separator: $0) } ?? []
-                lists[String(option.text.dropFirst("unsecuredLoginListClaim_".count))] =
+                listClaims[String(option.text.dropFirst("unsecuredLoginListClaim_".count))] =
                     parts.map { String($0) }
             } else if option == "unsecuredLoginLifetimeSeconds" {
                 guard let seconds = Int64(value), (1...1 << 32).contains(seconds) else {
@@ -90,7 +90,7 @@ public struct UnsignedToken: Hashable, Sendable {
                 lifetime = seconds
             }
         }
-        guard texts[options["unsecuredLoginPrincipalClaimName"] ?? "sub"]?.isEmpty == false else {
+        guard stringClaims[options["unsecuredLoginPrincipalClaimName"] ?? "sub"]?.isEmpty == false else {
             throw .init(
                 "No OAUTHBEARER token is configured. "
                     + "Set sasl.oauthbearer.token.endpoint.url=file:///…, or for development set "
@@ -101,11 +101,11 @@ public struct UnsignedToken: Hashable, Sendable {
     func text(at now: Timestamp) -> String {
         var claims = JSONWriter()
         claims.beginObject()
-        for (name, value) in texts.sorted(by: { $0.key < $1.key }) {
+        for (name, value) in stringClaims.sorted(by: { $0.key < $1.key }) {
             claims.name(name)
             claims.string(value)
         }
-        for (name, values) in lists.sorted(by: { $0.key < $1.key }) {
+        for (name, values) in listClaims.sorted(by: { $0.key < $1.key }) {
             claims.name(name)
             claims.beginArray()
             for value in values { claims.string(value) }

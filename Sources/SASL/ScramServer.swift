@@ -7,7 +7,7 @@ internal import Model
 struct ScramServer: Sendable {
     private struct Challenge: Sendable {
         let first: ScramClientFirst
-        let answer: ScramServerFirst
+        let serverFirst: ScramServerFirst
         let credential: ScramCredential
     }
 
@@ -22,56 +22,56 @@ struct ScramServer: Sendable {
     }
 
     mutating func received(
-        _ token: SharedBytes, _ knowledge: LoginKnowledge
-    ) throws(LoginRefusal) -> ServerExchange.Step {
-        guard let challenge else { return .challenge(try begin(token, knowledge)) }
+        _ token: SharedBytes, _ context: SASLServerContext
+    ) throws(ServerAuthenticationError) -> SASLServerExchange.Step {
+        guard let challenge else { return .challenge(try begin(token, context)) }
         self.challenge = nil
-        return .proved(challenge.credential.identity, answer: try check(token, challenge))
+        return .authenticated(challenge.credential.identity, serverMessage: try check(token, challenge))
     }
 
     private mutating func begin(
-        _ token: SharedBytes, _ knowledge: LoginKnowledge
-    ) throws(LoginRefusal) -> SharedBytes {
+        _ token: SharedBytes, _ context: SASLServerContext
+    ) throws(ServerAuthenticationError) -> SharedBytes {
         guard let first = ScramClientFirst(token) else {
-            throw LoginRefusal(cause: "the SCRAM client-first message is malformed")
+            throw ServerAuthenticationError(cause: "the SCRAM client-first message is malformed")
         }
         let user = Identifier(first.user)
         guard first.authorizationID.isEmpty || Identifier(first.authorizationID) == user else {
-            throw .open(
+            throw .clientVisible(
                 "Authentication failed: Client requested an authorization id that is different "
                     + "from username")
         }
-        let credential = knowledge.credential(
-            ScramName(name: user, mechanism: mechanism, isToken: first.isToken))
-        let answer = ScramServerFirst(
+        let credential = context.credential(
+            ScramLookupKey(name: user, mechanism: mechanism, isToken: first.isToken))
+        let serverFirst = ScramServerFirst(
             nonce: first.nonce + nonce, salt: credential.salt, iterations: credential.iterations)
-        challenge = Challenge(first: first, answer: answer, credential: credential)
-        return SharedBytes(utf8: answer.text)
+        challenge = Challenge(first: first, serverFirst: serverFirst, credential: credential)
+        return SharedBytes(utf8: serverFirst.text)
     }
 
     private func check(
         _ token: SharedBytes, _ challenge: Challenge
-    ) throws(LoginRefusal) -> SharedBytes {
+    ) throws(ServerAuthenticationError) -> SharedBytes {
         guard let final = ScramClientFinal(token) else {
-            throw LoginRefusal(cause: "the SCRAM client-final message is malformed")
+            throw ServerAuthenticationError(cause: "the SCRAM client-final message is malformed")
         }
-        guard final.nonce == challenge.answer.nonce,
+        guard final.nonce == challenge.serverFirst.nonce,
             final.binding == SharedBytes(utf8: challenge.first.header)
-        else { throw LoginRefusal(cause: "the SCRAM nonce or channel binding does not match") }
+        else { throw ServerAuthenticationError(cause: "the SCRAM nonce or channel binding does not match") }
         let text = SharedBytes(
-            utf8: "\(challenge.first.bare),\(challenge.answer.text),\(final.signed)")
+            utf8: "\(challenge.first.bare),\(challenge.serverFirst.text),\(final.signed)")
         let keys = challenge.credential.keys
         let signature: SharedBytes?
         do throws(CryptographyError) {
-            let isRight = try mechanism.accepts(
+            let isCorrect = try mechanism.accepts(
                 final.proof, over: text, storedKey: keys.storedKey)
             signature =
-                isRight ? try mechanism.signature(over: text, serverKey: keys.serverKey) : nil
+                isCorrect ? try mechanism.signature(over: text, serverKey: keys.serverKey) : nil
         } catch {
-            throw LoginRefusal(cause: error.description)
+            throw ServerAuthenticationError(cause: error.description)
         }
         guard let signature else {
-            throw LoginRefusal(
+            throw ServerAuthenticationError(
                 cause: "unknown user or wrong \(mechanism.name) password: \(challenge.first.user)")
         }
         return SharedBytes(utf8: "v=\(signature.base64)")

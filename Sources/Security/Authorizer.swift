@@ -11,32 +11,32 @@ public final class Authorizer: Sendable {
         /// `super.users`: the principals that bypass all ACLs.
         public let superUsers: Set<Identifier>
         /// `allow.everyone.if.no.acl.found`.
-        public let allowsWhatNoRuleNames: Bool
+        public let allowsEveryoneIfNoAclFound: Bool
 
-        public init(superUsers: Set<Identifier>, allowsWhatNoRuleNames: Bool) {
+        public init(superUsers: Set<Identifier>, allowsEveryoneIfNoAclFound: Bool) {
             self.superUsers = superUsers
-            self.allowsWhatNoRuleNames = allowsWhatNoRuleNames
+            self.allowsEveryoneIfNoAclFound = allowsEveryoneIfNoAclFound
         }
     }
 
     private struct Resource: Hashable {
-        let kind: AccessResourceKind
+        let kind: AclResourceType
         let name: Identifier
     }
 
     public let settings: Settings
     /// Whether the ACLs have been loaded.
-    public let isComplete: Bool
-    private let literal: [Resource: [AccessRule]]
-    private let prefixed: [Resource: [AccessRule]]
+    public let hasLoadedAcls: Bool
+    private let literal: [Resource: [AclBinding]]
+    private let prefixed: [Resource: [AclBinding]]
     /// The lengths in bytes of the prefixed patterns of each resource type.
-    private let prefixLengths: [AccessResourceKind: Set<Int>]
+    private let prefixLengths: [AclResourceType: Set<Int>]
     /// The parsed address ranges of ACL hosts that use CIDR notation.
-    private let networks: [Identifier: AddressRange]
+    private let networks: [Identifier: CIDRRange]
 
-    public init(_ settings: Settings, _ rules: [AccessRule]) {
+    public init(_ settings: Settings, _ rules: [AclBinding]) {
         self.settings = settings
-        isComplete = true
+        hasLoadedAcls = true
         literal = Dictionary(grouping: rules.filter { $0.pattern == .literal }) {
             Resource(kind: $0.kind, name: $0.name)
         }
@@ -48,16 +48,16 @@ public final class Authorizer: Sendable {
         let hosts = Set(rules.map(\.host)).filter { $0.text.contains("/") }
         networks = Dictionary(
             uniqueKeysWithValues: hosts.compactMap { host in
-                AddressRange(host.text).map { (host, $0) }
+                CIDRRange(host.text).map { (host, $0) }
             }
         )
     }
 
     /// Creates an authorizer for use until the ACLs are loaded. It allows only super users, and CLUSTER_ACTION if
     /// `allow.everyone.if.no.acl.found` is set. Without that exception, the quorum that stores the ACLs could not form.
-    public init(beforeRulesOf settings: Settings) {
+    public init(beforeAclsLoaded settings: Settings) {
         self.settings = settings
-        isComplete = false
+        hasLoadedAcls = false
         literal = [:]
         prefixed = [:]
         prefixLengths = [:]
@@ -65,8 +65,8 @@ public final class Authorizer: Sendable {
     }
 
     public convenience init(_ settings: Settings, _ image: MetadataImage) {
-        var rules: [AccessRule] = []
-        image.forEachAccessRule { rules.append($1) }
+        var rules: [AclBinding] = []
+        image.forEachAcl { rules.append($1) }
         self.init(settings, rules)
     }
 
@@ -77,57 +77,57 @@ public final class Authorizer: Sendable {
 
     /// Returns whether the principal, connecting from `host`, may perform the operation on the named resource.
     public func allows(
-        _ principal: Identifier, from host: Identifier, to operation: AccessOperation,
-        _ kind: AccessResourceKind, _ name: Identifier
+        _ principal: Identifier, from host: Identifier, to operation: AclOperation,
+        _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {
         guard !isSuperUser(principal) else { return true }
-        guard isComplete else {
-            return operation == .clusterAction && settings.allowsWhatNoRuleNames
+        guard hasLoadedAcls else {
+            return operation == .clusterAction && settings.allowsEveryoneIfNoAclFound
         }
-        var isNamed = false
+        var hasAcl = false
         var isAllowed = false
         for rules in self.rules(kind, name) {
             // Nodes need CLUSTER_ACTION for the cluster to work, so only an ACL for that operation ends its default
             // allow.
-            isNamed =
-                isNamed || operation != .clusterAction
+            hasAcl =
+                hasAcl || operation != .clusterAction
                 || rules.contains { $0.operation == .clusterAction }
             for rule in rules
-            where isAbout(rule, principal, host) && rule.settles(operation) {
+            where matches(rule, principal, host) && rule.applies(operation) {
                 if rule.permission == .deny { return false }
                 isAllowed = true
             }
         }
-        return isAllowed || !isNamed && settings.allowsWhatNoRuleNames
+        return isAllowed || !hasAcl && settings.allowsEveryoneIfNoAclFound
     }
 
     /// Returns whether the principal may perform the operation on at least one resource of the type, existing or not.
-    public func allowsSome(
-        _ principal: Identifier, from host: Identifier, to operation: AccessOperation,
-        _ kind: AccessResourceKind
+    public func allowsAnyResource(
+        _ principal: Identifier, from host: Identifier, to operation: AclOperation,
+        _ kind: AclResourceType
     ) -> Bool {
         // No resource has an empty name, so this tests only the permissions that apply to every name.
         if allows(principal, from: host, to: operation, kind, "") { return true }
         return [literal, prefixed].contains { rules in
             rules.values.joined().contains { rule in
-                rule.kind == kind && rule.permission == .allow && isAbout(rule, principal, host)
-                    && rule.settles(operation)
+                rule.kind == kind && rule.permission == .allow && matches(rule, principal, host)
+                    && rule.applies(operation)
                     && allows(principal, from: host, to: operation, kind, rule.name)
             }
         }
     }
 
-    private func isAbout(_ rule: AccessRule, _ principal: Identifier, _ host: Identifier) -> Bool {
-        guard rule.principal == principal || rule.principal == AccessRule.everybody else {
+    private func matches(_ rule: AclBinding, _ principal: Identifier, _ host: Identifier) -> Bool {
+        guard rule.principal == principal || rule.principal == AclBinding.wildcardPrincipal else {
             return false
         }
-        return rule.host == host || rule.host == AccessRule.wildcard
+        return rule.host == host || rule.host == AclBinding.wildcard
             || networks[rule.host]?.contains(host.text) == true
     }
 
     /// Returns the ACLs that match a resource, grouped by resource pattern.
-    private func rules(_ kind: AccessResourceKind, _ name: Identifier) -> [[AccessRule]] {
-        let names = [name, AccessRule.wildcard]
+    private func rules(_ kind: AclResourceType, _ name: Identifier) -> [[AclBinding]] {
+        let names = [name, AclBinding.wildcard]
         var found = names.compactMap { literal[Resource(kind: kind, name: $0)] }
         let bytes = name.utf8
         for length in prefixLengths[kind] ?? [] where length <= bytes.count {
@@ -138,10 +138,10 @@ public final class Authorizer: Sendable {
     }
 }
 
-extension AccessRule {
+extension AclBinding {
     /// Returns whether the ACL applies to the operation. Allowing READ, WRITE, DELETE or ALTER implies DESCRIBE, and
     /// allowing ALTER_CONFIGS implies DESCRIBE_CONFIGS. A DENY implies no other operation.
-    fileprivate func settles(_ wanted: AccessOperation) -> Bool {
+    fileprivate func applies(_ wanted: AclOperation) -> Bool {
         if operation == wanted || operation == .all { return true }
         guard permission == .allow else { return false }
         return switch wanted {

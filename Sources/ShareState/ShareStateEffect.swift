@@ -6,10 +6,10 @@ public import Model
 /// An action that the share coordinator's state machine returns for its driver to perform. Effects run in order.
 public enum ShareStateEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the share partition are committed.
-    case reply(Ticket, ShareStateReply)
+    case reply(RequestTicket, ShareStateReply)
     /// Appends the changes' records and sends the response once they commit. The driver must call
-    /// `ShareStateShard.appended` before it handles another event.
-    case write([ShareStateChange], answer: ShareStateAnswer?)
+    /// `ShareCoordinatorShard.appended` before it handles another event.
+    case write([ShareStateChange], response: PendingShareStateReply?)
     /// Deletes the log below this offset, once all earlier writes are committed.
     case prune(below: Offset)
 }
@@ -25,8 +25,8 @@ public struct ShareStateChange: Equatable, Sendable {
 }
 
 /// A response that is sent once a write commits, paired with the ticket of its request.
-public struct ShareStateAnswer: Equatable, Sendable {
-    public let ticket: Ticket
+public struct PendingShareStateReply: Equatable, Sendable {
+    public let ticket: RequestTicket
     public let reply: ShareStateReply
 }
 
@@ -35,7 +35,7 @@ public enum ShareStateReply: Equatable, Sendable {
     /// The request succeeded: its change is written, or no change was needed.
     case done
     case state(StoredShareState)
-    case refused(ErrorCode)
+    case rejected(ErrorCode)
 }
 
 /// The broker configuration that the share coordinator uses.

@@ -29,7 +29,7 @@ public struct ShareStateKey: Hashable, Comparable, Sendable, CustomStringConvert
     public var coordinatorKey: Identifier { Identifier(description) }
 
     /// True if the group ID, topic ID and partition number are well formed.
-    var isSound: Bool {
+    var isValid: Bool {
         !group.isEmpty && partition.topicID != .zero && partition.partition >= 0
     }
 

@@ -12,7 +12,7 @@ public struct StoredShareState: Equatable, Sendable {
     public var startOffset = Offset.none
     /// The number of finished records at or after the start offset, used to compute lag; -1 if unknown (KIP-1226).
     public var deliveryCompleteCount: Int32 = -1
-    public var batches = StoredBatches()
+    public var batches = PersisterStateBatches()
     /// A counter that increases with each snapshot.
     var snapshotEpoch: Int32 = 0
     var createdAt = Timestamp(0)
@@ -29,9 +29,9 @@ public struct StoredShareState: Equatable, Sendable {
         snapshotEpoch = stored.snapshotEpoch
         createdAt = Timestamp(stored.createTimestamp)
         snapshotAt = Timestamp(stored.writeTimestamp)
-        batches = StoredBatches(
+        batches = PersisterStateBatches(
             stored.stateBatches.compactMap {
-                StoredBatch(
+                PersisterStateBatch(
                     first: Offset($0.firstOffset), last: Offset($0.lastOffset),
                     deliveryState: $0.deliveryState, deliveryCount: $0.deliveryCount)
             })
@@ -40,7 +40,7 @@ public struct StoredShareState: Equatable, Sendable {
     /// Applies an update record.
     mutating func apply(_ update: ShareUpdateValue) {
         let batches = update.stateBatches.compactMap {
-            StoredBatch(
+            PersisterStateBatch(
                 first: Offset($0.firstOffset), last: Offset($0.lastOffset),
                 deliveryState: $0.deliveryState, deliveryCount: $0.deliveryCount)
         }
@@ -62,7 +62,7 @@ public struct StoredShareState: Equatable, Sendable {
             }
         }
         for batch in write.batches { batches.add(batch) }
-        batches.forget(below: startOffset)
+        batches.removeAll(below: startOffset)
     }
 
     /// Returns the state with the next snapshot epoch and a snapshot time of `time`.
@@ -96,11 +96,11 @@ public struct ShareStateWrite: Equatable, Sendable {
     public var startOffset = Offset.none
     /// The new number of finished records, or -1 to leave it unchanged.
     public var deliveryCompleteCount: Int32 = -1
-    public var batches: [StoredBatch] = []
+    public var batches: [PersisterStateBatch] = []
 
     public init(
         stateEpoch: Int32 = -1, leaderEpoch: LeaderEpoch = .none, startOffset: Offset = .none,
-        deliveryCompleteCount: Int32 = -1, batches: [StoredBatch] = []
+        deliveryCompleteCount: Int32 = -1, batches: [PersisterStateBatch] = []
     ) {
         self.stateEpoch = stateEpoch
         self.leaderEpoch = leaderEpoch

@@ -14,7 +14,7 @@ public enum AcknowledgeType: Int8, Sendable, CaseIterable {
     case renew = 4
 
     /// The resulting record state, or nil if the record stays acquired.
-    var outcome: DeliveryOutcome? {
+    var outcome: PersistedRecordState? {
         switch self {
         case .accept: .acknowledged
         case .release: .available
@@ -82,7 +82,7 @@ public struct ShareAcknowledgement: Sendable {
 }
 
 /// The reason why an acknowledgement is rejected.
-public enum AcknowledgementRefusal: Error, Equatable {
+public enum AcknowledgementError: Error, Equatable {
     /// The acknowledgement covers records that were never delivered.
     case unknownRecords
     /// The member does not hold the records: another member has acquired them, or they are available or finished.

@@ -6,25 +6,25 @@ extension SharePartition {
     /// Applies a member's acknowledgements. Returns true if the request can be completed immediately. Otherwise
     /// `writeEnded` returns `ticket` once the write that persists the acknowledgements has ended.
     public mutating func acknowledge(
-        _ words: ShareAcknowledgement, by member: Identifier, _ ticket: Ticket, now: Instant
-    ) throws(AcknowledgementRefusal) -> Bool {
+        _ acknowledgement: ShareAcknowledgement, by member: Identifier, _ ticket: RequestTicket, now: Instant
+    ) throws(AcknowledgementError) -> Bool {
         defer { assertInvariants() }
-        if words.isRenewal, !settings.allowsRenewal { throw .renewalIsOff }
-        for part in words.parts { try check(part.range, isLockedTo: member) }
+        if acknowledgement.isRenewal, !settings.allowsRenewal { throw .renewalIsOff }
+        for part in acknowledgement.parts { try check(part.range, isLockedTo: member) }
         // Offsets below the start must wait for a pending write, because a new leader could revert an unsaved start.
-        var isDone = !(isStoring && words.parts.contains { $0.range.lowerBound < startOffset })
-        for (range, type) in words.parts where range.upperBound > startOffset {
+        var isDone = !(hasPendingWrite && acknowledgement.parts.contains { $0.range.lowerBound < startOffset })
+        for (range, type) in acknowledgement.parts where range.upperBound > startOffset {
             let range = max(range.lowerBound, startOffset)..<range.upperBound
             if let outcome = type.outcome {
-                settle(range, outcome)
+                beginAcknowledging(range, outcome)
                 isDone = false
             } else {
-                renew(range, until: now + settings.lock)
+                renew(range, until: now + settings.lockDuration)
             }
         }
         if !isDone {
-            gathering.append(ticket)
-            wantsWrite = true
+            nextWriteWaiters.append(ticket)
+            needsWrite = true
         }
         return isDone
     }
@@ -33,7 +33,7 @@ extension SharePartition {
     /// finished and are ignored.
     private func check(
         _ range: Range<Offset>, isLockedTo member: Identifier
-    ) throws(AcknowledgementRefusal) {
+    ) throws(AcknowledgementError) {
         guard range.upperBound > startOffset else { return }
         guard !runs.isEmpty else { throw .notAcquired }
         guard range.upperBound <= endOffset else { throw .unknownRecords }
@@ -49,14 +49,14 @@ extension SharePartition {
         }
     }
 
-    private mutating func settle(_ range: Range<Offset>, _ outcome: DeliveryOutcome) {
-        let deliveriesMax = settings.deliveriesMax
+    private mutating func beginAcknowledging(_ range: Range<Offset>, _ outcome: PersistedRecordState) {
+        let deliveryCountLimit = settings.deliveryCountLimit
         runs.change(range) { run in
             guard case .acquired(let lock) = run.state else {
                 preconditionFailure("only acquired records can be acknowledged")
             }
-            let isLast = outcome == .available && run.deliveries >= deliveriesMax
-            run.state = .settling(lock, isLast ? .archived : outcome, isSent: false)
+            let isLast = outcome == .available && run.deliveryCount >= deliveryCountLimit
+            run.state = .acknowledging(lock, isLast ? .archived : outcome, isSent: false)
         }
     }
 
@@ -74,14 +74,14 @@ extension SharePartition {
 
     /// Releases all records that a departed member had acquired.
     public mutating func memberLeft(_ member: Identifier) {
-        free { $0.member == member }
+        releaseLocks { $0.member == member }
     }
 
     /// Releases the records whose acquisition lock has expired. Returns true if there were any.
     @discardableResult
     public mutating func timePassed(now: Instant) -> Bool {
         guard let due = nextDeadline, due <= now else { return false }
-        let hasFreed = free { $0.until <= now }
+        let hasFreed = releaseLocks { $0.until <= now }
         nextDeadline = nil
         for run in runs.all {
             guard case .acquired(let lock) = run.state else { continue }
@@ -91,20 +91,20 @@ extension SharePartition {
     }
 
     @discardableResult
-    private mutating func free(_ isOver: (DeliveryLock) -> Bool) -> Bool {
+    private mutating func releaseLocks(_ shouldRelease: (AcquisitionLock) -> Bool) -> Bool {
         defer { assertInvariants() }
-        let deliveriesMax = settings.deliveriesMax
+        let deliveryCountLimit = settings.deliveryCountLimit
         var first: Offset?
         runs.changeAll { run in
-            guard case .acquired(let lock) = run.state, isOver(lock) else { return false }
-            run.state = run.deliveries >= deliveriesMax ? .archived : .available
-            run.saving = .unsaved
+            guard case .acquired(let lock) = run.state, shouldRelease(lock) else { return false }
+            run.state = run.deliveryCount >= deliveryCountLimit ? .archived : .available
+            run.persistence = .unsaved
             first = first ?? run.first
             return true
         }
         guard let first else { return false }
         searchFrom = min(searchFrom, first)
-        wantsWrite = true
+        needsWrite = true
         dropFinished()
         return true
     }
@@ -123,7 +123,7 @@ extension SharePartition {
 
     /// Advances the start offset past acknowledged and archived records.
     mutating func dropFinished() {
-        let live = runs.all.firstIndex { !$0.isOver }
+        let live = runs.all.firstIndex { !$0.isFinished }
         startOffset = live.map { runs.all[$0].first } ?? endOffset
         if live != 0 { runs.removeAll(below: startOffset) }
         searchFrom = max(searchFrom, startOffset)

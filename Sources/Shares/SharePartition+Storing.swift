@@ -7,42 +7,42 @@ extension SharePartition {
     /// result, the caller must call `writeEnded`.
     ///
     /// The update has the start offset that applies once the write succeeds, and omits all batches below it.
-    public mutating func beginWrite() -> ShareWrite? {
-        guard wantsWrite, sent == nil else { return nil }
-        wantsWrite = false
-        sent = gathering
-        gathering = []
+    public mutating func beginWrite() -> SharePartitionStateUpdate? {
+        guard needsWrite, inFlightWriteWaiters == nil else { return nil }
+        needsWrite = false
+        inFlightWriteWaiters = nextWriteWaiters
+        nextWriteWaiters = []
         var start: Offset?
         var liveCount: Int64 = 0
         var batches: [StateBatch] = []
         runs.changeAll { run in
-            let told = run.told
-            if !run.willBeOver {
+            let unsentChange = run.unsentChange
+            if !run.willBeFinished {
                 start = start ?? run.first
                 liveCount += run.count
             }
-            if start != nil, let told { batches.join(told) }
-            return run.noteSent()
+            if start != nil, let unsentChange { batches.join(unsentChange) }
+            return run.markSent()
         }
         let from = start ?? endOffset
-        return ShareWrite(
+        return SharePartitionStateUpdate(
             startOffset: from, finishedCount: endOffset - from - liveCount, batches: batches)
     }
 
     /// Completes the write in flight. Returns the tickets of the requests whose acknowledgements it carried.
-    public mutating func writeEnded(isStored: Bool, now: Instant) -> [Ticket] {
-        guard let tickets = sent else { preconditionFailure("a write must be in flight") }
+    public mutating func writeEnded(isStored: Bool, now: Instant) -> [RequestTicket] {
+        guard let tickets = inFlightWriteWaiters else { preconditionFailure("a write must be in flight") }
         defer { assertInvariants() }
-        sent = nil
+        inFlightWriteWaiters = nil
         var free: Offset?
         var due: Instant?
-        let deliveriesMax = settings.deliveriesMax
+        let deliveryCountLimit = settings.deliveryCountLimit
         // After a failure, the next write carries the unsaved changes.
-        if !isStored { wantsWrite = true }
+        if !isStored { needsWrite = true }
         runs.changeAll { run in
-            let wasSent = run.saving == .sent
-            if wasSent { run.saving = isStored ? .saved : .unsaved }
-            guard case .settling(let lock, let outcome, isSent: true) = run.state else {
+            let wasSent = run.persistence == .sent
+            if wasSent { run.persistence = isStored ? .saved : .unsaved }
+            guard case .acknowledging(let lock, let outcome, isSent: true) = run.state else {
                 return wasSent
             }
             if isStored {
@@ -51,8 +51,8 @@ extension SharePartition {
                 run.state = .acquired(lock)
                 due = min(due ?? lock.until, lock.until)
             } else {
-                run.state = run.deliveries >= deliveriesMax ? .archived : .available
-                run.saving = .unsaved
+                run.state = run.deliveryCount >= deliveryCountLimit ? .archived : .available
+                run.persistence = .unsaved
             }
             if run.isAvailable { free = free ?? run.first }
             return true
@@ -64,46 +64,46 @@ extension SharePartition {
     }
 
     /// True if a write is in flight or needed.
-    public var isStoring: Bool { sent != nil || wantsWrite }
+    public var hasPendingWrite: Bool { inFlightWriteWaiters != nil || needsWrite }
 
     func assertInvariants() {
         assert(startOffset <= endOffset, "the start offset must not exceed the end offset")
         assert((startOffset == endOffset) == runs.isEmpty, "in-flight records must be tracked")
-        assert(runs.all.first.map { !$0.isOver && $0.first == startOffset } ?? true)
+        assert(runs.all.first.map { !$0.isFinished && $0.first == startOffset } ?? true)
         assert(runs.all.last.map { $0.end <= endOffset } ?? true)
         assert(runs.areInOrder, "in-flight batches must be sorted and merged")
     }
 }
 
-extension DeliveryRun {
+extension InFlightBatch {
     /// True if the run is acknowledged or archived, or will be once the write that starts now succeeds.
-    fileprivate var willBeOver: Bool {
-        if case .settling(_, let outcome, _) = state { return outcome != .available }
-        return isOver
+    fileprivate var willBeFinished: Bool {
+        if case .acknowledging(_, let outcome, _) = state { return outcome != .available }
+        return isFinished
     }
 
     /// The run's change that has not been sent for persistence yet, or nil if there is none.
-    fileprivate var told: StateBatch? {
+    fileprivate var unsentChange: StateBatch? {
         switch state {
-        case .settling(_, let outcome, isSent: false):
-            return StateBatch(first..<end, outcome, deliveries: deliveries)
+        case .acknowledging(_, let outcome, isSent: false):
+            return StateBatch(first..<end, outcome, deliveryCount: deliveryCount)
         case .available where isUnsaved:
-            return StateBatch(first..<end, .available, deliveries: deliveries)
+            return StateBatch(first..<end, .available, deliveryCount: deliveryCount)
         case .archived where isUnsaved:
-            return StateBatch(first..<end, .archived, deliveries: deliveries)
+            return StateBatch(first..<end, .archived, deliveryCount: deliveryCount)
         case .acquired where isUnsaved:
             // The records were acquired again before their release was persisted. Persist the released state.
-            return StateBatch(first..<end, .available, deliveries: deliveries - 1)
-        case .available, .acquired, .settling, .acknowledged, .archived:
+            return StateBatch(first..<end, .available, deliveryCount: deliveryCount - 1)
+        case .available, .acquired, .acknowledging, .acknowledged, .archived:
             return nil
         }
     }
 
-    fileprivate mutating func noteSent() -> Bool {
+    fileprivate mutating func markSent() -> Bool {
         let isChanged = isUnsaved
-        if isUnsaved { saving = .sent }
-        if case .settling(let lock, let outcome, isSent: false) = state {
-            state = .settling(lock, outcome, isSent: true)
+        if isUnsaved { persistence = .sent }
+        if case .acknowledging(let lock, let outcome, isSent: false) = state {
+            state = .acknowledging(lock, outcome, isSent: true)
             return true
         }
         return isChanged
@@ -114,7 +114,7 @@ extension [StateBatch] {
     /// Appends a batch, or extends the last one if the two are adjacent and have the same state and delivery count.
     fileprivate mutating func join(_ batch: StateBatch) {
         if let last, last.end == batch.first, last.outcome == batch.outcome,
-            last.deliveries == batch.deliveries
+            last.deliveryCount == batch.deliveryCount
         {
             self[count - 1].end = batch.end
         } else {

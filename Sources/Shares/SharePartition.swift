@@ -10,7 +10,7 @@ public import Model
 /// ```
 ///
 /// This is a pure state machine: the driver reports events and acts on the results. Members acquire records through a
-/// `ShareClaim`. An acknowledgement takes effect once it is persisted. `beginWrite` returns the state to persist. Only
+/// `ShareAcquisition`. An acknowledgement takes effect once it is persisted. `beginWrite` returns the state to persist. Only
 /// one write is in flight at a time, which keeps writes in order, and changes made meanwhile share the next write.
 /// Acquisitions are not persisted, so a new leader delivers those records again.
 ///
@@ -34,14 +34,14 @@ public struct SharePartition: Sendable {
     /// A time no later than the next lock expiry, or nil if no lock can expire.
     public internal(set) var nextDeadline: Instant?
 
-    var runs = DeliveryRuns()
+    var runs = InFlightBatches()
     /// A search hint: no record below this offset is available.
     var searchFrom: Offset
 
-    /// The requests that wait for the next write (`gathering`) and for the write in flight (`sent`).
-    var gathering: [Ticket] = []
-    var sent: [Ticket]?
-    var wantsWrite = false
+    /// The requests that wait for the next write (`nextWriteWaiters`) and for the write in flight (`inFlightWriteWaiters`).
+    var nextWriteWaiters: [RequestTicket] = []
+    var inFlightWriteWaiters: [RequestTicket]?
+    var needsWrite = false
 
     /// Restores a share partition from its persisted state.
     ///
@@ -50,10 +50,10 @@ public struct SharePartition: Sendable {
     ///
     /// - Parameter log: The start and end offsets of the log. After an unclean leader election, the log may end before
     ///   the persisted state does.
-    /// - Throws: `ShareStateFault` if the persisted batches are inconsistent.
+    /// - Throws: `CorruptShareStateError` if the persisted batches are inconsistent.
     public init(
         _ state: ShareState, log: ClosedRange<Offset>, settings: ShareSettings
-    ) throws(ShareStateFault) {
+    ) throws(CorruptShareStateError) {
         let start = min(state.startOffset, log.upperBound)
         startOffset = start
         endOffset = start
@@ -62,23 +62,23 @@ public struct SharePartition: Sendable {
         self.settings = settings
         for batch in state.batches {
             guard batch.first >= endOffset, batch.end > batch.first else {
-                throw ShareStateFault(batch)
+                throw CorruptShareStateError(batch)
             }
             guard batch.first < log.upperBound else { break }
             if batch.first > endOffset { append(endOffset..<batch.first, .available, 0) }
             let end = min(batch.end, log.upperBound)
-            append(batch.first..<end, batch.outcome.state, max(batch.deliveries, 0))
+            append(batch.first..<end, batch.outcome.state, max(batch.deliveryCount, 0))
         }
         if startOffset < log.lowerBound { logStartMoved(to: log.lowerBound) }
         dropFinished()
     }
 
     private mutating func append(
-        _ range: Range<Offset>, _ state: DeliveryRun.State, _ deliveries: Int16
+        _ range: Range<Offset>, _ state: InFlightBatch.State, _ deliveryCount: Int16
     ) {
         runs.append(
-            DeliveryRun(
-                first: range.lowerBound, end: range.upperBound, deliveries: deliveries,
+            InFlightBatch(
+                first: range.lowerBound, end: range.upperBound, deliveryCount: deliveryCount,
                 state: state))
         endOffset = range.upperBound
     }

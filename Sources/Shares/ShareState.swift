@@ -16,18 +16,18 @@ public struct ShareState: Equatable, Sendable {
     ///
     /// The state can extend beyond the log after an unclean leader election, or if the start offset was set past the
     /// log end. Records later appended at those offsets are new and have never been delivered.
-    public func cut(at end: Offset) -> ShareState? {
+    public func truncated(at end: Offset) -> ShareState? {
         guard startOffset > end || batches.contains(where: { $0.end > end }) else { return nil }
-        var kept = batches.filter { $0.first < end }
-        if let last = kept.last, last.end > end { kept[kept.count - 1].end = end }
+        var retained = batches.filter { $0.first < end }
+        if let last = retained.last, last.end > end { retained[retained.count - 1].end = end }
         return ShareState(
-            stateEpoch: stateEpoch, startOffset: min(startOffset, end), batches: kept)
+            stateEpoch: stateEpoch, startOffset: min(startOffset, end), batches: retained)
     }
 
     /// The entire state as one write, for a share partition that has nothing else persisted.
-    public var whole: ShareWrite {
+    public var asFullWrite: SharePartitionStateUpdate {
         let finished = batches.filter { $0.outcome != .available }
-        return ShareWrite(
+        return SharePartitionStateUpdate(
             startOffset: startOffset,
             finishedCount: finished.reduce(0) { $0 + ($1.end - $1.first) }, batches: batches)
     }
@@ -38,26 +38,26 @@ public struct StateBatch: Equatable, Sendable {
     public let first: Offset
     /// The offset after the last record.
     public internal(set) var end: Offset
-    public let outcome: DeliveryOutcome
-    public let deliveries: Int16
+    public let outcome: PersistedRecordState
+    public let deliveryCount: Int16
 
-    public init(_ range: Range<Offset>, _ outcome: DeliveryOutcome, deliveries: Int16) {
+    public init(_ range: Range<Offset>, _ outcome: PersistedRecordState, deliveryCount: Int16) {
         first = range.lowerBound
         end = range.upperBound
         self.outcome = outcome
-        self.deliveries = deliveries
+        self.deliveryCount = deliveryCount
     }
 }
 
 /// An error for corrupt persisted state: a batch is empty, overlaps another, or begins before the start offset.
-public struct ShareStateFault: Error, Equatable {
+public struct CorruptShareStateError: Error, Equatable {
     public let batch: StateBatch
 
     init(_ batch: StateBatch) { self.batch = batch }
 }
 
 /// An update of a share partition's state, to be sent to the share coordinator.
-public struct ShareWrite: Equatable, Sendable {
+public struct SharePartitionStateUpdate: Equatable, Sendable {
     public let startOffset: Offset
     /// The number of acknowledged or archived records at or after the start offset. They do not count as lag.
     public let finishedCount: Int64

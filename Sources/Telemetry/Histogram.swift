@@ -17,7 +17,7 @@ public final class Histogram: Sendable {
         var previous = HistogramBuckets()
         var windowEnd: Instant?
 
-        mutating func turn(to now: Instant) {
+        mutating func rotate(to now: Instant) {
             guard let end = windowEnd else {
                 windowEnd = now + Histogram.window
                 return
@@ -37,7 +37,7 @@ public final class Histogram: Sendable {
     /// Records `value`. A negative value is recorded as zero.
     public func record(_ value: Int64, at now: Instant) {
         state.withLock { state in
-            state.turn(to: now)
+            state.rotate(to: now)
             let value = max(value, 0)
             state.count += 1
             state.sum += Double(value)
@@ -53,7 +53,7 @@ public final class Histogram: Sendable {
     /// Returns the cumulative count and sum, and the distribution of recent values.
     public func summary(at now: Instant) -> HistogramSummary {
         state.withLock { state in
-            state.turn(to: now)
+            state.rotate(to: now)
             var recent = state.current
             recent.merge(state.previous)
             return HistogramSummary(count: state.count, sum: state.sum, recent: recent)

@@ -19,7 +19,7 @@ public final class Log: Sendable {
     }
 
     /// Whether a line of that level would be written.
-    public func isWriting(_ level: LogLevel) -> Bool {
+    public func isEnabled(_ level: LogLevel) -> Bool {
         level.rawValue >= threshold.load(ordering: .relaxed)
     }
 
@@ -27,7 +27,7 @@ public final class Log: Sendable {
     public func write(
         _ level: LogLevel, _ event: String, _ fields: @autoclosure () -> LogFields = [:]
     ) {
-        guard isWriting(level) else { return }
+        guard isEnabled(level) else { return }
         output.write(level, event, fields())
     }
 
@@ -37,7 +37,7 @@ public final class Log: Sendable {
         _ level: LogLevel, _ event: String, peer: String,
         _ fields: @autoclosure () -> LogFields = [:]
     ) {
-        guard isWriting(level) else { return }
+        guard isEnabled(level) else { return }
         output.writeLimited(level, event, peer: peer, fields)
     }
 

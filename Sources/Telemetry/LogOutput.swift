@@ -4,7 +4,7 @@ internal import Model
 final class LogOutput: Sendable {
     private let clock: @Sendable () -> Timestamp
     private let sink: @Sendable (String) -> Void
-    private let limiter = LogLimiter()
+    private let limiter = LogRateLimiter()
 
     init(clock: @escaping @Sendable () -> Timestamp, sink: @escaping @Sendable (String) -> Void) {
         self.clock = clock

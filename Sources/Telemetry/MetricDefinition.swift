@@ -1,4 +1,4 @@
-/// The definition of a metric in `Catalogue`: its name, kind, labels and help text.
+/// The definition of a metric in `MetricCatalog`: its name, kind, labels and help text.
 public struct MetricDefinition: Sendable {
     public enum Kind: Sendable {
         /// A value that only increases during the lifetime of the process.

@@ -104,7 +104,7 @@ public final class Metrics: Sendable {
         }
     }
 
-    /// Returns the current value of every series in unspecified order. `Exposition` sorts them.
+    /// Returns the current value of every series in unspecified order. `PrometheusEncoder` sorts them.
     public func snapshot(at now: Instant) -> [MetricSample] {
         let all = series.withLock { Array($0.values) }
         return all.map { series in

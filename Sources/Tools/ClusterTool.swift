@@ -6,8 +6,8 @@ enum ClusterTool: Tool {
     static let name = "cluster"
     static let summary = "Show the cluster id, list nodes or unregister a broker."
     static let synopsis = "(cluster-id | unregister | list-endpoints | api-versions)"
-    static let positionalsMax = 1
-    static let lastValueCounts = true
+    static let maxPositionals = 1
+    static let lastValueWins = true
     static let flags = [
         Flag.bootstrapServerFlag(letter: "b"),
         Flag(
@@ -22,7 +22,7 @@ enum ClusterTool: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let word = arguments.positionals.first
         var unregistered: BrokerID?
@@ -39,7 +39,7 @@ enum ClusterTool: Tool {
                 + "version does not support yet")
         default: throw invalidSubcommand(word)
         }
-        if word == "api-versions" { return try await BrokerApiVersions.run(arguments, on: host) }
+        if word == "api-versions" { return try await BrokerApiVersionsCommand.run(arguments, on: host) }
         let isController = arguments.has("bootstrap-controller")
         let isWithFenced = arguments.has("include-fenced-brokers")
         if isController, isWithFenced {
@@ -49,17 +49,17 @@ enum ClusterTool: Tool {
         }
         let admin = try await host.admin(arguments)
         if let unregistered {
-            try await reporting { () async throws(ClientError) in
+            try await mapClientError { () async throws(ClientError) in
                 try await admin.unregisterBroker(unregistered)
             }
             host.output.line("Broker \(unregistered.rawValue) is no longer registered.")
         } else {
-            let cluster = try await reporting { () async throws(ClientError) in
+            let cluster = try await mapClientError { () async throws(ClientError) in
                 try await admin.describeCluster(includingFenced: isWithFenced)
             }
             let lines: [String]
             if word == "cluster-id" {
-                let document: JSONPiece = ["clusterId": cluster.clusterID]
+                let document: JSONOutputValue = ["clusterId": cluster.clusterID]
                 lines = [arguments.isJSON ? document.rendered : "Cluster ID: \(cluster.clusterID)"]
             } else if arguments.isJSON {
                 lines = [json(cluster.nodes, ofControllers: isController).rendered]
@@ -72,7 +72,7 @@ enum ClusterTool: Tool {
         return ExitCode.success
     }
 
-    private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONPiece {
+    private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONOutputValue {
         let type = ofControllers ? "controller" : "broker"
         let described = nodes.map { node in
             node.jsonValue.merging([

@@ -11,7 +11,7 @@ struct ConfigEntity: Sendable {
     /// The plural name of the entity type, as `--entity-type` accepts it.
     let plural: String
 
-    private struct Row {
+    private struct EntityType {
         let kind: ConfigResource.Kind
         let singular: String
         let plural: String
@@ -21,23 +21,23 @@ struct ConfigEntity: Sendable {
         let shortDefault: String?
     }
 
-    private static let rows = [
-        Row(
+    private static let entityTypes = [
+        EntityType(
             kind: .topic, singular: "topic", plural: "topics", short: "topic", shortDefault: nil),
-        Row(
+        EntityType(
             kind: .broker, singular: "broker", plural: "brokers", short: "broker",
             shortDefault: "broker-defaults"),
-        Row(
+        EntityType(
             kind: .brokerLogger, singular: "broker-logger", plural: "broker-loggers",
             short: "broker-logger", shortDefault: nil),
-        Row(
+        EntityType(
             kind: .clientMetrics, singular: "client-metric", plural: "client-metrics",
             short: "client-metrics", shortDefault: nil),
-        Row(kind: .group, singular: "group", plural: "groups", short: "group", shortDefault: nil),
+        EntityType(kind: .group, singular: "group", plural: "groups", short: "group", shortDefault: nil),
     ]
 
     static let shortFlags: [Flag] =
-        rows.flatMap { row in
+        entityTypes.flatMap { row in
             [
                 Flag(
                     row.short, .value("name"),
@@ -50,15 +50,15 @@ struct ConfigEntity: Sendable {
         + QuotaConfigs.shortFlags
 
     /// Returns true if the arguments select an entity with a shorthand flag.
-    static func isShort(_ arguments: Arguments) -> Bool {
-        rows.contains { row in
+    static func usesShorthandFlag(_ arguments: Arguments) -> Bool {
+        entityTypes.contains { row in
             arguments.has(row.short) || row.shortDefault.map(arguments.has) ?? false
         }
     }
 
     init(_ arguments: Arguments) throws(ToolFailure) {
         let types = arguments.values("entity-type")
-        let short = Self.rows.filter { row in
+        let short = Self.entityTypes.filter { row in
             arguments.has(row.short) || row.shortDefault.map(arguments.has) ?? false
         }
         guard types.count + short.count > 0 else {
@@ -74,13 +74,13 @@ struct ConfigEntity: Sendable {
             return
         }
         let type = types[0]
-        guard let row = Self.rows.first(where: { $0.plural == type }) else {
-            let known = (Self.rows.map(\.plural) + QuotaConfigs.rows.map(\.plural))
+        guard let row = Self.entityTypes.first(where: { $0.plural == type }) else {
+            let known = (Self.entityTypes.map(\.plural) + QuotaConfigs.rows.map(\.plural))
                 .joined(separator: ", ")
             throw .usage("Invalid entity type \(type), the entity type must be one of \(known)")
         }
         if arguments.has("entity-default") {
-            try arguments.exclude("entity-default", "entity-name")
+            try arguments.checkMutuallyExclusive("entity-default", "entity-name")
             self.init(row, name: "")
         } else {
             self.init(row, name: arguments.value("entity-name"))
@@ -95,7 +95,7 @@ struct ConfigEntity: Sendable {
             "The entity name for \(plural) must be a valid integer broker id, found: \(name)")
     }
 
-    private init(_ row: Row, name: String?) {
+    private init(_ row: EntityType, name: String?) {
         kind = row.kind
         self.name = name
         singular = row.singular

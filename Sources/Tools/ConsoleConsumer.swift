@@ -9,7 +9,7 @@ internal import Records
 enum ConsoleConsumer: Tool {
     static let name = "console-consumer"
     static let summary = "Consume records and print them to standard output."
-    static let heedsInterruption = true
+    static let handlesInterrupts = true
     static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,
         Flag.consumerConfig,
@@ -45,12 +45,12 @@ enum ConsoleConsumer: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let format = try RecordFormat(arguments, host)
+        let format = try ConsoleRecordFormat(arguments, host)
         let start = try start(arguments)
         let limit = try arguments.limit("max-messages")
-        let patience = try arguments.limit("timeout-ms", atMost: Int64(Int32.max))
+        let timeout = try arguments.limit("timeout-ms", atMost: Int64(Int32.max))
         var settings = ConsumerConfiguration()
         settings.offsetReset = start.reset
         let properties = try host.clientProperties(arguments)
@@ -61,46 +61,46 @@ enum ConsoleConsumer: Tool {
             settings.isolationLevel = try ConsumerConfiguration.isolation(level)
         }
         // In this tool, `--timeout-ms` limits the wait for records, not the wait for the cluster.
-        let asked = arguments.without("timeout-ms")
-        let client = try host.clientConfiguration(asked, named: name)
+        let connectionArguments = arguments.without("timeout-ms")
+        let client = try host.clientConfiguration(connectionArguments, named: name)
         let subscription = try subscription(arguments)
-        let admin = try await host.admin(asked)
+        let admin = try await host.admin(connectionArguments)
         var single: TopicPartition?
         if let topic = arguments.identifier("topic") {
-            single = try partition(arguments, of: try await admin.need(topic))
+            single = try partition(arguments, of: try await admin.requireTopic(topic))
         }
         await admin.close()
 
         let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
-        Interruption.onEach { consumer.interrupt() }
-        Interruption.whenOutputCloses { consumer.interrupt() }
+        InterruptHandler.onSignal { consumer.interrupt() }
+        InterruptHandler.whenOutputCloses { consumer.interrupt() }
         if let single {
             await consumer.assign([(single, start.position)])
         } else {
             let isMember = settings.group != nil
-            try await reporting { () async throws(ClientError) in
+            try await mapClientError { () async throws(ClientError) in
                 isMember
                     ? try await consumer.subscribe(subscription)
-                    : try await consumer.follow(subscription)
+                    : try await consumer.subscribeWithoutGroup(subscription)
             }
         }
-        var printer = Printer(
-            format: format, limit: limit, skipsDamage: arguments.has("skip-message-on-error"),
+        var printer = ConsoleRecordPrinter(
+            format: format, limit: limit, skipsErrors: arguments.has("skip-message-on-error"),
             output: host.output)
-        let wait = patience.map { Duration.milliseconds($0) }
-        let code = await printer.run(consumer, patience: wait)
+        let wait = timeout.map { Duration.milliseconds($0) }
+        let code = await printer.run(consumer, timeout: wait)
         host.output.error("Processed a total of \(printer.count) messages")
         await consumer.close()
         return code
     }
 
-    private struct Start {
+    private struct StartOptions {
         let position: StartPosition
         let reset: OffsetReset
     }
 
-    private static func start(_ arguments: Arguments) throws(ToolFailure) -> Start {
-        try arguments.exclude("topic", "include")
+    private static func start(_ arguments: Arguments) throws(ToolFailure) -> StartOptions {
+        try arguments.checkMutuallyExclusive("topic", "include")
         guard arguments.has("topic") || arguments.has("include") else {
             throw .usage("Exactly one of --include/--topic is required.")
         }
@@ -115,18 +115,18 @@ enum ConsoleConsumer: Tool {
         }
         let reset: OffsetReset = arguments.has("from-beginning") ? .earliest : .latest
         guard let text = arguments.value("offset") else {
-            return Start(position: .reset(reset), reset: reset)
+            return StartOptions(position: .reset(reset), reset: reset)
         }
         switch text.lowercased() {
-        case "earliest": return Start(position: .reset(.earliest), reset: .earliest)
-        case "latest": return Start(position: .reset(.latest), reset: .latest)
+        case "earliest": return StartOptions(position: .reset(.earliest), reset: .earliest)
+        case "latest": return StartOptions(position: .reset(.latest), reset: .latest)
         default:
             guard let offset = Int64(text), offset >= 0 else {
                 throw .usage(
                     "The provided offset value '\(text)' is incorrect. Valid values are "
                         + "'earliest', 'latest', or a non-negative long.")
             }
-            return Start(position: .offset(Offset(offset)), reset: .latest)
+            return StartOptions(position: .offset(Offset(offset)), reset: .latest)
         }
     }
 
@@ -173,50 +173,50 @@ enum ConsoleConsumer: Tool {
 }
 
 /// The poll loop of the console consumer, which formats and prints records up to an optional limit.
-private struct Printer {
-    let format: RecordFormat
+private struct ConsoleRecordPrinter {
+    let format: ConsoleRecordFormat
     let limit: Int64?
-    let skipsDamage: Bool
+    let skipsErrors: Bool
     let output: ToolOutput
     private(set) var count: Int64 = 0
 
-    init(format: RecordFormat, limit: Int64?, skipsDamage: Bool, output: ToolOutput) {
+    init(format: ConsoleRecordFormat, limit: Int64?, skipsErrors: Bool, output: ToolOutput) {
         self.format = format
         self.limit = limit
-        self.skipsDamage = skipsDamage
+        self.skipsErrors = skipsErrors
         self.output = output
     }
 
     private var isDone: Bool { limit.map { count >= $0 } ?? false }
 
-    /// Prints records until the limit is reached, no record arrives within `patience`, or the user
+    /// Prints records until the limit is reached, no record arrives within `timeout`, or the user
     /// interrupts the tool. Returns the exit code.
-    mutating func run(_ consumer: Consumer, patience: Duration?) async -> Int32 {
+    mutating func run(_ consumer: Consumer, timeout: Duration?) async -> Int32 {
         while !isDone {
             do {
-                let chunks = try await consumer.pollChunks(timeout: patience ?? .seconds(600))
-                if chunks.isEmpty, let patience {
+                let chunks = try await consumer.pollChunks(timeout: timeout ?? .seconds(600))
+                if chunks.isEmpty, let timeout {
                     output.error(
                         "Error processing message, terminating consumer process: no record for "
-                            + "\(patience.inMilliseconds) ms")
+                            + "\(timeout.inMilliseconds) ms")
                     return ExitCode.success
                 }
                 for (index, chunk) in chunks.enumerated() {
                     let (next, fault) = print(chunk)
                     if let fault { output.error("Error processing message: \(fault)") }
-                    guard isDone || (fault != nil && !skipsDamage) else { continue }
+                    guard isDone || (fault != nil && !skipsErrors) else { continue }
                     // Rewind to the first unprinted record, so that the group does not commit past it.
-                    await consumer.giveBack(chunks[index...], from: next)
+                    await consumer.rewind(chunks[index...], from: next)
                     output.flush()
-                    return fault == nil || skipsDamage ? ExitCode.success : ExitCode.failure
+                    return fault == nil || skipsErrors ? ExitCode.success : ExitCode.failure
                 }
                 output.flush()
             } catch {
                 if case .closed = error {
-                    return Interruption.hasCome ? ExitCode.interrupted : ExitCode.outputClosed
+                    return InterruptHandler.isInterrupted ? ExitCode.interrupted : ExitCode.outputClosed
                 }
                 output.error("Error processing message: \(error.description)")
-                guard skipsDamage, case .damagedBatch(let partition, let offset, _) = error else {
+                guard skipsErrors, case .corruptBatch(let partition, let offset, _) = error else {
                     return ExitCode.failure
                 }
                 await consumer.seek(partition, to: .offset(offset + 1))
@@ -226,26 +226,26 @@ private struct Printer {
     }
 
     /// Prints the records of a chunk. Returns the offset after the last printed record, and the first error. Printing
-    /// continues after an error only if `skipsDamage` is set.
+    /// continues after an error only if `skipsErrors` is set.
     private mutating func print(_ chunk: FetchedChunk) -> (next: Offset, fault: String?) {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(chunk.size)
         var fault: String?
         var next = chunk.firstOffset
-        var isWhole = true
+        var isChunkComplete = true
         var printed: Int64 = 0
         let allowed = limit.map { $0 - count } ?? .max
-        let (format, skipsDamage) = (format, skipsDamage)
+        let (format, skipsErrors) = (format, skipsErrors)
         for batch in chunk.batches {
             do throws(ClientError) {
                 try chunk.forEachRecord(of: batch) { record in
-                    guard printed < allowed, fault == nil || skipsDamage else {
-                        isWhole = false
+                    guard printed < allowed, fault == nil || skipsErrors else {
+                        isChunkComplete = false
                         return
                     }
                     printed += 1
                     next = record.offset + 1
-                    do throws(RecordFormat.Fault) {
+                    do throws(ConsoleRecordFormat.FormatError) {
                         try format.append(record, to: &bytes)
                     } catch {
                         fault = fault ?? error.reason
@@ -253,12 +253,12 @@ private struct Printer {
                 }
             } catch {
                 fault = fault ?? error.description
-                isWhole = isWhole && skipsDamage
+                isChunkComplete = isChunkComplete && skipsErrors
             }
         }
         count += printed
         output.write(bytes)
-        return (isWhole ? chunk.nextOffset : next, fault)
+        return (isChunkComplete ? chunk.nextOffset : next, fault)
     }
 }
 

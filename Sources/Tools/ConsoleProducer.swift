@@ -10,7 +10,7 @@ internal import Synchronization
 enum ConsoleProducer: Tool {
     static let name = "console-producer"
     static let summary = "Produce each line of standard input to a topic."
-    static let heedsInterruption = true
+    static let handlesInterrupts = true
     static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,
         Flag.producerConfig,
@@ -22,7 +22,7 @@ enum ConsoleProducer: Tool {
             "reader-property", .values("k=v"), "A line reader property, such as parse.key=true.",
             aliases: ["property"]),
         Flag("reader-config", .value("file"), "A file of line reader properties."),
-        Flag("line-reader", .gone(insteadUse: "--reader-property"), ""),
+        Flag("line-reader", .removed(replacement: "--reader-property"), ""),
         Flag(
             "compression-codec", .optional("codec"),
             "none, gzip, snappy, lz4 or zstd. Without a value: gzip."),
@@ -49,9 +49,9 @@ enum ConsoleProducer: Tool {
     private static let flushTimeout = Duration.seconds(5)
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        Interruption.onEach { HostProcess.exit(ExitCode.interrupted) }
+        InterruptHandler.onSignal { HostProcess.exit(ExitCode.interrupted) }
         let topic = try arguments.requiredIdentifier("topic")
         var reader = LineReader(try LineFormat(arguments, host), topic: topic)
         var client = try host.clientConfiguration(arguments, named: name)
@@ -63,33 +63,33 @@ enum ConsoleProducer: Tool {
         try apply(arguments, &settings, &client)
         // Check the cluster and the topic first, so that the tool fails before the user types any input.
         let admin = try await host.admin(arguments)
-        try await admin.need(try arguments.requiredIdentifier("topic"))
+        try await admin.requireTopic(try arguments.requiredIdentifier("topic"))
         await admin.close()
 
         let producer = Producer(client, producer: settings, runtime: try host.runtime())
-        let failures = FailureLog(host.output)
-        let unacked = UnackedRecords()
+        let failures = SendFailureReporter(host.output)
+        let unacked = UnackedRecordCounter()
         closeOnSignal(producer, unacked: unacked, output: host.output)
-        let isTyped = StandardStreams.isInputTerminal
+        let isInteractive = StandardStreams.isInputTerminal
         var failed: ToolFailure?
-        var isOver = false
-        while !isOver {
-            if isTyped {
+        var isAtEndOfInput = false
+        while !isAtEndOfInput {
+            if isInteractive {
                 host.output.text(">")
                 host.output.flush()
             }
             var records: [ProducerRecord] = []
             do {
                 let block = try await input()
-                isOver = block.isEmpty
-                if isOver {
+                isAtEndOfInput = block.isEmpty
+                if isAtEndOfInput {
                     try reader.finish(into: &records)
                 } else {
                     try reader.read(block, into: &records)
                 }
             } catch {
                 failed = error
-                isOver = true
+                isAtEndOfInput = true
             }
             // The lines that precede an invalid line are still produced.
             await send(records, through: producer, isSync: arguments.has("sync"), failures, unacked)
@@ -102,7 +102,7 @@ enum ConsoleProducer: Tool {
     /// Installs the signal handler. The first signal flushes the buffered records for at most `flushTimeout` and then
     /// exits. A second signal exits immediately.
     private static func closeOnSignal(
-        _ producer: Producer, unacked: UnackedRecords, output: ToolOutput
+        _ producer: Producer, unacked: UnackedRecordCounter, output: ToolOutput
     ) {
         let reportAndExit: @Sendable () -> Void = {
             let count = unacked.count
@@ -112,8 +112,8 @@ enum ConsoleProducer: Tool {
             }
             HostProcess.exit(ExitCode.interrupted)
         }
-        Interruption.onEach {
-            guard Interruption.count == 1 else { return reportAndExit() }
+        InterruptHandler.onSignal {
+            guard InterruptHandler.count == 1 else { return reportAndExit() }
             Task {
                 await producer.close()
                 reportAndExit()
@@ -133,14 +133,14 @@ enum ConsoleProducer: Tool {
 
     private static func send(
         _ records: [ProducerRecord], through producer: Producer, isSync: Bool,
-        _ failures: FailureLog, _ unacked: UnackedRecords
+        _ failures: SendFailureReporter, _ unacked: UnackedRecordCounter
     ) async {
         unacked.add(records.count)
         guard isSync else {
             await producer.enqueue(records) { _, result in
                 switch result {
                 case .success: unacked.acknowledge()
-                case .failure(let error): failures.note(error)
+                case .failure(let error): failures.record(error)
                 }
             }
             return
@@ -150,7 +150,7 @@ enum ConsoleProducer: Tool {
                 _ = try await producer.send(record)
                 unacked.acknowledge()
             } catch {
-                failures.note(error)
+                failures.record(error)
             }
         }
     }
@@ -187,7 +187,7 @@ enum ConsoleProducer: Tool {
 }
 
 /// A counter of the records that were read but not acknowledged: buffered, in flight or failed.
-private final class UnackedRecords: Sendable {
+private final class UnackedRecordCounter: Sendable {
     private let state = Mutex<Int>(0)
 
     var count: Int { state.withLock { $0 } }
@@ -198,7 +198,7 @@ private final class UnackedRecords: Sendable {
 }
 
 /// A counter of failed sends. It prints the first errors and suppresses consecutive duplicates.
-final class FailureLog: Sendable {
+final class SendFailureReporter: Sendable {
     private struct State {
         var count = 0
         var last: ClientError?
@@ -206,18 +206,18 @@ final class FailureLog: Sendable {
     private let state = Mutex(State())
     private let output: ToolOutput
     /// The number of failures after which further failures are counted but not printed.
-    private static let sentencesMax = 20
+    private static let maxPrintedErrors = 20
 
     init(_ output: ToolOutput) { self.output = output }
 
     var count: Int { state.withLock { $0.count } }
 
-    func note(_ error: ClientError) {
-        let isNews = state.withLock { state in
+    func record(_ error: ClientError) {
+        let shouldPrint = state.withLock { state in
             state.count += 1
             defer { state.last = error }
-            return state.count <= Self.sentencesMax && state.last != error
+            return state.count <= Self.maxPrintedErrors && state.last != error
         }
-        if isNews { output.error("Error when sending message: \(error.description)") }
+        if shouldPrint { output.error("Error when sending message: \(error.description)") }
     }
 }

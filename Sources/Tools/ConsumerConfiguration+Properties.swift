@@ -14,7 +14,7 @@ extension ConsumerConfiguration {
             case "fetch.max.bytes": maxBytes = try Self.number(key, value)
             case "max.partition.fetch.bytes": partitionMaxBytes = try Self.number(key, value)
             case "check.crcs": checksCRC = value != "false"
-            case "allow.auto.create.topics": createsTopics = value != "false"
+            case "allow.auto.create.topics": allowsAutoTopicCreation = value != "false"
             case "client.rack": rack = Identifier(value)
             case "auto.offset.reset": offsetReset = try Self.reset(value)
             default: break

@@ -8,7 +8,7 @@ internal import Synchronization
 enum ConsumerPerfTest: Tool {
     static let name = "consumer-perf-test"
     static let summary = "Measure consumer throughput."
-    static let heedsInterruption = true
+    static let handlesInterrupts = true
     static let flags = [
         Flag.bootstrapServer,
         Flag.consumerConfig,
@@ -33,7 +33,7 @@ enum ConsumerPerfTest: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard let wanted = try arguments.number("num-records", in: 1 ... .max) else {
             throw .usage("Missing required argument \"[num-records]\"")
@@ -48,13 +48,13 @@ enum ConsumerPerfTest: Tool {
         let admin = try await host.admin(arguments)
         let partitions = try await partitions(arguments, admin)
         await admin.close()
-        let run = ConsumerRun(
-            wanted: wanted,
+        let run = ConsumerPerfRun(
+            targetRecordCount: wanted,
             timeout: .milliseconds(try arguments.number("timeout", in: 1...1 << 31) ?? 10_000),
             interval: .milliseconds(
                 try arguments.number("reporting-interval", in: 1...1 << 31) ?? 5_000),
             isDetailed: arguments.has("show-detailed-stats"),
-            date: try DatePattern.asked(by: arguments), output: host.output)
+            date: try DatePattern.parse(from: arguments), output: host.output)
         if !arguments.has("hide-header") { run.printHeader() }
         settings.offsetReset = arguments.has("from-latest") ? .latest : .earliest
         try settings.apply(
@@ -62,9 +62,9 @@ enum ConsumerPerfTest: Tool {
         let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
         let isMember = settings.group != nil
         let start = StartPosition.reset(settings.offsetReset)
-        let count = try await reporting { () async throws(ClientError) in
+        let count = try await mapClientError { () async throws(ClientError) in
             if isMember {
-                Task { await run.noteJoining(consumer) }
+                Task { await run.measureJoinTime(consumer) }
                 try await consumer.subscribe(.topics(Set(partitions.map(\.topic)).sorted()))
             } else {
                 await consumer.assign(partitions.map { (partition: $0, start: start) })
@@ -83,12 +83,12 @@ enum ConsumerPerfTest: Tool {
     private static func partitions(
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
-        try arguments.exclude("topic", "include")
+        try arguments.checkMutuallyExclusive("topic", "include")
         guard let text = arguments.value("topic") ?? arguments.value("include") else {
             throw .usage("Exactly one of --include/--topic is required.")
         }
         let pattern = arguments.has("include") ? try TopicPattern(text) : nil
-        let topics = try await reporting { () async throws(ClientError) in
+        let topics = try await mapClientError { () async throws(ClientError) in
             try await admin.listTopics()
         }
         let chosen = topics.filter {
@@ -102,36 +102,36 @@ enum ConsumerPerfTest: Tool {
 }
 
 /// One run of the consumer performance test, which consumes the records and prints the statistics.
-struct ConsumerRun: Sendable {
-    let wanted: Int64
+struct ConsumerPerfRun: Sendable {
+    let targetRecordCount: Int64
     let timeout: Duration
     let interval: Duration
     let isDetailed: Bool
     let date: DatePattern?
     let output: ToolOutput
     /// The time until the consumer received its first assignment.
-    private let joining = Joining()
+    private let joinDuration = JoinDuration()
 
-    private final class Joining: Sendable {
+    private final class JoinDuration: Sendable {
         let milliseconds = Atomic<Int64>(0)
     }
 
     /// Waits for the first partition assignment and records how long it took.
-    func noteJoining(_ consumer: Consumer) async {
+    func measureJoinTime(_ consumer: Consumer) async {
         let begin = SystemClock.monotonic()
         for await event in consumer.rebalances {
             guard case .assigned = event else { continue }
             let took = SystemClock.monotonic() - begin
-            joining.milliseconds.store(took.inMilliseconds, ordering: .relaxed)
+            joinDuration.milliseconds.store(took.inMilliseconds, ordering: .relaxed)
             return
         }
     }
 
     init(
-        wanted: Int64, timeout: Duration, interval: Duration, isDetailed: Bool,
+        targetRecordCount: Int64, timeout: Duration, interval: Duration, isDetailed: Bool,
         date: DatePattern?, output: ToolOutput
     ) {
-        self.wanted = wanted
+        self.targetRecordCount = targetRecordCount
         self.timeout = timeout
         self.interval = interval
         self.isDetailed = isDetailed
@@ -140,7 +140,7 @@ struct ConsumerRun: Sendable {
     }
 
     /// The maximum number of bytes per poll.
-    private static let takeBytes = 8 << 20
+    private static let maxPollBytes = 8 << 20
 
     func printHeader() {
         output.line(
@@ -159,8 +159,8 @@ struct ConsumerRun: Sendable {
         var counts = (records: Int64(0), bytes: Int64(0))
         var before = counts
         var reported = begin
-        while counts.records < wanted, !Interruption.hasCome {
-            let chunks = try await consumer.pollChunks(atMost: Self.takeBytes, timeout: timeout)
+        while counts.records < targetRecordCount, !InterruptHandler.isInterrupted {
+            let chunks = try await consumer.pollChunks(atMost: Self.maxPollBytes, timeout: timeout)
             if chunks.isEmpty { break }
             last = SystemClock.monotonic()
             for chunk in chunks {
@@ -188,18 +188,18 @@ struct ConsumerRun: Sendable {
         _ window: (records: Int64, bytes: Int64), _ elapsed: Duration
     ) {
         let joined = min(
-            joining.milliseconds.load(ordering: .relaxed), elapsed.inMilliseconds)
+            joinDuration.milliseconds.load(ordering: .relaxed), elapsed.inMilliseconds)
         let fetching = elapsed.inMilliseconds - joined
         func rates(_ milliseconds: Int64) -> (bytes: String, records: String) {
             let seconds = Double(max(milliseconds, 1)) / 1000
             return (
-                Format.fixed(Double(window.bytes) / 1_048_576 / seconds, 4),
-                Format.fixed(Double(window.records) / seconds, 4)
+                TextFormatting.fixed(Double(window.bytes) / 1_048_576 / seconds, 4),
+                TextFormatting.fixed(Double(window.records) / seconds, 4)
             )
         }
         let (all, fetched) = (rates(elapsed.inMilliseconds), rates(fetching))
         output.line(
-            "\(head), \(Format.fixed(Double(total.bytes) / 1_048_576, 4)), \(all.bytes), "
+            "\(head), \(TextFormatting.fixed(Double(total.bytes) / 1_048_576, 4)), \(all.bytes), "
                 + "\(total.records), \(all.records), \(joined), \(fetching), \(fetched.bytes), "
                 + fetched.records)
         output.flush()

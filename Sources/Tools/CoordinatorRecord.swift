@@ -8,7 +8,7 @@ internal import Wire
 /// In the log, the key is prefixed with an int16 record type and the value with an int16 version.
 struct CoordinatorRecord {
     /// The internal topic that holds the record. Each topic numbers its record types independently.
-    enum Log: Sendable {
+    enum InternalTopic: Sendable {
         /// `__consumer_offsets`.
         case groups
         /// `__transaction_state`.
@@ -27,10 +27,10 @@ struct CoordinatorRecord {
     /// Nil for a tombstone.
     let value: (version: Int16, json: String)?
 
-    /// - Parameter unpacksMembers: If true, the subscriptions and assignments of classic group members are also decoded
+    /// - Parameter decodesMemberMetadata: If true, the subscriptions and assignments of classic group members are also decoded
     ///   to JSON.
     init(
-        _ log: Log, key: SharedBytes, value: SharedBytes?, unpacksMembers: Bool = false
+        _ log: InternalTopic, key: SharedBytes, value: SharedBytes?, decodesMemberMetadata: Bool = false
     ) throws(Failure) {
         do {
             var reader = ByteReader(key)
@@ -44,8 +44,8 @@ struct CoordinatorRecord {
                 var reader = ByteReader(bytes)
                 let version = try reader.int16()
                 let message = try kind.value.init(from: &reader, version: version)
-                if unpacksMembers, let group = message as? GroupMetadataValue {
-                    return (version, group.unpackedJSON(version: version))
+                if decodesMemberMetadata, let group = message as? GroupMetadataValue {
+                    return (version, group.jsonWithDecodedMembers(version: version))
                 }
                 return (version, message.json(version: version))
             }
@@ -65,7 +65,7 @@ struct CoordinatorRecord {
     }
 }
 
-extension CoordinatorRecord.Log {
+extension CoordinatorRecord.InternalTopic {
     typealias Kind = (key: any RecordMessage.Type, value: any RecordMessage.Type)
 
     fileprivate var kinds: [Kind] {
@@ -145,20 +145,20 @@ extension RecordMessage {
 extension GroupMetadataValue {
     /// Returns the group as JSON. For the `consumer` protocol type, member subscriptions and assignments are decoded
     /// too.
-    fileprivate func unpackedJSON(version: Int16) -> String {
+    fileprivate func jsonWithDecodedMembers(version: Int16) -> String {
         var frame = self
         frame.members = []
         // The members array is the last field of the group's JSON.
         return frame.json(version: version).dropLast("]}".count)
-            + members.map { unpacked($0, version) }.joined(separator: ",") + "]}"
+            + members.map { decodedJSON($0, version) }.joined(separator: ",") + "]}"
     }
 
-    private func unpacked(_ member: MemberMetadata, _ version: Int16) -> String {
+    private func decodedJSON(_ member: MemberMetadata, _ version: Int16) -> String {
         var json = JSONWriter()
         member.writeJSON(to: &json, version: version)
         guard protocolType == "consumer" else { return json.text }
         var text = json.text
-        for (name, bytes, unpacked) in [
+        for (name, bytes, decodedJSON) in [
             (
                 "subscription", member.subscription,
                 ConsumerProtocolSubscription.json(versioned: member.subscription)
@@ -168,9 +168,9 @@ extension GroupMetadataValue {
                 ConsumerProtocolAssignment.json(versioned: member.assignment)
             ),
         ] {
-            guard let unpacked else { continue }
+            guard let decodedJSON else { continue }
             // The replacement cannot match inside a string value, because quotes are escaped there.
-            text = text.replacing(Self.field(name, bytes), with: "\"\(name)\":\(unpacked)")
+            text = text.replacing(Self.field(name, bytes), with: "\"\(name)\":\(decodedJSON)")
         }
         return text
     }

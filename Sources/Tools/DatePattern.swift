@@ -2,17 +2,17 @@ internal import Model
 
 /// A date format in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC with English names.
 struct DatePattern: Hashable, Sendable {
-    private enum Piece: Hashable, Sendable {
+    private enum Token: Hashable, Sendable {
         case text(String)
         case field(Character, width: Int)
     }
-    private let pieces: [Piece]
+    private let tokens: [Token]
 
     /// The supported pattern letters. Java's letters for week-based calendars are not supported.
     private static let letters = "GyMLdDFEuaHkKhmsSzZX"
 
     init(_ pattern: String) throws(ToolFailure) {
-        var pieces: [Piece] = []
+        var tokens: [Token] = []
         var isQuoted = false
         var rest = pattern[...]
         while let character = rest.popFirst() {
@@ -20,28 +20,28 @@ struct DatePattern: Hashable, Sendable {
                 // Two consecutive single quotes stand for one literal quote.
                 if rest.first == "'" {
                     rest.removeFirst()
-                    pieces.append(.text("'"))
+                    tokens.append(.text("'"))
                 } else {
                     isQuoted.toggle()
                 }
             } else if isQuoted || !(character.isASCII && character.isLetter) {
-                pieces.append(.text(String(character)))
+                tokens.append(.text(String(character)))
             } else {
                 guard Self.letters.contains(character) else {
                     throw .usage("Illegal pattern character '\(character)'")
                 }
                 let run = rest.prefix { $0 == character }
                 rest.removeFirst(run.count)
-                pieces.append(.field(character, width: run.count + 1))
+                tokens.append(.field(character, width: run.count + 1))
             }
         }
         guard !isQuoted else { throw .usage("Unterminated quote in '\(pattern)'") }
-        self.pieces = pieces
+        self.tokens = tokens
     }
 
     func render(_ time: Timestamp) -> String {
-        let moment = Moment(time)
-        return pieces.map { piece in
+        let moment = CalendarFields(time)
+        return tokens.map { piece in
             switch piece {
             case .text(let text): text
             case .field(let letter, let width): Self.text(letter, width, moment)
@@ -50,13 +50,13 @@ struct DatePattern: Hashable, Sendable {
     }
 
     /// Parses `--date-format`. Returns nil if the flag is absent.
-    static func asked(by arguments: Arguments) throws(ToolFailure) -> DatePattern? {
+    static func parse(from arguments: Arguments) throws(ToolFailure) -> DatePattern? {
         guard let pattern = arguments.value("date-format") else { return nil }
         return try DatePattern(pattern)
     }
 
     /// A timestamp split into calendar fields.
-    private struct Moment {
+    private struct CalendarFields {
         let year: Int64
         let month: Int64
         let day: Int64
@@ -69,12 +69,12 @@ struct DatePattern: Hashable, Sendable {
         let millisecond: Int64
 
         init(_ time: Timestamp) {
-            let days = TimeText.floorDivide(time.rawValue, 86_400_000)
+            let days = TimestampFormat.floorDivide(time.rawValue, 86_400_000)
             let rest = time.rawValue - days * 86_400_000
-            (year, month, day) = TimeText.civil(days)
-            dayOfYear = days - TimeText.days(year: year, month: 1, day: 1) + 1
+            (year, month, day) = TimestampFormat.civil(days)
+            dayOfYear = days - TimestampFormat.days(year: year, month: 1, day: 1) + 1
             // 1970 began on a Thursday.
-            weekday = (days + 3) - TimeText.floorDivide(days + 3, 7) * 7 + 1
+            weekday = (days + 3) - TimestampFormat.floorDivide(days + 3, 7) * 7 + 1
             hour = rest / 3_600_000
             minute = rest / 60_000 % 60
             second = rest / 1_000 % 60
@@ -90,7 +90,7 @@ struct DatePattern: Hashable, Sendable {
         "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday",
     ]
 
-    private static func text(_ letter: Character, _ width: Int, _ at: Moment) -> String {
+    private static func text(_ letter: Character, _ width: Int, _ at: CalendarFields) -> String {
         switch letter {
         case "G": return "AD"
         case "a": return at.hour < 12 ? "AM" : "PM"
@@ -106,7 +106,7 @@ struct DatePattern: Hashable, Sendable {
         }
     }
 
-    private static func number(_ letter: Character, _ at: Moment) -> Int64 {
+    private static func number(_ letter: Character, _ at: CalendarFields) -> Int64 {
         switch letter {
         case "d": at.day
         case "D": at.dayOfYear
@@ -135,5 +135,5 @@ struct DatePattern: Hashable, Sendable {
 
 extension DatePattern? {
     /// Formats `time` with the pattern or, if there is no pattern, in the default format of Kafka's performance tools.
-    func render(_ time: Timestamp) -> String { self?.render(time) ?? TimeText.render(time) }
+    func render(_ time: Timestamp) -> String { self?.render(time) ?? TimestampFormat.render(time) }
 }

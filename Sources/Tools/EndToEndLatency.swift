@@ -11,8 +11,8 @@ enum EndToEndLatency: Tool {
     static let summary = "Measure the latency from producing a record to consuming it."
     static let synopsis =
         "[broker_list topic num_records producer_acks record_size [properties_file]]"
-    static let positionalsMax = 6
-    static let helpCode = ExitCode.success
+    static let maxPositionals = 6
+    static let helpExitCode = ExitCode.success
     static let flags = [
         Flag.bootstrapServer,
         Flag("command-config", .value("file"), "Client properties."),
@@ -27,16 +27,16 @@ enum EndToEndLatency: Tool {
     ]
 
     /// The flags that correspond to the deprecated positional arguments, in order.
-    private static let words = [
+    private static let positionalFlagNames = [
         "bootstrap-server", "topic", "num-records", "producer-acks", "record-size",
         "command-config",
     ]
 
     static func run(
-        _ given: Arguments, on host: ToolHost
+        _ given: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let arguments = try flagged(given, on: host)
-        let load = try LatencyLoad(arguments)
+        let arguments = try convertPositionals(given, on: host)
+        let load = try LatencyWorkload(arguments)
         var client = try host.clientConfiguration(arguments)
         let properties = try host.clientProperties(arguments)
         var reading = ConsumerConfiguration()
@@ -47,7 +47,7 @@ enum EndToEndLatency: Tool {
         writing.linger = .zero
         writing.acks = load.acks
         let admin = try await host.admin(arguments)
-        let starts = try await ends(of: load.topic, admin, host.output)
+        let starts = try await endOffsets(of: load.topic, admin, host.output)
         await admin.close()
         client.clientID = "\(client.clientID)-e2e"
         let consumer = Consumer(client, consumer: reading, runtime: try host.runtime())
@@ -60,29 +60,29 @@ enum EndToEndLatency: Tool {
     }
 
     /// Converts the deprecated positional arguments to the equivalent flags.
-    private static func flagged(
-        _ arguments: Arguments, on host: ToolHost
+    private static func convertPositionals(
+        _ arguments: Arguments, on host: ToolContext
     ) throws(ToolFailure) -> Arguments {
         guard !arguments.positionals.isEmpty else { return arguments }
         guard arguments.positionals.count >= 5 else {
             throw .usage("broker_list topic num_records producer_acks record_size are needed")
         }
-        for name in words where arguments.has(name) {
+        for name in positionalFlagNames where arguments.has(name) {
             throw .usage("Option \"[\(name)]\" can't be used with positional arguments")
         }
         host.output.error(
             "WARNING: Positional arguments are deprecated and may be removed. Use named "
             + "options such as --bootstrap-server instead.")
-        let named = zip(words, arguments.positionals).map { "--\($0)=\($1)" }
+        let named = zip(positionalFlagNames, arguments.positionals).map { "--\($0)=\($1)" }
         return try Arguments(named, flags: flags)
     }
 
     /// Returns the end offset of each partition as the consumer's start position. Creates the topic if it does not
     /// exist.
-    private static func ends(
+    private static func endOffsets(
         of topic: Identifier, _ admin: Admin, _ output: ToolOutput
     ) async throws(ToolFailure) -> [(partition: TopicPartition, start: StartPosition)] {
-        try await reporting { () async throws(ClientError) in
+        try await mapClientError { () async throws(ClientError) in
             var partitions = try await partitions(of: topic, admin)
             if partitions.isEmpty {
                 output.line(
@@ -108,7 +108,7 @@ enum EndToEndLatency: Tool {
             switch result {
             case .success(let description):
                 return description.partitions.map { TopicPartition(topic, $0.partition) }
-            case .failure(.refused(.unknownTopicOrPartition, _)): break
+            case .failure(.rejected(.unknownTopicOrPartition, _)): break
             case .failure(let error): throw error
             }
         }
@@ -117,7 +117,7 @@ enum EndToEndLatency: Tool {
 }
 
 /// The workload of the end-to-end latency test.
-struct LatencyLoad: Sendable {
+struct LatencyWorkload: Sendable {
     let topic: Identifier
     let count: Int
     let acks: Acks
@@ -129,9 +129,9 @@ struct LatencyLoad: Sendable {
     let headerValueSize: Int?
 
     /// The poll timeout for one record.
-    private static let patience = Duration.seconds(60)
+    private static let pollTimeout = Duration.seconds(60)
     /// The number of records between progress lines.
-    private static let lineEvery = 1_000
+    private static let progressInterval = 1_000
     private static let sizeMax: Int64 = 1 << 30
 
     init(_ arguments: Arguments) throws(ToolFailure) {
@@ -169,16 +169,16 @@ struct LatencyLoad: Sendable {
         for number in 0..<count {
             let record = record(&random)
             let start = SystemClock.monotonic()
-            try await reporting { () async throws(ClientError) in
+            try await mapClientError { () async throws(ClientError) in
                 _ = try await producer.send(record)
             }
-            let read = try await reporting { () async throws(ClientError) in
-                try await consumer.poll(timeout: Self.patience)
+            let read = try await mapClientError { () async throws(ClientError) in
+                try await consumer.poll(timeout: Self.pollTimeout)
             }
             let latency = Double((SystemClock.monotonic() - start).inNanoseconds) / 1e6
             try Self.check(read, against: record)
             latencies.add(latency)
-            guard number % Self.lineEvery == 0 else { continue }
+            guard number % Self.progressInterval == 0 else { continue }
             output.line("\(number)\t\(latency)")
             output.flush()
         }
@@ -206,7 +206,7 @@ struct LatencyLoad: Sendable {
     ) throws(ToolFailure) {
         guard let first = read.first else {
             throw .failed(
-                "poll() timed out before finding a result (timeout:[\(patience.inMilliseconds)ms])")
+                "poll() timed out before finding a result (timeout:[\(pollTimeout.inMilliseconds)ms])")
         }
         guard read.count == 1 else {
             throw .failed(
@@ -226,7 +226,7 @@ struct LatencyLoad: Sendable {
 
     static func summary(_ latencies: LatencyHistogram) -> [String] {
         [
-            "Avg latency: \(Format.fixed(latencies.average, 4)) ms",
+            "Avg latency: \(TextFormatting.fixed(latencies.average, 4)) ms",
             "Percentiles: 50th = \(latencies.percentile(0.5)), 99th = "
                 + "\(latencies.percentile(0.99)), 99.9th = \(latencies.percentile(0.999))",
         ]

@@ -7,7 +7,7 @@ extension Arguments {
 
     /// Checks that `--group` and `--all-groups` are not combined, and that no group ID is empty.
     func checkGroups() throws(ToolFailure) {
-        try exclude("group", "all-groups")
+        try checkMutuallyExclusive("group", "all-groups")
         // An empty group ID is invalid. Dropping it could leave no groups, and the tool would print nothing.
         guard !values("group").contains("") else {
             throw .failed("Error: The configured groupId is invalid.")
@@ -15,8 +15,8 @@ extension Arguments {
     }
 
     /// Checks that `--describe` has a group selection and at most one of `--members`, `--offsets` and `--state`.
-    func checkDescription() throws(ToolFailure) {
-        try needGroups(for: "describe")
+    func checkDescribeOptions() throws(ToolFailure) {
+        try requireGroups(for: "describe")
         guard ["members", "offsets", "state"].filter(has).count < 2 else {
             throw .usage(
                 "Option [describe] takes at most one of these options: [members], [offsets], "
@@ -27,7 +27,7 @@ extension Arguments {
         }
     }
 
-    func needGroups(for action: String) throws(ToolFailure) {
+    func requireGroups(for action: String) throws(ToolFailure) {
         guard has("group") || has("all-groups") else {
             throw .usage("Option [\(action)] takes one of these options: [all-groups], [group]")
         }

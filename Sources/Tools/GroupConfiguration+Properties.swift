@@ -63,7 +63,7 @@ extension ConsumerConfiguration {
         case "none": return .none
         default:
             if text.hasPrefix("by_duration:"),
-                let length = DurationText.parse(String(text.dropFirst(12))),
+                let length = ISO8601Duration.parse(String(text.dropFirst(12))),
                 length >= .zero
             {
                 return .byDuration(length)

@@ -5,59 +5,59 @@ internal import Model
 struct GroupDeletion {
     /// `consumer`, `share` or `streams`.
     let kind: String
-    let host: ToolHost
+    let host: ToolContext
 
-    typealias Refusal = (group: Identifier, reason: String)
+    typealias Rejection = (group: Identifier, reason: String)
 
     /// Splits the group IDs into deletable and rejected ones, without duplicates. A group is deletable if it has the
     /// expected type and no members.
-    func sorted(
+    func classify(
         _ names: [Identifier], known: [GroupListing]
-    ) -> (doomed: [Identifier], refused: [Refusal]) {
+    ) -> (deletable: [Identifier], rejected: [Rejection]) {
         var seen: Set<Identifier> = []
-        var doomed: [Identifier] = []
-        var refused: [Refusal] = []
+        var deletable: [Identifier] = []
+        var rejected: [Rejection] = []
         for name in names where seen.insert(name).inserted {
             guard let group = known.first(where: { $0.id == name }) else {
                 let unknown = kind == "streams" ? "does not exist or is not" : "is not"
-                refused.append((name, "Group '\(name)' \(unknown) a \(kind) group."))
+                rejected.append((name, "Group '\(name)' \(unknown) a \(kind) group."))
                 continue
             }
             guard group.state == "Empty" || group.state.isEmpty else {
-                refused.append((name, "\(kind.capitalized) group '\(name)' is not EMPTY."))
+                rejected.append((name, "\(kind.capitalized) group '\(name)' is not EMPTY."))
                 continue
             }
-            doomed.append(name)
+            deletable.append(name)
         }
-        return (doomed, refused)
+        return (deletable, rejected)
     }
 
     /// Deletes the groups and prints the outcome. Returns the deleted groups and the exit code.
     func run(
-        _ names: [Identifier], refused: [Refusal] = [], _ admin: Admin
-    ) async -> (gone: [Identifier], code: Int32) {
-        var failed = refused
-        var gone: [Identifier] = []
+        _ names: [Identifier], rejected: [Rejection] = [], _ admin: Admin
+    ) async -> (deleted: [Identifier], code: Int32) {
+        var failed = rejected
+        var deleted: [Identifier] = []
         for result in await admin.deleteGroups(names) {
             if let failure = result.failure {
                 failed.append((result.id, failure.description))
             } else {
-                gone.append(result.id)
+                deleted.append(result.id)
             }
         }
-        let list = gone.map { "'\($0)'" }.joined(separator: ", ")
+        let list = deleted.map { "'\($0)'" }.joined(separator: ", ")
         guard !failed.isEmpty else {
             host.output.line("Deletion of requested \(kind) groups (\(list)) was successful.")
-            return (gone, ExitCode.success)
+            return (deleted, ExitCode.success)
         }
         host.output.line("\nError: Deletion of some \(kind) groups failed:")
         for (group, reason) in failed {
             host.output.line("* Group '\(group)' could not be deleted due to: \(reason)")
         }
-        if !gone.isEmpty {
+        if !deleted.isEmpty {
             host.output.line("\nThese \(kind) groups were deleted successfully: \(list)")
         }
-        return (gone, ExitCode.failure)
+        return (deleted, ExitCode.failure)
     }
 }
 

@@ -7,39 +7,39 @@ struct GroupDescriber {
 
     init(_ arguments: Arguments) { self.arguments = arguments }
 
-    func run(_ admin: Admin, _ host: ToolHost) async throws(ToolFailure) -> Int32 {
-        var isWhole = true
-        var groups: [JSONPiece] = []
-        for id in try await ConsumerGroups.groups(arguments, admin).sorted() {
+    func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
+        var allSucceeded = true
+        var groups: [JSONOutputValue] = []
+        for id in try await ConsumerGroupCommand.groups(arguments, admin).sorted() {
             do {
                 let group = try await admin.describeGroup(id, history: arguments.has("history"))
                 if !arguments.isJSON {
                     try await describe(group, admin, host)
                 } else if group.state == "Dead" {
                     // Older brokers report an unknown group with this state instead of an error code.
-                    throw ClientError.refused(.groupIdNotFound, message: nil)
+                    throw ClientError.rejected(.groupIdNotFound, message: nil)
                 } else {
                     groups.append(try await json(group, admin))
                 }
             } catch let failure as ToolFailure {
                 throw failure
-            } catch ClientError.refused(.groupIdNotFound, _) {
+            } catch ClientError.rejected(.groupIdNotFound, _) {
                 // The group is unknown, or it may have committed offsets without ever having had a member.
                 host.output.failure(
                     "\nError: Consumer group '\(id)' does not exist.", isJSON: arguments.isJSON)
-                isWhole = false
+                allSucceeded = false
             } catch {
                 throw .failed("Error: \(error)")
             }
         }
         if arguments.isJSON { host.output.json(["groups": groups]) }
-        return isWhole ? ExitCode.success : ExitCode.failure
+        return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 
     /// The selected view of a group, as `--json` prints it.
     private func json(
         _ group: GroupDescription, _ admin: Admin
-    ) async throws(ToolFailure) -> JSONPiece {
+    ) async throws(ToolFailure) -> JSONOutputValue {
         let summary = GroupJSON.consumerGroup(group)
         if arguments.has("members") { return summary.merging(["members": group.members]) }
         if arguments.has("history") { return summary.merging(["history": group.history]) }
@@ -49,7 +49,7 @@ struct GroupDescriber {
     }
 
     private func describe(
-        _ group: GroupDescription, _ admin: Admin, _ host: ToolHost
+        _ group: GroupDescription, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) {
         if let notice = GroupReport.notice(of: group.id, state: group.state) {
             if notice.isError {
@@ -84,7 +84,7 @@ struct GroupDescriber {
     private func rows(
         of group: GroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [GroupReport.OffsetRow] {
-        let committed = try await reporting { () async throws(ClientError) in
+        let committed = try await mapClientError { () async throws(ClientError) in
             try await admin.listGroupOffsets(group.id)
         }
         var rows: [GroupReport.OffsetRow] = []
@@ -107,16 +107,16 @@ struct GroupDescriber {
                 GroupReport.OffsetRow(
                     group: group.id, partition: partition, committed: committed[partition]))
         }
-        try await addEnds(to: &rows, admin)
+        try await addLogEndOffsets(to: &rows, admin)
         if arguments.has("lag-time") { try await addLagTimes(to: &rows, admin) }
         return rows
     }
 
     /// Lists the offsets of the partitions. Omits partitions whose lookup failed, such as those without a leader.
-    static func found(
+    static func lookUpOffsets(
         _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        let listed = try await reporting { () async throws(ClientError) in
+        let listed = try await mapClientError { () async throws(ClientError) in
             try await admin.listOffsets(partitions.map { (partition: $0, spec: spec) })
         }
         var found: [TopicPartition: Offset] = [:]
@@ -126,10 +126,10 @@ struct GroupDescriber {
         return found
     }
 
-    private func addEnds(
+    private func addLogEndOffsets(
         to rows: inout [GroupReport.OffsetRow], _ admin: Admin
     ) async throws(ToolFailure) {
-        let ends = try await Self.found(rows.compactMap(\.partition), .latest, admin)
+        let ends = try await Self.lookUpOffsets(rows.compactMap(\.partition), .latest, admin)
         for index in rows.indices {
             rows[index].logEndOffset = rows[index].partition.flatMap { ends[$0] }
         }
@@ -144,7 +144,7 @@ struct GroupDescriber {
             return (row.lag ?? 0) > 0 ? (partition, committed.offset) : nil
         }
         let now = await admin.wallTime()
-        let times = await admin.recordTimes(behind)
+        let times = await admin.recordTimestamps(behind)
         for index in rows.indices {
             guard let partition = rows[index].partition, let lag = rows[index].lag else { continue }
             if lag <= 0 { rows[index].lagTime = 0 }

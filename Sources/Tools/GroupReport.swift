@@ -52,9 +52,9 @@ enum GroupReport {
     static func list(_ groups: [GroupListing], types: Bool, states: Bool) -> [String] {
         let width = (groups.map(\.id.text.count) + [15]).max().map { $0 + 10 } ?? 25
         func line(_ id: String, _ type: String, _ state: String) -> String {
-            var text = Format.left(id, width)
-            if types { text += " " + Format.left(type, 20) }
-            if states { text += " " + Format.left(state, 20) }
+            var text = TextFormatting.padRight(id, width)
+            if types { text += " " + TextFormatting.padRight(type, 20) }
+            if states { text += " " + TextFormatting.padRight(state, 20) }
             return text
         }
         return [line("GROUP", "TYPE", "STATE")]
@@ -74,7 +74,7 @@ enum GroupReport {
     static func table(_ rows: [[String]], widths: [Int]) -> [String] {
         rows.map { row in
             row.enumerated().map { index, cell in
-                index < widths.count ? Format.left(cell, widths[index]) : cell
+                index < widths.count ? TextFormatting.padRight(cell, widths[index]) : cell
             }.joined(separator: " ")
         }
     }
@@ -191,7 +191,7 @@ enum GroupReport {
         func named(_ member: Identifier) -> String { member.isEmpty ? missing : member.text }
         let rows = group.history.map { one in
             [
-                group.id.text, TimeText.render(one.began), "\(one.took.inMilliseconds)",
+                group.id.text, TimestampFormat.render(one.startTime), "\(one.duration.inMilliseconds)",
                 "\(one.generation)", "\(one.memberCount)", named(one.member),
                 named(one.waitedFor) + (one.hasTimedOut ? " (removed)" : ""), one.cause,
             ]

@@ -3,15 +3,15 @@ internal import Model
 
 /// The `find-hanging` command. A transaction is hanging if it has been open on a partition for longer than the maximum
 /// transaction timeout and its coordinator does not list that partition.
-extension Transactions {
-    private struct Suspect {
+extension TransactionsCommand {
+    private struct HangingCandidate {
         let partition: TopicPartition
         let producer: ProducerDescription
         let start: Offset
     }
 
     /// The partitions to search for hanging transactions, and the minimum age of such a transaction.
-    struct HangingScope {
+    struct HangingTransactionFilter {
         let topic: Identifier?
         let partition: Int64?
         let broker: Int64?
@@ -30,36 +30,36 @@ extension Transactions {
             minutes = try arguments.number("max-transaction-timeout", in: numbers) ?? 15
         }
 
-        func holds(_ partition: TopicPartition, on replicas: [BrokerID]) -> Bool {
+        func matches(_ partition: TopicPartition, on replicas: [BrokerID]) -> Bool {
             (topic == nil || topic == partition.topic)
                 && (self.partition == nil || self.partition == Int64(partition.partition))
                 && (broker == nil || replicas.contains { Int64($0.rawValue) == broker })
         }
     }
 
-    static func hanging(
+    static func findHanging(
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> Report {
-        let scope = try HangingScope(arguments)
+        let scope = try HangingTransactionFilter(arguments)
         let now = await admin.wallTime()
-        var suspects: [Suspect] = []
+        var suspects: [HangingCandidate] = []
         for partition in try await partitions(scope, admin) {
-            let producers = try await reporting { () async throws(ClientError) in
+            let producers = try await mapClientError { () async throws(ClientError) in
                 try await admin.describeProducers(of: partition)
             }
             for producer in producers {
                 guard let start = producer.transactionStart,
                     now - producer.lastTimestamp > .minutes(scope.minutes)
                 else { continue }
-                suspects.append(Suspect(partition: partition, producer: producer, start: start))
+                suspects.append(HangingCandidate(partition: partition, producer: producer, start: start))
             }
         }
         let header = [
             "Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset",
             "LastTimestamp", "Duration(min)",
         ]
-        let hanging = try await unknown(suspects, admin)
-        let transactions = hanging.map { suspect -> JSONPiece in
+        let hanging = try await untrackedByCoordinator(suspects, admin)
+        let transactions = hanging.map { suspect -> JSONOutputValue in
             let duration = now - suspect.producer.lastTimestamp
             return suspect.partition.jsonValue.merging(suspect.producer.jsonValue)
                 .merging(["durationMs": duration.inMilliseconds])
@@ -80,31 +80,31 @@ extension Transactions {
     }
 
     private static func partitions(
-        _ scope: HangingScope, _ admin: Admin
+        _ scope: HangingTransactionFilter, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
-        let topics = try await reporting { () async throws(ClientError) in
+        let topics = try await mapClientError { () async throws(ClientError) in
             try await admin.listTopics()
         }
         return topics.flatMap { topic in
             topic.partitions.compactMap { found in
                 let partition = TopicPartition(topic.name, found.partition)
-                return scope.holds(partition, on: found.replicas) ? partition : nil
+                return scope.matches(partition, on: found.replicas) ? partition : nil
             }
         }
     }
 
     /// Returns the suspects that no coordinator tracks for their partition, and that therefore will never complete.
-    private static func unknown(
-        _ suspects: [Suspect], _ admin: Admin
-    ) async throws(ToolFailure) -> [Suspect] {
+    private static func untrackedByCoordinator(
+        _ suspects: [HangingCandidate], _ admin: Admin
+    ) async throws(ToolFailure) -> [HangingCandidate] {
         guard !suspects.isEmpty else { return [] }
         let ids = Set(suspects.map(\.producer.id)).sorted()
-        let listed = try await reporting { () async throws(ClientError) in
+        let listed = try await mapClientError { () async throws(ClientError) in
             try await admin.listTransactions(producers: ids)
         }
         var known: [ProducerID: Set<TopicPartition>] = [:]
         for transaction in listed {
-            let found = try await reporting { () async throws(ClientError) in
+            let found = try await mapClientError { () async throws(ClientError) in
                 try await admin.describeTransaction(transaction.id)
             }
             known[found.producerID] = Set(found.partitions)

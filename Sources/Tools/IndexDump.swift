@@ -9,7 +9,7 @@ struct IndexDump {
     private let file: any File
     private let path: String
     private let options: LogDump.Options
-    private let host: ToolHost
+    private let host: ToolContext
     private(set) var problems: [String] = []
 
     private var isTimeIndex: Bool { path.hasSuffix(".timeindex") }
@@ -18,7 +18,7 @@ struct IndexDump {
     /// An upper bound on the index size, which `segment.index.bytes` limits. A larger file is not a valid index.
     private static let bytesMax: Int64 = 1 << 30
 
-    init(_ file: any File, path: String, options: LogDump.Options, host: ToolHost) {
+    init(_ file: any File, path: String, options: LogDump.Options, host: ToolContext) {
         self.file = file
         self.path = path
         self.options = options
@@ -94,7 +94,7 @@ struct IndexDump {
 }
 
 /// Prints `.txnindex` and producer `.snapshot` files.
-enum TableDump {
+enum TransactionStateDump {
     private static let bytesMax: Int64 = 1 << 30
 
     private static func read(_ file: any File) throws(FileError) -> SharedBytes {

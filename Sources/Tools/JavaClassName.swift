@@ -29,11 +29,11 @@ enum JavaClassName {
     ]
 
     /// Returns true if a Java class name maps to the tool.
-    static func knows(_ tool: String) -> Bool { tools.values.contains(tool) }
+    static func hasClassName(_ tool: String) -> Bool { tools.values.contains(tool) }
 
     /// Parses the arguments of `run-class` into a tool name and the tool's arguments. JVM options before the class name
     /// are ignored.
-    static func tool(_ words: [String]) -> (name: String, words: [String])? {
+    static func tool(_ words: [String]) -> (name: String, acknowledgements: [String])? {
         let rest = words.drop { $0.hasPrefix("-") }
         guard let name = rest.first else { return nil }
         let tool = name.split(separator: ".").last.flatMap { tools[String($0)] }

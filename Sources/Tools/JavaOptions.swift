@@ -9,8 +9,8 @@ public enum JavaOptions {
     /// Returns the node's properties, with missing JAAS configurations filled in from the file that
     /// `-Djava.security.auth.login.config` names.
     ///
-    /// - Throws: `SettingProblem` if the file cannot be read or parsed.
-    public static func fill(_ properties: Properties) throws(SettingProblem) -> Properties {
+    /// - Throws: `ConfigError` if the file cannot be read or parsed.
+    public static func applyJAASFile(_ properties: Properties) throws(ConfigError) -> Properties {
         let options = (HostProcess.environment["KAFKA_OPTS"] ?? "")
             .split(whereSeparator: \.isWhitespace)
         guard let option = options.last(where: { $0.hasPrefix(loginFile) }) else {
@@ -21,10 +21,10 @@ public enum JavaOptions {
         var filled = properties
         do {
             let text = try LinuxFileSystem().text(of: path)
-            filled.takeLogins(from: try LoginFile(parsing: text))
+            filled.applyJAASConfig(from: try JAASConfigFile(parsing: text))
         } catch {
             let reason = (error as? FileError)?.reason ?? "\(error)"
-            throw SettingProblem(
+            throw ConfigError(
                 "KAFKA_OPTS", value: String(option),
                 allowed: "a readable JAAS configuration file: \(reason)")
         }

@@ -19,7 +19,7 @@ struct LineFormat: Sendable {
 
     init() {}
 
-    init(_ arguments: Arguments, _ host: ToolHost) throws(ToolFailure) {
+    init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
         var properties = Properties()
         if let path = arguments.value("reader-config") {
             properties = try host.properties(ofFile: path)
@@ -122,15 +122,15 @@ struct LineReader: Sendable {
         var record = ProducerRecord(topic: topic, value: nil)
         if format.parsesHeaders {
             let headers = try cut(&value, at: format.headersDelimiter, "headers delimiter", line)
-            if let headers, marked(headers) != nil {
+            if let headers, nilIfNullMarker(headers) != nil {
                 record.headers = try self.headers(headers)
             }
         }
         if format.parsesKey {
             let key = try cut(&value, at: format.keySeparator, "key separator", line)
-            record.key = key.flatMap(marked)
+            record.key = key.flatMap(nilIfNullMarker)
         }
-        record.value = marked(value)
+        record.value = nilIfNullMarker(value)
         return record
     }
 
@@ -171,13 +171,13 @@ struct LineReader: Sendable {
                     + "number \(lineNumber)")
         }
         let key = pair[0..<end]
-        guard marked(key) != nil else {
+        guard nilIfNullMarker(key) != nil else {
             throw .failed("The key of a header on line number \(lineNumber) must not be null")
         }
-        return RecordHeader(key: key, value: marked(pair.suffix(from: end + separator.count)))
+        return RecordHeader(key: key, value: nilIfNullMarker(pair.suffix(from: end + separator.count)))
     }
 
-    private func marked(_ text: SharedBytes) -> SharedBytes? {
+    private func nilIfNullMarker(_ text: SharedBytes) -> SharedBytes? {
         guard let marker = format.nullMarker else { return text }
         return text == SharedBytes(utf8: marker) ? nil : text
     }

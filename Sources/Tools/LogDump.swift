@@ -12,7 +12,7 @@ struct LogDump {
     enum Decoder: Sendable {
         case text
         case metadata
-        case coordinator(CoordinatorRecord.Log)
+        case coordinator(CoordinatorRecord.InternalTopic)
     }
 
     struct Options {
@@ -191,13 +191,13 @@ struct LogDump {
     }
 
     private static func coordinator(
-        _ log: CoordinatorRecord.Log, _ record: Record
+        _ log: CoordinatorRecord.InternalTopic, _ record: Record
     ) -> (key: String?, value: String?) {
         let place = "at offset \(record.offset.rawValue), skipping."
         guard let key = record.key else { return ("Record without key \(place)", nil) }
         do {
             let read = try CoordinatorRecord(
-                log, key: key, value: record.value, unpacksMembers: true)
+                log, key: key, value: record.value, decodesMemberMetadata: true)
             // The type and version are quoted here, unlike in the console consumer's formatters.
             let value = read.value.map { "{\"version\":\"\($0.version)\",\"data\":\($0.json)}" }
             return ("{\"type\":\"\(read.type)\",\"data\":\(read.key)}", value ?? "<DELETE>")

@@ -5,7 +5,7 @@ internal import Model
 enum OffsetDeletion {
     /// Deletes a group's committed offsets for the given topics or partitions.
     static func run(
-        of group: Identifier, in topics: [Identifier], _ admin: Admin, _ host: ToolHost
+        of group: Identifier, in topics: [Identifier], _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let (known, unknown) = try await OffsetResetter.partitions(of: topics, admin)
         return try await run(of: group, known, unknown: unknown, admin, host)
@@ -15,20 +15,20 @@ enum OffsetDeletion {
     ///   table.
     static func run(
         of group: Identifier, _ partitions: [TopicPartition],
-        unknown: [(topic: Identifier, partition: Int32?)] = [], _ admin: Admin, _ host: ToolHost
+        unknown: [(topic: Identifier, partition: Int32?)] = [], _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         var rows: [(topic: Identifier, partition: Int32?, failure: ClientError?)] = unknown.map {
-            ($0.topic, $0.partition, .refused(.unknownTopicOrPartition, message: nil))
+            ($0.topic, $0.partition, .rejected(.unknownTopicOrPartition, message: nil))
         }
         if !partitions.isEmpty {
-            let results = try await reporting("\nError: ") { () async throws(ClientError) in
+            let results = try await mapClientError("\nError: ") { () async throws(ClientError) in
                 try await admin.deleteGroupOffsets(group, of: partitions)
             }
             rows += results.map { ($0.partition.topic, $0.partition.partition, $0.failure) }
         }
-        let isWhole = rows.allSatisfy { $0.failure == nil }
+        let allSucceeded = rows.allSatisfy { $0.failure == nil }
         host.output.line(
-            isWhole
+            allSucceeded
                 ? "Request succeeded for deleting offsets from group \(group)."
                 : "\nError: Encountered some partition-level error, see the follow-up details.")
         host.output.line()
@@ -37,6 +37,6 @@ enum OffsetDeletion {
         {
             host.output.line(line)
         }
-        return isWhole ? ExitCode.success : ExitCode.failure
+        return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 }

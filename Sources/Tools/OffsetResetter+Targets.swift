@@ -6,84 +6,84 @@ extension OffsetResetter {
     func offsets(
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        try await offsets(of: try await wanted(committed, admin), committed, admin)
+        try await offsets(of: try await selectedPartitions(committed, admin), committed, admin)
     }
 
     /// Returns the partitions that `--topic` names or, without that flag, all partitions with a committed offset.
-    func wanted(
+    func selectedPartitions(
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
         guard arguments.has("topic") else { return committed.keys.sorted() }
-        return try await Self.existing(arguments.identifiers("topic"), admin)
+        return try await Self.resolveExistingPartitions(arguments.identifiers("topic"), admin)
     }
 
     func offsets(
-        of wanted: [TopicPartition], _ committed: [TopicPartition: CommittedOffset],
+        of selectedPartitions: [TopicPartition], _ committed: [TopicPartition: CommittedOffset],
         _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         switch method {
-        case .earliest: return try await Self.listed(wanted, .earliest, admin)
-        case .latest: return try await Self.listed(wanted, .latest, admin)
+        case .earliest: return try await Self.listOffsets(selectedPartitions, .earliest, admin)
+        case .latest: return try await Self.listOffsets(selectedPartitions, .latest, admin)
         case .current:
-            var found = try await Self.listed(
-                wanted.filter { committed[$0] == nil }, .latest, admin)
-            for partition in wanted {
+            var found = try await Self.listOffsets(
+                selectedPartitions.filter { committed[$0] == nil }, .latest, admin)
+            for partition in selectedPartitions {
                 if let offset = committed[partition] { found[partition] = offset.offset }
             }
             return found
         case .offset(let offset):
-            return try await within(
-                Dictionary(uniqueKeysWithValues: wanted.map { ($0, Offset(offset)) }), admin)
+            return try await clampToLogRange(
+                Dictionary(uniqueKeysWithValues: selectedPartitions.map { ($0, Offset(offset)) }), admin)
         case .shift(let count):
             var shifted: [TopicPartition: Offset] = [:]
-            for partition in wanted {
+            for partition in selectedPartitions {
                 guard let offset = committed[partition] else {
                     throw .failed(
                         "Error: Cannot shift offset for partition \(partition) since there is no "
                             + "current committed offset")
                 }
-                shifted[partition] = Offset(Self.sum(offset.offset.rawValue, count))
+                shifted[partition] = Offset(Self.saturatingSum(offset.offset.rawValue, count))
             }
-            return try await within(shifted, admin)
-        case .time(let time): return try await at(time, wanted, admin)
+            return try await clampToLogRange(shifted, admin)
+        case .time(let time): return try await offsetsForTime(time, selectedPartitions, admin)
         case .duration(let length):
             let now = await admin.wallTime()
-            return try await at(
-                Timestamp(max(0, Self.sum(now.rawValue, -length.inMilliseconds))), wanted, admin)
+            return try await offsetsForTime(
+                Timestamp(max(0, Self.saturatingSum(now.rawValue, -length.inMilliseconds))), selectedPartitions, admin)
         case .file: return [:]
         }
     }
 
     /// Adds two numbers and saturates on overflow.
-    static func sum(_ a: Int64, _ b: Int64) -> Int64 {
+    static func saturatingSum(_ a: Int64, _ b: Int64) -> Int64 {
         let (sum, isTooLarge) = a.addingReportingOverflow(b)
         return isTooLarge ? (b < 0 ? .min : .max) : sum
     }
 
     /// Returns each partition's first offset at or after `time`, or its end offset if there is no such record.
-    private func at(
-        _ time: Timestamp, _ wanted: [TopicPartition], _ admin: Admin
+    private func offsetsForTime(
+        _ time: Timestamp, _ selectedPartitions: [TopicPartition], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        var found = try await Self.listed(wanted, .timestamp(time), admin)
-        let without = wanted.filter { found[$0] == Offset.none }
+        var found = try await Self.listOffsets(selectedPartitions, .timestamp(time), admin)
+        let without = selectedPartitions.filter { found[$0] == Offset.none }
         for partition in without {
             host.output.line(
                 "\nWarn: Partition \(partition.partition) from topic \(partition.topic) is empty. "
                     + "Falling back to latest known offset.")
         }
-        let ends = try await Self.listed(without, .latest, admin)
+        let ends = try await Self.listOffsets(without, .latest, admin)
         found.merge(ends) { _, end in end }
         return found
     }
 
     /// Clamps each offset to the range between the partition's earliest and latest offsets.
-    func within(
+    func clampToLogRange(
         _ offsets: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         let partitions = offsets.keys.sorted()
-        let starts = try await Self.listed(partitions, .earliest, admin)
-        let ends = try await Self.listed(partitions, .latest, admin)
-        var kept = offsets
+        let starts = try await Self.listOffsets(partitions, .earliest, admin)
+        let ends = try await Self.listOffsets(partitions, .latest, admin)
+        var clamped = offsets
         for partition in partitions {
             guard let start = starts[partition], let end = ends[partition] else { continue }
             guard let offset = offsets[partition] else { continue }
@@ -93,16 +93,16 @@ extension OffsetResetter {
                 "New offset (\(offset.rawValue)) is \(offset > end ? "higher than latest" : "lower than earliest") "
                     + "offset for topic partition \(partition). Value will be set to "
                     + "\(nearest.rawValue).")
-            kept[partition] = nearest
+            clamped[partition] = nearest
         }
-        return kept
+        return clamped
     }
 
     /// Lists the offsets of the partitions. Throws if the lookup fails for any partition.
-    static func listed(
+    static func listOffsets(
         _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        let results = try await reporting("Error: ") { () async throws(ClientError) in
+        let results = try await mapClientError("Error: ") { () async throws(ClientError) in
             try await admin.listOffsets(partitions.map { (partition: $0, spec: spec) })
         }
         var found: [TopicPartition: Offset] = [:]
@@ -117,7 +117,7 @@ extension OffsetResetter {
     }
 
     /// Resolves `topic` or `topic:0,1` arguments to sorted partitions. Throws if a topic or partition does not exist.
-    static func existing(
+    static func resolveExistingPartitions(
         _ names: [Identifier], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
         let (known, unknown) = try await partitions(of: names, admin)
@@ -136,10 +136,10 @@ extension OffsetResetter {
     ) async throws(ToolFailure) -> (
         known: [TopicPartition], unknown: [(topic: Identifier, partition: Int32?)]
     ) {
-        var wanted: [(topic: Identifier, numbers: [Int32]?)] = []
+        var selectedPartitions: [(topic: Identifier, numbers: [Int32]?)] = []
         for name in names.map(\.text) {
             guard let colon = name.lastIndex(of: ":") else {
-                wanted.append((Identifier(name), nil))
+                selectedPartitions.append((Identifier(name), nil))
                 continue
             }
             var numbers: [Int32] = []
@@ -149,10 +149,10 @@ extension OffsetResetter {
                 }
                 numbers.append(number)
             }
-            wanted.append((Identifier(String(name[..<colon])), numbers))
+            selectedPartitions.append((Identifier(String(name[..<colon])), numbers))
         }
-        let topics = Set(wanted.map(\.topic)).sorted()
-        let described = try await reporting("Error: ") { () async throws(ClientError) in
+        let topics = Set(selectedPartitions.map(\.topic)).sorted()
+        let described = try await mapClientError("Error: ") { () async throws(ClientError) in
             try await admin.describeTopics(topics)
         }
         var counts: [Identifier: Int32] = [:]
@@ -163,7 +163,7 @@ extension OffsetResetter {
         }
         var known: Set<TopicPartition> = []
         var unknown: [(topic: Identifier, partition: Int32?)] = []
-        for item in wanted {
+        for item in selectedPartitions {
             let count = counts[item.topic] ?? 0
             let numbers = item.numbers ?? Array(0..<count)
             if count == 0 { unknown.append((item.topic, nil)) }

@@ -27,7 +27,7 @@ struct OffsetResetter {
     ]
 
     /// The reset strategy, which determines the target offsets.
-    enum Method: Hashable {
+    enum ResetStrategy: Hashable {
         case earliest
         case latest
         case current
@@ -39,19 +39,19 @@ struct OffsetResetter {
     }
 
     let arguments: Arguments
-    let host: ToolHost
-    let method: Method
+    let host: ToolContext
+    let method: ResetStrategy
 
     private static let methods = [
         "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime",
         "by-duration", "from-file",
     ]
 
-    init(_ arguments: Arguments, _ host: ToolHost) throws(ToolFailure) {
+    init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
         self.arguments = arguments
         self.host = host
-        try arguments.exclude("dry-run", "execute")
-        try arguments.exclude("topic", "all-topics")
+        try arguments.checkMutuallyExclusive("dry-run", "execute")
+        try arguments.checkMutuallyExclusive("topic", "all-topics")
         let given = Self.methods.filter(arguments.has)
         guard given.count == 1 else {
             throw .usage(
@@ -69,7 +69,7 @@ struct OffsetResetter {
     /// Parses the reset strategy that `flag` selects.
     static func method(
         _ flag: String, _ arguments: Arguments
-    ) throws(ToolFailure) -> Method {
+    ) throws(ToolFailure) -> ResetStrategy {
         switch flag {
         case "to-earliest": return .earliest
         case "to-latest": return .latest
@@ -78,13 +78,13 @@ struct OffsetResetter {
         case "shift-by": return .shift(try arguments.number(flag) ?? 0)
         case "to-datetime":
             let text = try arguments.required(flag)
-            guard let time = TimeText.parse(text) else {
+            guard let time = TimestampFormat.parse(text) else {
                 throw .failed("Unparseable date: \"\(text)\"; write YYYY-MM-DDThh:mm:ss.sss")
             }
             return .time(time)
         case "by-duration":
             let text = try arguments.required(flag)
-            guard let length = DurationText.parse(text) else {
+            guard let length = ISO8601Duration.parse(text) else {
                 throw .failed("Text cannot be parsed to a Duration: \(text); write PnDTnHnMnS")
             }
             return .duration(length)
@@ -95,27 +95,27 @@ struct OffsetResetter {
     typealias Plan = [(group: Identifier, partition: TopicPartition, offset: Offset)]
 
     func run(
-        _ admin: Admin, of owners: some OffsetOwners = ConsumerOffsetOwners()
+        _ admin: Admin, of handler: some GroupOffsetResetHandler = ConsumerGroupOffsetResetHandler()
     ) async throws(ToolFailure) -> Int32 {
         if !["execute", "dry-run", "export"].contains(where: arguments.has) {
             host.output.error("WARN: Nothing will be set, as the --execute option is missing.")
         }
-        let groups = try await owners.groups(arguments, admin)
+        let groups = try await handler.groups(arguments, admin)
         let plans = try filePlans(groups)
         var plan: Plan = []
-        var isWhole = true
+        var allSucceeded = true
         for group in groups {
-            guard try await isInactive(group, admin, owners) else {
-                isWhole = false
+            guard try await isInactive(group, admin, handler) else {
+                allSucceeded = false
                 continue
             }
-            guard let offsets = try await offsets(of: group, plans, admin, owners) else {
-                isWhole = false
+            guard let offsets = try await offsets(of: group, plans, admin, handler) else {
+                allSucceeded = false
                 continue
             }
             if arguments.has("execute") {
                 try await set(offsets, group, admin)
-                if try await !owners.wasReset(group, admin) { isWhole = false }
+                if try await !handler.finishReset(group, admin) { allSucceeded = false }
             }
             plan += offsets.sorted { $0.key < $1.key }.map { (group, $0.key, $0.value) }
         }
@@ -125,29 +125,29 @@ struct OffsetResetter {
             host.output.line()
             for line in GroupReport.reset(plan) { host.output.line(line) }
         }
-        return isWhole ? ExitCode.success : ExitCode.failure
+        return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 
     /// Returns a group's target offsets, from the file's plan or from its committed offsets. Prints an error and
     /// returns nil if the group cannot be reset.
     private func offsets(
         of group: Identifier, _ plans: [Identifier: [TopicPartition: Offset]]?, _ admin: Admin,
-        _ owners: some OffsetOwners
+        _ handler: some GroupOffsetResetHandler
     ) async throws(ToolFailure) -> [TopicPartition: Offset]? {
         if let plans {
             guard let mine = plans[group] else {
                 host.output.line("\nError: No reset plan for group \(group) found.")
                 return nil
             }
-            _ = try await Self.existing(
+            _ = try await Self.resolveExistingPartitions(
                 mine.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
-            return try await within(mine, admin)
+            return try await clampToLogRange(mine, admin)
         }
-        let committed = try await reporting("Error: ") { () async throws(ClientError) in
-            try await owners.committed(by: group, admin)
+        let committed = try await mapClientError("Error: ") { () async throws(ClientError) in
+            try await handler.committed(by: group, admin)
         }
-        let wanted = try await wanted(committed, admin)
-        if let objection = owners.objection(to: wanted, of: group, committed: committed) {
+        let wanted = try await selectedPartitions(committed, admin)
+        if let objection = handler.rejectionReason(for: wanted, of: group, committed: committed) {
             host.output.line("\nError: \(objection)")
             return nil
         }
@@ -157,12 +157,12 @@ struct OffsetResetter {
     /// Returns true if the group has no members, and prints an error otherwise. Active members would overwrite the new
     /// offsets.
     private func isInactive(
-        _ group: Identifier, _ admin: Admin, _ owners: some OffsetOwners
+        _ group: Identifier, _ admin: Admin, _ handler: some GroupOffsetResetHandler
     ) async throws(ToolFailure) -> Bool {
         let state: String
         do {
-            state = try await owners.state(of: group, admin)
-        } catch .refused(.groupIdNotFound, _) {
+            state = try await handler.state(of: group, admin)
+        } catch .rejected(.groupIdNotFound, _) {
             return true
         } catch {
             throw .failed("Error: \(error.description)")
@@ -178,7 +178,7 @@ struct OffsetResetter {
         _ offsets: [TopicPartition: Offset], _ group: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
         let committed = offsets.mapValues { CommittedOffset($0) }
-        let results = try await reporting("Error: ") { () async throws(ClientError) in
+        let results = try await mapClientError("Error: ") { () async throws(ClientError) in
             try await admin.alterGroupOffsets(group, committed)
         }
         for (partition, failure) in results {

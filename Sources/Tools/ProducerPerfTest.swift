@@ -8,7 +8,7 @@ internal import Ports
 enum ProducerPerfTest: Tool {
     static let name = "producer-perf-test"
     static let summary = "Measure producer throughput and latency."
-    static let lastValueCounts = true
+    static let lastValueWins = true
     static let flags = [
         Flag.bootstrapServer,
         Flag.producerConfig,
@@ -42,39 +42,39 @@ enum ProducerPerfTest: Tool {
     private static let transactionalID = "performance-producer-default-transactional-id"
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         var settings = ProducerConfiguration()
         try settings.apply(try host.clientProperties(arguments))
         let client = try host.clientConfiguration(arguments, named: "perf-producer-client")
         let total = try arguments.number("num-records", in: 1 ... .max) ?? 0
         let rate = try arguments.number("throughput", in: -1 ... .max) ?? -1
-        let load = PerfLoad(
+        let load = ProducerPerfWorkload(
             topic: try arguments.requiredIdentifier("topic"),
             payloads: try payloads(arguments, host),
-            isMonotonic: arguments.has("payload-monotonic"), keys: try PerfKeys(arguments),
+            isMonotonic: arguments.has("payload-monotonic"), keys: try PerfKeyGenerator(arguments),
             total: total,
             warmup: try arguments.number("warmup-records", in: 0...total) ?? 0, rate: rate,
             interval: .milliseconds(
                 try arguments.number("reporting-interval", in: 1...1 << 31) ?? 5_000))
         let length = try arguments.number("transaction-duration-ms", in: 1...Int64(Int32.max))
         let admin = try await host.admin(arguments)
-        try await admin.need(load.topic)
-        var transactions: PerfTransactions?
+        try await admin.requireTopic(load.topic)
+        var transactions: PerfTestTransactionManager?
         if let id = arguments.identifier("transactional-id")
             ?? length.map({ _ in Identifier(Self.transactionalID) })
         {
             settings.transactionalID = id
-            transactions = try await PerfTransactions(
+            transactions = try await PerfTestTransactionManager(
                 id, length: .milliseconds(length ?? 3000), admin)
         }
-        let begun = transactions
+        let transactionManager = transactions
         let runtime = try host.runtime()
         let output = host.output
-        let made = settings
+        let finalSettings = settings
         let failures = await withCheckedContinuation { continuation in
             runtime.loop.post {
-                let test = ProducerLoad(load, client, made, begun, runtime, output)
+                let test = ProducerPerfRun(load, client, finalSettings, transactionManager, runtime, output)
                 test.start { continuation.resume(returning: $0) }
             }
         }
@@ -86,9 +86,9 @@ enum ProducerPerfTest: Tool {
     }
 
     private static func payloads(
-        _ arguments: Arguments, _ host: ToolHost
+        _ arguments: Arguments, _ host: ToolContext
     ) throws(ToolFailure) -> [SharedBytes] {
-        try arguments.exclude("record-size", "payload-file")
+        try arguments.checkMutuallyExclusive("record-size", "payload-file")
         if arguments.has("payload-monotonic") { return [] }
         if let path = arguments.value("payload-file") {
             let delimiter = (arguments.value("payload-delimiter") ?? "\\n")
@@ -103,14 +103,14 @@ enum ProducerPerfTest: Tool {
                 "one of the arguments --record-size --payload-file --payload-monotonic "
                     + "is required")
         }
-        var random = PRNG(seed: try PerfKeys.seed(arguments))
+        var random = PRNG(seed: try PerfKeyGenerator.seed(arguments))
         let letters = (0..<Int(size)).map { _ in UInt8(ascii: "A") + UInt8(random.below(26)) }
         return [SharedBytes(letters)]
     }
 }
 
 /// The record key generator of the producer performance test.
-struct PerfKeys: Sendable {
+struct PerfKeyGenerator: Sendable {
     enum Distribution: String, CaseIterable {
         case none
         case range
@@ -150,12 +150,12 @@ struct PerfKeys: Sendable {
 }
 
 /// The workload of the producer performance test.
-struct PerfLoad: Sendable {
+struct ProducerPerfWorkload: Sendable {
     let topic: Identifier
     /// The record values, used round-robin. Empty with `--payload-monotonic`.
     let payloads: [SharedBytes]
     let isMonotonic: Bool
-    let keys: PerfKeys
+    let keys: PerfKeyGenerator
     let total: Int64
     let warmup: Int64
     /// The maximum number of records per second, or -1 for no limit.

@@ -4,7 +4,7 @@ internal import Model
 /// The part of `kafka-configs` that handles quotas of users, clients and IP addresses (KIP-546). `ScramConfigs` handles
 /// the SCRAM credentials of users.
 enum QuotaConfigs {
-    struct Row: Sendable {
+    struct EntityType: Sendable {
         let kind: QuotaEntityPart.Kind
         /// The singular name of the entity type, for messages.
         let singular: String
@@ -15,13 +15,13 @@ enum QuotaConfigs {
     }
 
     static let rows = [
-        Row(kind: .user, singular: "user", plural: "users", shown: "user-principal"),
-        Row(kind: .clientID, singular: "client", plural: "clients", shown: "client-id"),
-        Row(kind: .address, singular: "ip", plural: "ips", shown: "ip"),
+        EntityType(kind: .user, singular: "user", plural: "users", shown: "user-principal"),
+        EntityType(kind: .clientID, singular: "client", plural: "clients", shown: "client-id"),
+        EntityType(kind: .address, singular: "ip", plural: "ips", shown: "ip"),
     ]
 
     /// The quotas that brokers do not enforce yet.
-    static let withoutEffect = ["request_percentage"]
+    static let unenforcedQuotas = ["request_percentage"]
 
     static let shortFlags = rows.flatMap { row in
         [
@@ -36,10 +36,10 @@ enum QuotaConfigs {
 
     /// The entity types and names from the command line. A nil name selects all entities of the type, and an empty name
     /// selects the default entity.
-    typealias Subject = [(row: Row, name: String?)]
+    typealias EntitySelection = [(row: EntityType, name: String?)]
 
     /// Parses the quota entity. Returns nil if the flags select a type other than users, clients and IP addresses.
-    static func subject(_ arguments: Arguments) throws(ToolFailure) -> Subject? {
+    static func subject(_ arguments: Arguments) throws(ToolFailure) -> EntitySelection? {
         var types = arguments.values("entity-type")
         var names: [String] = []
         var given = arguments.values("entity-name")[...]
@@ -63,7 +63,7 @@ enum QuotaConfigs {
             throw .usage("Duplicate entity type(s) specified: \(types.joined(separator: ","))")
         }
         guard found.count == types.count, types.count == 1 || !types.contains("ips"),
-            !ConfigEntity.isShort(arguments)
+            !ConfigEntity.usesShorthandFlag(arguments)
         else {
             throw .usage("Only users and clients may be specified together")
         }
@@ -73,7 +73,7 @@ enum QuotaConfigs {
         return found.enumerated().map { ($1, $0 < names.count ? names[$0] : nil) }
     }
 
-    static func describe(_ subject: Subject, _ admin: Admin) async throws(ToolFailure) -> [(
+    static func describe(_ subject: EntitySelection, _ admin: Admin) async throws(ToolFailure) -> [(
         entity: [QuotaEntityPart], limits: [(String, Double)]
     )] {
         let filter = subject.map { row, name in
@@ -82,19 +82,19 @@ enum QuotaConfigs {
                 match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any
             )
         }
-        return try await reporting { () async throws(ClientError) in
+        return try await mapClientError { () async throws(ClientError) in
             try await admin.describeQuotas(filter, isStrict: true)
         }
     }
 
     /// The quotas of one entity as `--json` prints them. A null name stands for the default entity.
-    static func json(_ entity: [QuotaEntityPart], _ limits: [(String, Double)]) -> JSONPiece {
-        var parts: [JSONPiece] = []
+    static func json(_ entity: [QuotaEntityPart], _ limits: [(String, Double)]) -> JSONOutputValue {
+        var parts: [JSONOutputValue] = []
         for row in rows {
             guard let part = entity.first(where: { $0.kind == row.kind }) else { continue }
             parts.append(["entityType": row.plural, "entityName": part.name])
         }
-        let configs = limits.map { limit -> JSONPiece in ["name": limit.0, "value": limit.1] }
+        let configs = limits.map { limit -> JSONOutputValue in ["name": limit.0, "value": limit.1] }
         return ["entity": parts, "configs": configs]
     }
 
@@ -106,13 +106,13 @@ enum QuotaConfigs {
                 part.name.map { "\(row.shown) '\($0)'" } ?? "the default \(row.shown)"
             }
         }
-        let values = limits.map { "\($0)=\(Format.java($1))" }
+        let values = limits.map { "\($0)=\(TextFormatting.java($1))" }
         return "Quota configs for \(parts.joined(separator: ", ")) are "
             + values.joined(separator: ", ")
     }
 
     static func alter(
-        _ subject: Subject, _ changes: [ConfigChange], _ admin: Admin
+        _ subject: EntitySelection, _ changes: [ConfigChange], _ admin: Admin
     ) async throws(ToolFailure) -> String {
         guard let first = subject.first, let name = first.name,
             subject.allSatisfy({ $0.name != nil })
@@ -125,7 +125,7 @@ enum QuotaConfigs {
             QuotaEntityPart(row.kind, name == "" ? nil : name.map(Identifier.init))
         }
         let limits = try limits(changes)
-        try await reporting { () async throws(ClientError) in
+        try await mapClientError { () async throws(ClientError) in
             try await admin.alterQuotas(of: entity, limits)
         }
         return name.isEmpty

@@ -87,8 +87,8 @@ struct ReassignmentPlan: Equatable {
     var json: String {
         let parts = entries.map { entry in
             let replicas = entry.replicas.map { "\($0.rawValue)" }.joined(separator: ",")
-            let directories = entry.directories.map(JSONText.quoted).joined(separator: ",")
-            return "{\"topic\":\(JSONText.quoted(entry.partition.topic.text)),"
+            let directories = entry.directories.map(JSONEscaping.quoted).joined(separator: ",")
+            return "{\"topic\":\(JSONEscaping.quoted(entry.partition.topic.text)),"
                 + "\"partition\":\(entry.partition.partition),\"replicas\":[\(replicas)],"
                 + "\"log_dirs\":[\(directories)]}"
         }
@@ -119,7 +119,7 @@ struct ReassignmentPlan: Equatable {
 
 /// The replica placement of `--generate`. Leaders are assigned round-robin and followers at an increasing shift from
 /// the leader. Replicas alternate between racks if the brokers have racks.
-enum ReplicaSpread {
+enum ReplicaAssignmentGenerator {
     /// - Parameter start: The index of the broker that leads the first partition.
     static func replicas(
         of count: Int, factor: Int, on brokers: [(id: BrokerID, rack: Identifier?)], start: Int

@@ -9,10 +9,10 @@ enum ScramConfigs {
     /// The default iteration count. As in Kafka, it is the allowed minimum.
     static let iterations = ScramMechanism.iterations.lowerBound
     /// The salt length in bytes, which gives more than 130 random bits (see RFC 5802 on nonces).
-    private static let saltCount = 24
+    private static let saltLength = 24
 
     /// Returns true if the changes alter SCRAM credentials. Throws if they mix credentials and quotas.
-    static func areMeant(_ changes: [ConfigChange]) throws(ToolFailure) -> Bool {
+    static func areCredentialChanges(_ changes: [ConfigChange]) throws(ToolFailure) -> Bool {
         let count = changes.count { ScramMechanism(name: $0.key) != nil }
         guard count == 0 || count == changes.count else {
             throw .failed(
@@ -22,11 +22,11 @@ enum ScramConfigs {
     }
 
     static func describe(
-        _ subject: QuotaConfigs.Subject, _ admin: Admin
+        _ subject: QuotaConfigs.EntitySelection, _ admin: Admin
     ) async throws(ToolFailure) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
         guard subject.map(\.row.kind) == [.user], subject[0].name != "" else { return [] }
         let users = subject[0].name.map { [Identifier($0)] }
-        return try await reporting { () async throws(ClientError) in
+        return try await mapClientError { () async throws(ClientError) in
             try await admin.describeScramCredentials(of: users)
         }
     }
@@ -40,8 +40,8 @@ enum ScramConfigs {
     }
 
     static func alter(
-        _ subject: QuotaConfigs.Subject, _ changes: [ConfigChange], _ admin: Admin,
-        entropy: any Entropy
+        _ subject: QuotaConfigs.EntitySelection, _ changes: [ConfigChange], _ admin: Admin,
+        entropy: any RandomSource
     ) async throws(ToolFailure) -> String {
         guard subject.map(\.row.kind) == [.user] else {
             throw .failed("SCRAM credentials can be set only for users, without a client entity")
@@ -51,7 +51,7 @@ enum ScramConfigs {
                 "SCRAM credentials require a user name. Specify --entity-name or --user.")
         }
         let credentials = try credentials(changes) { salt(entropy) }
-        try await reporting { () async throws(ClientError) in
+        try await mapClientError { () async throws(ClientError) in
             try await admin.alterScramCredentials(of: Identifier(user), credentials)
         }
         return "Completed updating config for user \(user)."
@@ -75,8 +75,8 @@ enum ScramConfigs {
         return credentials
     }
 
-    static func salt(_ entropy: any Entropy) -> SharedBytes {
-        SharedBytes((0..<saltCount).map { _ in UInt8(truncatingIfNeeded: entropy.next()) })
+    static func salt(_ entropy: any RandomSource) -> SharedBytes {
+        SharedBytes((0..<saltLength).map { _ in UInt8(truncatingIfNeeded: entropy.next()) })
     }
 
     /// Parses `iterations=N,password=TEXT`, where `iterations` is optional. The password comes last because it may

@@ -12,31 +12,31 @@ protocol Tool: Sendable {
     static var scripts: [String] { get }
     static var flags: [Flag] { get }
     /// The maximum number of positional arguments.
-    static var positionalsMax: Int { get }
+    static var maxPositionals: Int { get }
     /// If true, the last value wins when a single-valued flag is repeated, as in Kafka's tools that use its newer
     /// argument parser. If false, the repetition is a usage error.
-    static var lastValueCounts: Bool { get }
+    static var lastValueWins: Bool { get }
     /// The exit code after `--help`. Kafka's older tools exit with 1, and those with subcommands exit with 0.
-    static var helpCode: Int32 { get }
-    /// True if the tool handles Ctrl-C and SIGTERM through `Interruption`.
-    static var heedsInterruption: Bool { get }
+    static var helpExitCode: Int32 { get }
+    /// True if the tool handles Ctrl-C and SIGTERM through `InterruptHandler`.
+    static var handlesInterrupts: Bool { get }
 
     /// Runs the tool and returns its exit code.
-    static func run(_ arguments: Arguments, on host: ToolHost) async throws(ToolFailure) -> Int32
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
 }
 
 extension Tool {
     static var aliases: [String] { [] }
     static var scripts: [String] { ["kafka-\(name).sh"] }
     static var synopsis: String { "" }
-    static var positionalsMax: Int { 0 }
-    static var lastValueCounts: Bool { false }
-    static var helpCode: Int32 { ExitCode.failure }
-    static var heedsInterruption: Bool { false }
+    static var maxPositionals: Int { 0 }
+    static var lastValueWins: Bool { false }
+    static var helpExitCode: Int32 { ExitCode.failure }
+    static var handlesInterrupts: Bool { false }
 
     /// The subcommands that the synopsis lists.
     static var subcommands: [String] {
-        ToolPage(name: name, summary: summary, synopsis: synopsis, flags: [], scripts: [])
+        ToolDescription(name: name, summary: summary, synopsis: synopsis, flags: [], scripts: [])
             .subcommands
     }
 
@@ -47,7 +47,7 @@ extension Tool {
             return .usage("too few arguments: a subcommand is required \(choices)")
         }
         return .usage(
-            "invalid choice: '\(word)' \(choices)" + Suggestion.line(for: word, among: subcommands))
+            "invalid choice: '\(word)' \(choices)" + SpellingSuggestion.line(for: word, among: subcommands))
     }
 
     /// Throws a usage error if a flag such as `--json` is given without one of the actions that accept it.
@@ -60,7 +60,7 @@ extension Tool {
             guard flag.actions.contains(where: { given.contains($0) }) else {
                 throw .usage(
                     "Option --\(flag.name) can only be used with "
-                        + "\(Suggestion.alternatives(flag.actions)).")
+                        + "\(SpellingSuggestion.alternatives(flag.actions)).")
             }
         }
     }
@@ -70,12 +70,12 @@ extension Tool {
         var lines = [
             summary, "", "usage: martlet \(name)\(synopsis.isEmpty ? "" : " " + synopsis)",
         ]
-        let shown = (flags + Tools.commonFlags).filter { !$0.isGone }
+        let shown = (flags + Tools.commonFlags).filter { !$0.isUnavailable }
         let width = min(shown.map(\.usage.count).max() ?? 0, 42)
         lines.append("")
         for flag in shown {
             let needed = flag.isRequired ? "REQUIRED: " : ""
-            lines.append("  \(Format.left(flag.usage, width))  \(needed)\(flag.help)")
+            lines.append("  \(TextFormatting.padRight(flag.usage, width))  \(needed)\(flag.help)")
         }
         return lines.joined(separator: "\n")
     }

@@ -7,18 +7,18 @@ public enum Tools {
     static let sections: [(title: String, tools: [any Tool.Type])] = [
         (
             "Run a cluster",
-            [Up.self, ServerStart.self, ServerStop.self, Storage.self, ContainerStart.self]
+            [UpCommand.self, ServerStartCommand.self, ServerStopCommand.self, StorageTool.self, ContainerStartCommand.self]
         ),
         (
             "Check a cluster",
             [
-                Status.self, Doctor.self, ClusterTool.self, MetadataQuorum.self, LogDirs.self,
-                BrokerApiVersions.self, Jmx.self,
+                StatusCommand.self, DoctorCommand.self, ClusterTool.self, MetadataQuorumCommand.self, LogDirsCommand.self,
+                BrokerApiVersionsCommand.self, JmxTool.self,
             ]
         ),
         (
             "Manage topics and configuration",
-            [Topics.self, Configs.self, GetOffsets.self, DeleteRecords.self, ClientMetrics.self]
+            [TopicCommand.self, ConfigCommand.self, GetOffsetsCommand.self, DeleteRecordsCommand.self, ClientMetricsCommand.self]
         ),
         (
             "Produce and consume",
@@ -27,16 +27,16 @@ public enum Tools {
         (
             "Manage groups and transactions",
             [
-                ConsumerGroups.self, ShareGroups.self, StreamsGroups.self, Groups.self,
-                StreamsApplicationReset.self, Transactions.self,
+                ConsumerGroupCommand.self, ShareGroupCommand.self, StreamsGroupCommand.self, GroupsCommand.self,
+                StreamsApplicationReset.self, TransactionsCommand.self,
             ]
         ),
         (
             "Move partitions and upgrade",
-            [ReassignPartitions.self, LeaderElection.self, Features.self]
+            [ReassignPartitionsCommand.self, LeaderElectionCommand.self, FeatureCommand.self]
         ),
-        ("Control access", [Acls.self, DelegationTokens.self]),
-        ("Inspect stored data", [DumpLog.self, MetadataShell.self, Verify.self]),
+        ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
+        ("Inspect stored data", [DumpLogSegments.self, MetadataShell.self, ReplicaVerificationTool.self]),
         (
             "Benchmark and test",
             [
@@ -45,7 +45,7 @@ public enum Tools {
                 VerifiableShareConsumer.self,
             ]
         ),
-        ("Get help", [Reference.self]),
+        ("Get help", [ReferenceCommand.self]),
     ]
 
     static let all: [any Tool.Type] = sections.flatMap { $0.tools }
@@ -61,9 +61,9 @@ public enum Tools {
 
     /// Returns the arguments after `server-start` if a node must run in this process, and nil otherwise. The executable
     /// starts the node itself, because it must start on the main thread before other threads exist.
-    public static func serverWords(_ arguments: [String]) -> [String]? {
-        guard let (name, words) = toolName(arguments), name == ServerStart.name,
-            ServerStart.isForeground(words)
+    public static func serverArguments(_ arguments: [String]) -> [String]? {
+        guard let (name, words) = toolName(arguments), name == ServerStartCommand.name,
+            ServerStartCommand.isForeground(words)
         else { return nil }
         return words
     }
@@ -73,11 +73,11 @@ public enum Tools {
     public static func prepare(_ arguments: [String]) {
         Signals.ignoreBrokenPipes()
         guard let name = toolName(arguments)?.name else { return }
-        if tool(named: name)?.heedsInterruption == true { Interruption.watch() }
+        if tool(named: name)?.handlesInterrupts == true { InterruptHandler.install() }
     }
 
     /// Runs the tool that `arguments` selects and returns its exit code. The first argument is the program name.
-    public static func run(_ arguments: [String], on host: ToolHost) async -> Int32 {
+    public static func run(_ arguments: [String], on host: ToolContext) async -> Int32 {
         defer { host.output.flush() }
         guard let (name, words) = toolName(arguments) else {
             host.output.error(overview())
@@ -100,22 +100,22 @@ public enum Tools {
     }
 
     private static func run(
-        _ tool: any Tool.Type, _ words: [String], on host: ToolHost
+        _ tool: any Tool.Type, _ words: [String], on host: ToolContext
     ) async -> Int32 {
         do throws(ToolFailure) {
             let arguments = try Arguments(
-                words, flags: tool.flags + commonFlags, positionalsMax: tool.positionalsMax,
-                lastValueCounts: tool.lastValueCounts)
-            if arguments.isHelpWanted {
+                words, flags: tool.flags + commonFlags, maxPositionals: tool.maxPositionals,
+                lastValueWins: tool.lastValueWins)
+            if arguments.isHelpRequested {
                 host.output.line(tool.help())
-                return tool.helpCode
+                return tool.helpExitCode
             }
             if arguments.has("version") {
                 host.output.line(kafkaVersion)
                 return ExitCode.success
             }
             try tool.checkActions(arguments)
-            for (old, new) in arguments.outdated {
+            for (old, new) in arguments.deprecatedFlags {
                 host.output.error("Option \(old) is deprecated. Use \(new) instead.")
             }
             return try await tool.run(arguments, on: host)
@@ -125,8 +125,8 @@ public enum Tools {
                 host.output.error(reason)
                 host.output.error("Run 'martlet help \(tool.name)' to list the flags.")
                 return ExitCode.failure
-            case .failed(let sentence):
-                host.output.error(sentence)
+            case .failed(let message):
+                host.output.error(message)
                 return ExitCode.failure
             case .exit(let code):
                 return code
@@ -142,7 +142,7 @@ public enum Tools {
 
     /// Returns the tool's name and its arguments. The program name selects the tool if it is a Kafka script name.
     /// Otherwise the first argument does.
-    static func toolName(_ arguments: [String]) -> (name: String, words: [String])? {
+    static func toolName(_ arguments: [String]) -> (name: String, acknowledgements: [String])? {
         guard let program = arguments.first else { return nil }
         var base = program.split(separator: "/").last.map(String.init) ?? program
         if base.hasSuffix(".sh") { base.removeLast(3) }
@@ -150,19 +150,19 @@ public enum Tools {
         if base.hasPrefix("kafka-") {
             return (String(base.dropFirst(6)), Array(arguments.dropFirst()))
         }
-        if JavaProgram.named(base) != nil { return (base, Array(arguments.dropFirst())) }
+        if JavaOnlyProgram.named(base) != nil { return (base, Array(arguments.dropFirst())) }
         guard arguments.count > 1 else { return nil }
         return (arguments[1], Array(arguments.dropFirst(2)))
     }
 
-    private static func unknown(_ name: String, on host: ToolHost) -> Int32 {
+    private static func unknown(_ name: String, on host: ToolContext) -> Int32 {
         host.output.error(
-            JavaProgram.named(name)?.answer ?? "'\(name)' is not a tool." + suggestion(for: name)
+            JavaOnlyProgram.named(name)?.errorMessage ?? "'\(name)' is not a tool." + suggestion(for: name)
                 + "\nRun 'martlet help' to list the tools.")
         return ExitCode.failure
     }
 
-    private static func help(_ words: [String], on host: ToolHost) -> Int32 {
+    private static func help(_ words: [String], on host: ToolContext) -> Int32 {
         guard let name = words.first else {
             host.output.line(overview())
             return ExitCode.success
@@ -176,7 +176,7 @@ public enum Tools {
     static func overview() -> String {
         let width = (all.map { $0.name.count }.max() ?? 0) + 2
         func row(_ name: String, _ summary: String) -> String {
-            "  \(Format.left(name, width))\(summary)"
+            "  \(TextFormatting.padRight(name, width))\(summary)"
         }
         var lines = [
             "martlet \(version): a broker and tools compatible with Apache Kafka \(kafkaVersion).",
@@ -197,7 +197,7 @@ public enum Tools {
 
     /// All recognized Kafka script names, including those that only print how to run Kafka's own program.
     static var scripts: [String] {
-        all.flatMap { $0.scripts } + JavaProgram.all.map(\.script) + ["kafka-run-class.sh"]
+        all.flatMap { $0.scripts } + JavaOnlyProgram.all.map(\.script) + ["kafka-run-class.sh"]
     }
 
     /// Suggests similar tool names. `name` may be written like a Kafka script or like a flag.
@@ -206,6 +206,6 @@ public enum Tools {
         if word.hasPrefix("kafka-") { word = word.dropFirst("kafka-".count) }
         if word.hasSuffix(".sh") { word = word.dropLast(".sh".count) }
         let known = all.flatMap { [$0.name] + $0.aliases } + ["version", "help"]
-        return Suggestion.line(for: String(word), among: known)
+        return SpellingSuggestion.line(for: String(word), among: known)
     }
 }

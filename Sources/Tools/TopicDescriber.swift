@@ -4,7 +4,7 @@ internal import Model
 /// The `--describe` action of `kafka-topics`.
 struct TopicDescriber {
     private let arguments: Arguments
-    private let partitionsPerAnswer: Int32
+    private let partitionsPerResponse: Int32
 
     /// The flags that filter partitions. With any of them, the topic summary lines are omitted.
     private static let partitionFilters = [
@@ -16,7 +16,7 @@ struct TopicDescriber {
         self.arguments = arguments
         let limit = try arguments.number(
             "partition-size-limit-per-response", in: 1...Int64(Int32.max))
-        partitionsPerAnswer = Int32(limit ?? 2_000)
+        partitionsPerResponse = Int32(limit ?? 2_000)
         let filters = Self.partitionFilters.filter(arguments.has)
         if let first = filters.first, filters.count > 1 {
             throw .usage("Option \"[\(filters[1])]\" can't be used with option \"[\(first)]\"")
@@ -32,7 +32,7 @@ struct TopicDescriber {
 
     /// Describes the topics. Without a metadata quorum, a broker still returns its last known metadata. This
     /// method then prints that metadata, marks it as stale and fails.
-    func run(_ admin: Admin, _ host: ToolHost) async throws(ToolFailure) {
+    func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) {
         // Waiting for the health check first also lets a failover in progress complete.
         let isStale = await host.health.isQuorumLost()
         try await describe(admin, host, isStale: isStale)
@@ -44,26 +44,26 @@ struct TopicDescriber {
     }
 
     private func describe(
-        _ admin: Admin, _ host: ToolHost, isStale: Bool
+        _ admin: Admin, _ host: ToolContext, isStale: Bool
     ) async throws(ToolFailure) {
         let names = try await names(admin)
         guard !names.isEmpty else {
-            if arguments.isJSON { host.output.json(["topics": JSONPiece.list([])]) }
+            if arguments.isJSON { host.output.json(["topics": JSONOutputValue.list([])]) }
             return
         }
-        let described = try await reporting { () async throws(ClientError) in
-            try await admin.describeTopics(names, partitionsPerAnswer: partitionsPerAnswer)
+        let described = try await mapClientError { () async throws(ClientError) in
+            try await admin.describeTopics(names, partitionsPerResponse: partitionsPerResponse)
         }
         let moves = isStale ? [:] : await reassignments(admin, host.output)
         let needsConfigs =
             arguments.has("under-min-isr-partitions")
             || arguments.has("at-min-isr-partitions") || showsTopics || arguments.isJSON
-        var topics: [JSONPiece] = []
+        var topics: [JSONOutputValue] = []
         for (name, result) in described {
             let topic: TopicDescription
             switch result {
             case .success(let found): topic = found
-            case .failure(.refused(.unknownTopicOrPartition, _)): continue
+            case .failure(.rejected(.unknownTopicOrPartition, _)): continue
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
             let configs = needsConfigs ? try await configs(of: name, admin) : []
@@ -77,16 +77,16 @@ struct TopicDescriber {
     }
 
     /// The timeout for listing reassignments. It is short so that topics can be described without an active controller.
-    private static let controllerLimit = Duration.seconds(3)
+    private static let controllerTimeout = Duration.seconds(3)
 
     /// Returns the ongoing reassignments. The result is empty if the request fails or the user is not authorized.
     private func reassignments(
         _ admin: Admin, _ output: ToolOutput
     ) async -> [TopicPartition: OngoingReassignment] {
         do {
-            let all = try await admin.listReassignments(within: Self.controllerLimit)
+            let all = try await admin.listReassignments(within: Self.controllerTimeout)
             return Dictionary(uniqueKeysWithValues: all.map { ($0.partition, $0) })
-        } catch .unsupportedVersion, .refused(.clusterAuthorizationFailed, _) {
+        } catch .unsupportedVersion, .rejected(.clusterAuthorizationFailed, _) {
             return [:]
         } catch {
             output.error("WARN: Reassignments could not be listed: \(error.description)")
@@ -95,7 +95,7 @@ struct TopicDescriber {
     }
 
     private func names(_ admin: Admin) async throws(ToolFailure) -> [Identifier] {
-        var topics = try await Topics.matching(arguments, admin)
+        var topics = try await TopicCommand.matching(arguments, admin)
         if let text = arguments.value("topic-id") {
             topics = topics.filter { $0.id.description == text }
             if topics.isEmpty, !arguments.has("if-exists") {
@@ -112,7 +112,7 @@ struct TopicDescriber {
     private func configs(
         of topic: Identifier, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {
-        let described = try await reporting { () async throws(ClientError) in
+        let described = try await mapClientError { () async throws(ClientError) in
             try await admin.describeConfigs([ConfigResource(.topic, topic)])
         }
         return described.first?.entries ?? []
@@ -147,7 +147,7 @@ struct TopicDescriber {
             configs.first { $0.name == "min.insync.replicas" }
             .flatMap { $0.value.flatMap { Int($0) } } ?? 1
         return topic.partitions.filter {
-            isWanted($0, moves[TopicPartition(topic.name, $0.partition)], minInSync: minimum)
+            matchesFilter($0, moves[TopicPartition(topic.name, $0.partition)], minInSync: minimum)
         }
     }
 
@@ -155,11 +155,11 @@ struct TopicDescriber {
     private func json(
         _ topic: TopicDescription, _ configs: [ConfigEntry],
         _ moves: [TopicPartition: OngoingReassignment]
-    ) -> JSONPiece? {
+    ) -> JSONOutputValue? {
         let overrides = configs.filter { $0.source != .defaultValue }
         if arguments.has("topics-with-overrides"), overrides.isEmpty { return nil }
         let partitions = selectedPartitions(of: topic, configs, moves).map {
-            partition -> JSONPiece in
+            partition -> JSONOutputValue in
             let move = moves[TopicPartition(topic.name, partition.partition)]
             return [
                 "partition": partition.partition, "leader": partition.leader,
@@ -174,13 +174,13 @@ struct TopicDescriber {
         let factor = topic.partitions.first.map {
             Self.factor($0, moves[TopicPartition(topic.name, $0.partition)])
         }
-        return Topics.json(topic).merging([
+        return TopicCommand.json(topic).merging([
             "partitionCount": topic.partitions.count, "replicationFactor": factor,
             "configs": overrides, "partitions": partitions,
         ])
     }
 
-    func isWanted(
+    func matchesFilter(
         _ partition: PartitionDescription, _ move: OngoingReassignment?, minInSync: Int
     ) -> Bool {
         let inSync = partition.inSyncReplicas.count

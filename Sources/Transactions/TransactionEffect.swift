@@ -6,25 +6,25 @@ public import Model
 /// order.
 public enum TransactionEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the transactional ID are committed.
-    case reply(Ticket, TransactionReply)
+    case reply(RequestTicket, TransactionReply)
     /// Appends the changes' records and sends the response once they commit. The driver must call
-    /// `TransactionShard.appended` before it handles another event. If a change is a commit or abort decision, the
+    /// `TransactionCoordinatorShard.appended` before it handles another event. If a change is a commit or abort decision, the
     /// driver must also call `committed` when it commits, however long that takes.
-    case write([TransactionChange], answer: TransactionAnswer?)
-    /// Writes a transaction's markers. The driver reports each completed partition to `TransactionShard.marked`.
-    case mark(MarkerOrder)
+    case write([TransactionChange], response: PendingTransactionReply?)
+    /// Writes a transaction's markers. The driver reports each completed partition to `TransactionCoordinatorShard.marked`.
+    case writeMarkers(TransactionMarkerRequest)
 }
 
 /// A change to the state of a transactional ID.
 public struct TransactionChange: Equatable, Sendable {
     public let id: Identifier
     /// The new state, or nil if the transactional ID is deleted.
-    public let after: Transaction?
+    public let after: TransactionMetadata?
     /// The version in which the value is stored.
     public let recordVersion: Int16
 
     /// True if the change decides the transaction's outcome (PrepareCommit or PrepareAbort).
-    public var isDecision: Bool { after?.state.isEnding == true }
+    public var isDecision: Bool { after?.state.isCompleting == true }
 
     public var record: TransactionRecord {
         TransactionRecord(id, after?.stored(version: recordVersion))
@@ -32,8 +32,8 @@ public struct TransactionChange: Equatable, Sendable {
 }
 
 /// A response that is sent once a write commits, paired with the ticket of its request.
-public struct TransactionAnswer: Equatable, Sendable {
-    public let ticket: Ticket
+public struct PendingTransactionReply: Equatable, Sendable {
+    public let ticket: RequestTicket
     public let reply: TransactionReply
 }
 
@@ -50,7 +50,7 @@ public enum TransactionReply: Equatable, Sendable {
 }
 
 /// An instruction to write commit or abort markers to the partitions of a transaction.
-public struct MarkerOrder: Equatable, Sendable {
+public struct TransactionMarkerRequest: Equatable, Sendable {
     public let id: Identifier
     public let producerID: ProducerID
     public let epoch: Int16

@@ -1,7 +1,7 @@
 /// The numeric key of a Kafka API. It is a struct rather than an enum so that it can represent an unknown key from a
 /// newer peer.
 ///
-/// The named constants, such as `ApiKey.fetch`, and their `facts` are generated from the schemas.
+/// The named constants, such as `ApiKey.fetch`, and their `descriptor` are generated from the schemas.
 public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int16
     @inlinable public init(rawValue: Int16) { self.rawValue = rawValue }
@@ -10,7 +10,7 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
     public static func < (a: ApiKey, b: ApiKey) -> Bool { a.rawValue < b.rawValue }
 
     /// The properties of an API as declared in its schema.
-    public struct Facts: Hashable, Sendable {
+    public struct Descriptor: Hashable, Sendable {
         public let key: ApiKey
         /// The API's name as Kafka prints it, such as `Produce`.
         public let name: String
@@ -37,22 +37,22 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
     }
 
     /// The API's properties, or nil if the key is unknown or the API has been removed.
-    public var facts: Facts? {
+    public var descriptor: Descriptor? {
         guard rawValue >= 0, Int(rawValue) < Self.byKey.count else { return nil }
         return Self.byKey[Int(rawValue)]
     }
 
-    private static let byKey: [Facts?] = {
+    private static let byKey: [Descriptor?] = {
         let last = all.map(\.key.rawValue).max() ?? 0
-        var table = [Facts?](repeating: nil, count: Int(last) + 1)
-        for facts in all { table[Int(facts.key.rawValue)] = facts }
+        var table = [Descriptor?](repeating: nil, count: Int(last) + 1)
+        for descriptor in all { table[Int(descriptor.key.rawValue)] = descriptor }
         return table
     }()
 
     /// Whether messages of this API and version use compact lengths and flexible headers. False for
     /// an unknown key.
     public func isFlexible(_ version: Int16) -> Bool {
-        facts?.firstFlexibleVersion.map { version >= $0 } ?? false
+        descriptor?.firstFlexibleVersion.map { version >= $0 } ?? false
     }
 
     /// Returns the request header version for this API version.
@@ -67,5 +67,5 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
 
 extension ApiKey: CustomStringConvertible {
     /// Kafka's name, or `UNKNOWN(n)`.
-    public var description: String { facts?.name ?? "UNKNOWN(\(rawValue))" }
+    public var description: String { descriptor?.name ?? "UNKNOWN(\(rawValue))" }
 }

@@ -19,7 +19,7 @@ public struct API: Hashable, Sendable {
     public var needsClusterAction = false
     /// True if the highest version is advertised only when unstable API versions are enabled.
     public var isLatestUnstable = false
-    public let about: [String]
+    public let documentation: [String]
     public let location: SourceLocation
 }
 
@@ -54,7 +54,7 @@ public struct Message: Sendable {
     public let fields: [Field]
     /// Structs that several fields share.
     public let commonStructs: [Structure]
-    public let about: [String]
+    public let documentation: [String]
     public let location: SourceLocation
 
     public func isFlexible(_ version: Int16) -> Bool {
@@ -90,7 +90,7 @@ public struct Structure: Sendable {
     public let name: String
     public let versions: VersionRange
     public let fields: [Field]
-    public let about: [String]
+    public let documentation: [String]
     public let location: SourceLocation
 }
 
@@ -116,7 +116,7 @@ public struct Field: Sendable {
     public let isInflexible: Bool
     /// The struct defined by the indented lines below the field, if any.
     public let inline: Structure?
-    public let about: [String]
+    public let documentation: [String]
     public let location: SourceLocation
 }
 

@@ -39,7 +39,7 @@ extension StructRenderer {
     }
 
     private func decode(_ field: Field, isTagged: Bool, _ code: inout CodeWriter) {
-        let name = own(field)
+        let name = selfProperty(field)
         let compact = flexible(field, isTagged: isTagged)
         let quoted = "\"\(path).\(field.name)\""
         switch field.type {
@@ -84,7 +84,7 @@ extension StructRenderer {
         _ field: Field, _ element: FieldType, _ compact: String, _ quoted: String,
         _ code: inout CodeWriter
     ) {
-        let name = own(field)
+        let name = selfProperty(field)
         guard case .structure(let type) = element else {
             let list = element.integerRange == nil ? reader(element) + "s" : "integers"
             let nullable = "reader.nullable\(list.prefix(1).uppercased() + list.dropFirst())"
@@ -133,8 +133,8 @@ extension StructRenderer {
                 code.line("case \(tag.number):")
                 code.indented { code in
                     if let test = condition(tag.versions) {
-                        let refusal = "throw .invalidValue(\"\(path) tag \(tag.number)\")"
-                        code.line("guard \(test) else { \(refusal) }")
+                        let rejection = "throw .invalidValue(\"\(path) tag \(tag.number)\")"
+                        code.line("guard \(test) else { \(rejection) }")
                     }
                     decode(field, isTagged: true, &code)
                 }

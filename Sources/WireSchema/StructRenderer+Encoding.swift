@@ -16,21 +16,21 @@ extension StructRenderer {
     /// Emits the encoding of an untagged field, and a check that rejects a non-default value in versions without the
     /// field.
     private func encodeInPlace(_ field: Field, _ code: inout CodeWriter) {
-        let refusal = { (code: inout CodeWriter) in
+        let rejection = { (code: inout CodeWriter) in
             code.line("throw .fieldNotInVersion(\"\(path).\(field.name)\", version)")
         }
         let isAbsentSomewhere = condition(field.versions) != nil
-        let refuses = isAbsentSomewhere && !field.isIgnorable
+        let rejectsValue = isAbsentSomewhere && !field.isIgnorable
         if let range = positional(field) {
             let test = condition(range)
             code.when(test) { encode(field, isTagged: false, to: "writer", &$0) }
-            guard refuses else { return }
+            guard rejectsValue else { return }
             // Do not reject the value in versions where the field is tagged. The tagged section writes it later.
             let absent = field.tag.flatMap { absence($0.versions).map { " && \($0)" } } ?? ""
             if field.tag != nil, absent.isEmpty { return }
-            code.otherwise("else if \(differsFromDefault(field))\(absent)", refusal)
-        } else if refuses, let test = absence(field.versions) {
-            code.block("if \(test) && \(differsFromDefault(field))", refusal)
+            code.otherwise("else if \(differsFromDefault(field))\(absent)", rejection)
+        } else if rejectsValue, let test = absence(field.versions) {
+            code.block("if \(test) && \(differsFromDefault(field))", rejection)
         }
     }
 
@@ -51,7 +51,7 @@ extension StructRenderer {
     private func encode(
         _ field: Field, isTagged: Bool, to writer: String, _ code: inout CodeWriter
     ) {
-        let name = own(field)
+        let name = selfProperty(field)
         let compact = flexible(field, isTagged: isTagged)
         let quoted = "\"\(path).\(field.name)\""
         switch field.type {
@@ -81,7 +81,7 @@ extension StructRenderer {
     private func encodeNullable(
         _ field: Field, _ code: inout CodeWriter, nullable: String, plain: (String) -> String
     ) {
-        let name = own(field)
+        let name = selfProperty(field)
         let unwrapped = "try required(\(name), \"\(path).\(field.name)\")"
         switch nullability(field) {
         case "true": code.line(nullable)
@@ -95,7 +95,7 @@ extension StructRenderer {
     private func encodeStructure(
         _ field: Field, isTagged: Bool, to writer: String, _ code: inout CodeWriter
     ) {
-        let name = own(field)
+        let name = selfProperty(field)
         let call = { (value: String) in "try \(value).encode(to: &\(writer), version: version)" }
         let marker = { (isPresent: Bool) in
             isTagged
@@ -123,7 +123,7 @@ extension StructRenderer {
         _ field: Field, _ element: FieldType, _ compact: String, to writer: String,
         _ code: inout CodeWriter
     ) {
-        let name = own(field)
+        let name = selfProperty(field)
         let elements = { (code: inout CodeWriter, name: String) in
             switch element {
             case .string, .identifier:

@@ -19,7 +19,7 @@ extension StructRenderer {
     }
 
     private func writeJSON(_ field: Field, _ code: inout CodeWriter) {
-        let name = own(field)
+        let name = selfProperty(field)
         code.line("json.name(\"\(SwiftNames.json(field.name))\")")
         guard field.nullable != nil else {
             return writeJSON(field, name, &code)

@@ -2,7 +2,7 @@ extension StructRenderer {
     func property(_ field: Field) -> String { SwiftNames.property(field.name) }
 
     /// Returns the property name prefixed with `self.`, because a parameter may shadow it.
-    func own(_ field: Field) -> String { "self." + property(field) }
+    func selfProperty(_ field: Field) -> String { "self." + property(field) }
 
     /// Whether the field is one of the int16 fields that hold an error code.
     func isErrorCode(_ field: Field) -> Bool { field.name == "ErrorCode" && field.type == .int16 }
@@ -64,7 +64,7 @@ extension StructRenderer {
 
     /// Returns a Swift condition that is true if the field has a non-default value.
     func differsFromDefault(_ field: Field) -> String {
-        let name = own(field)
+        let name = selfProperty(field)
         if field.defaultValue == .null { return "\(name) != nil" }
         let isOptional = field.nullable != nil
         switch field.type {

@@ -11,7 +11,7 @@ struct StructRenderer {
     let fields: [Field]
     /// True for the top-level message, false for a nested struct.
     let isMessage: Bool
-    let about: [String]
+    let documentation: [String]
     let writesJSON: Bool
 
     /// The qualified type name used in error messages.
@@ -61,9 +61,9 @@ struct StructRenderer {
     }
 
     func render(_ code: inout CodeWriter) {
-        for line in about { code.line("/// \(line)") }
+        for line in documentation { code.line("/// \(line)") }
         code.block("public struct \(name): \(conformances)") { code in
-            if isMessage { renderFacts(&code) }
+            if isMessage { renderStaticProperties(&code) }
             for field in fields { renderProperty(field, &code) }
             if hasFlexibleVersions {
                 code.line("/// Tagged fields that this build does not know.")
@@ -78,7 +78,7 @@ struct StructRenderer {
                 code.line()
                 StructRenderer(
                     message: message, name: inner.name, versions: inner.versions,
-                    fields: inner.fields, isMessage: false, about: inner.about,
+                    fields: inner.fields, isMessage: false, documentation: inner.documentation,
                     writesJSON: writesJSON
                 ).render(&code)
             }
@@ -95,7 +95,7 @@ struct StructRenderer {
         }
     }
 
-    private func renderFacts(_ code: inout CodeWriter) {
+    private func renderStaticProperties(_ code: inout CodeWriter) {
         switch message.kind {
         case .request:
             let api = message.name.dropLast("Request".count)
@@ -119,7 +119,7 @@ struct StructRenderer {
     }
 
     private func renderProperty(_ field: Field, _ code: inout CodeWriter) {
-        for line in field.about { code.line("/// \(line)") }
+        for line in field.documentation { code.line("/// \(line)") }
         var note: [String] = []
         note.append(field.versions == versions ? "all versions" : since(field.versions))
         if let nullable = field.nullable, nullable != field.versions {

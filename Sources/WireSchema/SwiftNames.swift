@@ -14,13 +14,13 @@ enum SwiftNames {
 
     /// Returns the Swift property name for a field.
     static func property(_ name: String) -> String {
-        var words: [String] = []
+        var tokens: [String] = []
         for character in name {
-            if character.isUppercase || words.isEmpty { words.append("") }
-            words[words.count - 1].append(character)
+            if character.isUppercase || tokens.isEmpty { tokens.append("") }
+            tokens[tokens.count - 1].append(character)
         }
-        let rest = words.dropFirst().map { acronyms[$0] ?? $0 }
-        return escaped(words[0].lowercased() + rest.joined())
+        let rest = tokens.dropFirst().map { acronyms[$0] ?? $0 }
+        return escaped(tokens[0].lowercased() + rest.joined())
     }
 
     /// Returns the enum case or constant name for a type by lowercasing its first letter.

@@ -28,7 +28,7 @@ extension SwiftRenderer {
         code.line("/// A record of the metadata log, `__cluster_metadata`.")
         code.block("public enum MetadataRecord: Sendable, Equatable") { code in
             for record in records {
-                for line in record.about { code.line("/// \(line)") }
+                for line in record.documentation { code.line("/// \(line)") }
                 code.line("case \(caseName(record))(\(record.name))")
             }
             code.line()

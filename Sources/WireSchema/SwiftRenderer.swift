@@ -15,7 +15,7 @@ public enum SwiftRenderer {
             }
             StructRenderer(
                 message: message, name: message.name, versions: message.versions,
-                fields: message.fields, isMessage: true, about: message.about,
+                fields: message.fields, isMessage: true, documentation: message.documentation,
                 writesJSON: isRecord
             ).render(&code)
         }
@@ -36,14 +36,14 @@ public enum SwiftRenderer {
         }
     }
 
-    /// Generates an `ApiKey` extension with a constant and a `Facts` entry for each API, sorted by key.
+    /// Generates an `ApiKey` extension with a constant and a `Descriptor` entry for each API, sorted by key.
     public static func apiKeys(_ files: [SchemaFile]) -> String {
         let apis = files.compactMap { file in file.api.map { ($0, file.messages) } }
             .sorted { $0.0.key < $1.0.key }
         var code = header()
         code.block("extension ApiKey") { code in
             for (api, _) in apis {
-                for line in api.about { code.line("/// \(line)") }
+                for line in api.documentation { code.line("/// \(line)") }
                 let name = SwiftNames.lowerFirst(api.name)
                 code.line("public static let \(name) = ApiKey(rawValue: \(api.key))")
             }

@@ -22,10 +22,10 @@ enum ServerStart {
             configuration = try NodeConfiguration.parse(
                 properties, hostName: LocalHost.canonicalName)
         } catch {
-            for problem in error.problems { complain("\(problem)") }
+            for problem in error.problems { printError("\(problem)") }
             return 1
         }
-        guard AutoFormat.run(for: configuration, on: .linux()) else { return 1 }
+        guard StorageAutoFormatter.run(for: configuration, on: .linux()) else { return 1 }
         Signals.ignoreBrokenPipes()
         HostProcess.keepFreedMemory()
         let metrics = Metrics()
@@ -33,7 +33,7 @@ enum ServerStart {
         do {
             writer = try makeLogWriter(metrics)
         } catch {
-            complain("cannot start: \(error)")
+            printError("cannot start: \(error)")
             return 1
         }
         LogWriter.flushOnCrash()
@@ -50,7 +50,7 @@ enum ServerStart {
     }
 
     private static func makeLogWriter(_ metrics: Metrics) throws(Errno) -> LogWriter {
-        let dropped = metrics.counter(Catalogue.droppedLogLines)
+        let dropped = metrics.counter(MetricCatalog.droppedLogLines)
         return try LogWriter(
             lineDropped: { dropped.add() },
             gapLine: { count in
@@ -62,24 +62,24 @@ enum ServerStart {
     private static func properties(_ words: [String]) -> Properties? {
         var words = words[...]
         guard let path = words.popFirst(), !path.hasPrefix("-") else {
-            complain(usage)
+            printError(usage)
             return nil
         }
         do {
             var properties = try Properties(parsing: try LinuxFileSystem().text(of: path))
             while let flag = words.popFirst() {
-                let isWhole = flag.hasPrefix("--override=")
-                guard isWhole || flag == "--override",
-                    let setting = isWhole ? String(flag.dropFirst(11)) : words.popFirst()
+                let hasAttachedValue = flag.hasPrefix("--override=")
+                guard hasAttachedValue || flag == "--override",
+                    let setting = hasAttachedValue ? String(flag.dropFirst(11)) : words.popFirst()
                 else {
-                    complain("\(flag) is not a server-start option\n\(usage)")
+                    printError("\(flag) is not a server-start option\n\(usage)")
                     return nil
                 }
                 try properties.override(setting)
             }
-            return try JavaOptions.fill(try PropertyVariables.fill(properties))
+            return try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties))
         } catch {
-            complain("\(path): \(error)")
+            printError("\(path): \(error)")
             return nil
         }
     }
@@ -101,7 +101,7 @@ enum ServerStart {
         }
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
         let httpLoop = try configuration.httpListener != nil ? EpollLoop(name: "http") : nil
-        let world = World(
+        let world = NodeEnvironment(
             fileSystem: LinuxFileSystem(), transport: transport, entropy: LinuxEntropy(),
             dataLoops: dataLoops, metadataLoop: metadataLoop,
             controllerListenerLoop: controllerLoop, httpLoop: httpLoop)
@@ -111,7 +111,7 @@ enum ServerStart {
         }
         let server = try BrokerServer.start(
             configuration, world: world, logging: logging, metrics: metrics,
-            facts: { facts(since: startTime) }, serving: {},
+            processStats: { processStats(since: startTime) }, serving: {},
             failed: { cause in
                 writer.write(cause)
                 end(1)
@@ -128,17 +128,17 @@ enum ServerStart {
     private static let status = Mutex<Int32?>(nil)
 
     /// - Parameter startTime: The process start time in seconds since the Unix epoch.
-    private static func facts(since startTime: Double) -> ProcessFacts? {
+    private static func processStats(since startTime: Double) -> ProcessStats? {
         do {
-            let facts = try HostProcess.facts()
-            return ProcessFacts(
-                cpuSeconds: Double(facts.cpuTime.inMilliseconds) / 1000,
-                residentBytes: facts.residentBytes, openFiles: Int64(facts.openDescriptors),
-                openFilesMax: Int64(facts.descriptorsMax), startTime: startTime)
+            let processStats = try HostProcess.resourceUsage()
+            return ProcessStats(
+                cpuSeconds: Double(processStats.cpuTime.inMilliseconds) / 1000,
+                residentBytes: processStats.residentBytes, openFiles: Int64(processStats.openDescriptors),
+                openFilesMax: Int64(processStats.descriptorsMax), startTime: startTime)
         } catch {
             return nil
         }
     }
 
-    private static func complain(_ text: String) { HostProcess.writeError(text + "\n") }
+    private static func printError(_ text: String) { HostProcess.writeError(text + "\n") }
 }

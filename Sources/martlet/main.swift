@@ -5,7 +5,7 @@ internal import Platform
 internal import Tools
 
 HostProcess.openStandardStreams()
-if let words = Tools.serverWords(CommandLine.arguments) {
+if let words = Tools.serverArguments(CommandLine.arguments) {
     HostProcess.exit(ServerStart.run(words))
 }
 Tools.prepare(CommandLine.arguments)

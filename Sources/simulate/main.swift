@@ -1,5 +1,5 @@
 // The simulator's executable. It runs the requested seeds and prints one line for each. The seed is printed before it
-// runs, so that a crash or hang can be attributed to it. `HostProcess.endAfter` terminates a seed that hangs.
+// runs, so that a crash or hang can be attributed to it. `HostProcess.setWatchdog` terminates a seed that hangs.
 
 internal import Bytes
 internal import Platform
@@ -8,27 +8,27 @@ internal import Simulation
 /// The wall-clock limit per seed in seconds. It allows for a debug build on a slow machine.
 let secondsMax: UInt32 = 300
 
-func say(_ text: String) {
+func writeOutput(_ text: String) {
     do { try StandardStreams.write(SharedBytes(utf8: text)) } catch { HostProcess.exit(1) }
 }
 
-guard let order = SeedOrder(Array(CommandLine.arguments.dropFirst())) else {
-    HostProcess.writeError(SeedOrder.usage + "\n")
+guard let options = SimulatorOptions(Array(CommandLine.arguments.dropFirst())) else {
+    HostProcess.writeError(SimulatorOptions.usage + "\n")
     HostProcess.exit(1)
 }
-HostProcess.growHeapAtOnce()
+HostProcess.reserveHeap()
 var failed: [UInt64] = []
-var playedCount = 0
-for play in order.plays {
-    say("seed \(play.seed): ")
-    HostProcess.endAfter(seconds: secondsMax)
-    let result = SeedResult.of(play, order)
-    say(result.summary + "\n")
-    if !result.details.isEmpty { say(result.details + "\n") }
-    playedCount += 1
-    if !result.isFaultless { failed.append(play.seed) }
-    if !failed.isEmpty, order.endsAtFailure { break }
+var runCount = 0
+for config in options.configs {
+    writeOutput("seed \(config.seed): ")
+    HostProcess.setWatchdog(seconds: secondsMax)
+    let result = SimulationResult.of(config, options)
+    writeOutput(result.summary + "\n")
+    if !result.details.isEmpty { writeOutput(result.details + "\n") }
+    runCount += 1
+    if !result.hasPassed { failed.append(config.seed) }
+    if !failed.isEmpty, options.stopsAtFailure { break }
 }
 let names = failed.isEmpty ? "" : ": \(failed.map(String.init).joined(separator: " "))"
-say("\(failed.count) of \(playedCount) seeds failed\(names)\n")
+writeOutput("\(failed.count) of \(runCount) seeds failed\(names)\n")
 HostProcess.exit(failed.isEmpty ? 0 : 1)

@@ -33,7 +33,7 @@ struct BrokerMetricsTests {
     }
 
     private func text() -> String {
-        Exposition.render(node.metrics.snapshot(at: loop.now)).utf8 ?? ""
+        PrometheusEncoder.render(node.metrics.snapshot(at: loop.now)).utf8 ?? ""
     }
 
     /// Leads a partition with replicas 1 and 2 and ISR [1]. If `isAdding`, a reassignment is adding replica 2.
@@ -53,9 +53,9 @@ struct BrokerMetricsTests {
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data0/orders-0",
             on: node.world.fileSystem, now: .none)
         shard.adopt(
-            FoundLog(key: key, log: log, directory: directories[0], highWatermark: .zero))
+            LoadedLog(key: key, log: log, directory: directories[0], highWatermark: .zero))
         shard.partitions[key]?.apply(
-            AssignedState(
+            ReplicaAssignmentState(
                 leader: 1, leaderEpoch: 0, partitionEpoch: 1, replicas: [1, 2],
                 inSyncReplicas: [1]))
     }
@@ -90,12 +90,12 @@ struct BrokerMetricsTests {
 
     @Test func `the cleaner gauges report the maximum over all log directories`() {
         var metrics = CleanerMetrics(registry: node.metrics, directories: directories)
-        metrics.looked(in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
-        metrics.looked(in: directories[1].id, dirtiest: 0.1, longest: .zero, uncleanable: 0)
+        metrics.recordCheck(in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
+        metrics.recordCheck(in: directories[1].id, dirtiest: 0.1, longest: .zero, uncleanable: 0)
         #expect(text().contains("max_dirty_percent 90\n"))
         #expect(text().contains("max_compaction_delay_secs 7\n"))
         #expect(text().contains("partitions_count{logDirectory=\"/data0\"} 2\n"))
-        metrics.looked(in: directories[0].id, dirtiest: 0, longest: .zero, uncleanable: 0)
+        metrics.recordCheck(in: directories[0].id, dirtiest: 0, longest: .zero, uncleanable: 0)
         #expect(text().contains("max_dirty_percent 10\n"))
     }
 
@@ -103,11 +103,11 @@ struct BrokerMetricsTests {
         let metrics = node.metrics
         let requests = NetworkMetrics(registry: metrics)
         for isFollower in [true, true, false] {
-            requests.requestBegun(.fetch, version: 17, isFollower: isFollower)
-            requests.requestAnswered(
-                .fetch, isFollower: isFollower, took: .milliseconds(1), at: loop.now)
+            requests.requestStarted(.fetch, version: 17, isFollower: isFollower)
+            requests.requestCompleted(
+                .fetch, isFollower: isFollower, latency: .milliseconds(1), at: loop.now)
         }
-        requests.requestBegun(.produce, version: 12)
+        requests.requestStarted(.produce, version: 12)
         for (name, count) in [("Fetch", 3), ("FetchFollower", 2), ("FetchConsumer", 1)] {
             #expect(
                 text().contains("requests_total{request=\"\(name)\",version=\"17\"} \(count)\n"))
@@ -123,7 +123,7 @@ struct BrokerMetricsTests {
         metrics.fetchFailed(topic: "orders")
         metrics.produceExpired()
         metrics.fetchExpired(isFollower: true)
-        metrics.synced(files: 3, took: .milliseconds(1), at: loop.now)
+        metrics.synced(files: 3, latency: .milliseconds(1), at: loop.now)
         for line in [
             "totalproducerequests_total{topic=\"orders\"} 2", "martlet_flush_files_sum 3.0",
             "failedproducerequests_total{topic=\"orders\"} 1",
@@ -135,8 +135,8 @@ struct BrokerMetricsTests {
     }
 
     @Test func `CORRUPT_MESSAGE counts as a failed fetch but NOT_LEADER_OR_FOLLOWER does not`() {
-        #expect(FetchAnswer.failure(.corruptMessage).isFailure)
-        #expect(!FetchAnswer.failure(.notLeaderOrFollower).isFailure)
-        #expect(!FetchAnswer().isFailure)
+        #expect(FetchPartitionResult.failure(.corruptMessage).isFailure)
+        #expect(!FetchPartitionResult.failure(.notLeaderOrFollower).isFailure)
+        #expect(!FetchPartitionResult().isFailure)
     }
 }

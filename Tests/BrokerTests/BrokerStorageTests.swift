@@ -14,7 +14,7 @@ struct BrokerStorageTests {
                 let path = "/\(name)"
                 return LogDirectoryHandle(
                     id: DirectoryID(UUID(high: 7, low: UInt64(index))), path: path,
-                    flusher: NoFlusher(), background: NoFlusher())
+                    flusher: TrappingFlusher(), background: TrappingFlusher())
             })
     }
 
@@ -27,11 +27,11 @@ struct BrokerStorageTests {
     }
 
     @Test func `a new replica is placed in the log directory with the fewest replicas`() {
-        for _ in 0..<3 { storage.took(storage.directories[0]) }
-        storage.took(storage.directories[1])
+        for _ in 0..<3 { storage.addReplica(storage.directories[0]) }
+        storage.addReplica(storage.directories[1])
         #expect(place(6) == ["/c", "/b", "/c", "/b", "/c", "/a"])
-        storage.released(storage.directories[2])
-        storage.released(storage.directories[2])
+        storage.removeReplica(storage.directories[2])
+        storage.removeReplica(storage.directories[2])
         #expect(place(2) == ["/c", "/c"])
     }
 
@@ -57,22 +57,22 @@ struct BrokerStorageTests {
     {
         let directory = storage.directories[0]
         let (first, next) = (TopicPartition("first", 0), TopicPartition("next", 0))
-        let before = directory.checkpointsBegin()
-        directory.checkpointsOutlive(first)
+        let before = directory.beginCheckpointRound()
+        directory.markCheckpointsStale(first)
         let round = directory.round
         directory.checkpointsWritten(in: before)
-        #expect(!directory.areRowsGone(since: round), "The write started before the removal.")
-        let after = directory.checkpointsBegin()
-        directory.checkpointsOutlive(next)
+        #expect(!directory.areStaleEntriesRemoved(since: round), "The write started before the removal.")
+        let after = directory.beginCheckpointRound()
+        directory.markCheckpointsStale(next)
         directory.checkpointsWritten(in: after)
-        #expect(directory.areRowsGone(since: round))
-        #expect(!directory.mayInherit(first) && directory.mayInherit(next))
+        #expect(directory.areStaleEntriesRemoved(since: round))
+        #expect(!directory.hasStaleCheckpoints(first) && directory.hasStaleCheckpoints(next))
     }
 
     @Test func `releasing a replica from an empty log directory traps`() async {
         await #expect(processExitsWith: .failure) {
             let storage = BrokerStorageTests().storage
-            storage.released(storage.directories[0])
+            storage.removeReplica(storage.directories[0])
         }
     }
 }

@@ -5,8 +5,8 @@ import Testing
 @Suite("The log cleaner's memory limit")
 struct CleaningMemoryLimitTests {
     @Test func `the cleaner memory limit may be set to Int.min while a compaction is running`() {
-        let memory = CleaningMemory()
-        #expect(memory.take(1 << 20, of: 8 << 20) == 1 << 20)
-        #expect(memory.take(1 << 20, of: .min) == nil)
+        let memory = CleanerMemoryPool()
+        #expect(memory.reserve(1 << 20, of: 8 << 20) == 1 << 20)
+        #expect(memory.reserve(1 << 20, of: .min) == nil)
     }
 }

@@ -10,13 +10,13 @@ import WireMessages
 
 @Suite("Connections when the request memory budget is exhausted")
 struct ClientConnectionTests {
-    private final class Line: Connection {
-        let loop: any Loop
+    private final class FakeConnection: Connection {
+        let loop: any EventLoop
         let peer = "10.0.0.7:4711"
         let unsentByteCount = 0
         private(set) var isReading = true
-        init(_ loop: any Loop) { self.loop = loop }
-        func send(_ pieces: [OutgoingPiece]) {}
+        init(_ loop: any EventLoop) { self.loop = loop }
+        func send(_ pieces: [OutgoingChunk]) {}
         func setReading(_ isReading: Bool) { self.isReading = isReading }
         func close(discarding: Bool) {}
     }
@@ -30,10 +30,10 @@ struct ClientConnectionTests {
         }
     }
 
-    private static let clientsQuestion = frame(ApiVersionsRequest(), 0)
-    private static let question = frame(PeerVersions.question, PeerVersions.newestQuestion)
-    private static let consumersFetch = frame(FetchRequest(), 12)
-    private static let followersFetch: SharedBytes = {
+    private static let clientApiVersions = frame(ApiVersionsRequest(), 0)
+    private static let nodeApiVersions = frame(PeerAPIVersions.apiVersionsRequest, PeerAPIVersions.latestRequestVersion)
+    private static let consumerFetch = frame(FetchRequest(), 12)
+    private static let followerFetch: SharedBytes = {
         var fetch = FetchRequest()
         fetch.replicaID = 2
         return frame(fetch, 12)
@@ -44,63 +44,63 @@ struct ClientConnectionTests {
     private func isRead(after frames: [SharedBytes], _ rules: Authorizer? = nil) throws -> Bool {
         let loop = ManualLoop()
         let node = try Node(on: loop)
-        node.requestBudget.take(node.requestBudget.limit)
+        node.requestBudget.acquire(node.requestBudget.limit)
         let shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: []))
         shard.authorizer = rules
-        let server = RequestServer(
+        let server = RequestDispatcher(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
-            table: .served)
-        let line = Line(loop)
-        let connection = ClientConnection(server: server, connection: line)
-        for frame in frames where line.isReading { connection.received([frame], on: line) }
-        return line.isReading
+            table: .supported)
+        let transport = FakeConnection(loop)
+        let connection = ClientConnection(server: server, connection: transport)
+        for frame in frames where transport.isReading { connection.received([frame], on: transport) }
+        return transport.isReading
     }
 
     @Test(
         arguments: [
-            followersFetch, frame(AddPartitionsToTxnRequest(), 5),
+            followerFetch, frame(AddPartitionsToTxnRequest(), 5),
             frame(WriteTxnMarkersRequest(), 1),
         ])
     func `an inter-broker connection is still read when request memory is exhausted`(
         request: SharedBytes
     ) throws {
-        #expect(try isRead(after: [Self.question, request, Self.consumersFetch]))
+        #expect(try isRead(after: [Self.nodeApiVersions, request, Self.consumerFetch]))
     }
 
     @Test func `a client connection is not read when request memory is exhausted`() throws {
-        #expect(try !isRead(after: [Self.clientsQuestion]))
-        #expect(try isRead(after: [Self.question, Self.question]))
-        #expect(try !isRead(after: [Self.question, Self.consumersFetch]))
-        #expect(try !isRead(after: [Self.consumersFetch]))
+        #expect(try !isRead(after: [Self.clientApiVersions]))
+        #expect(try isRead(after: [Self.nodeApiVersions, Self.nodeApiVersions]))
+        #expect(try !isRead(after: [Self.nodeApiVersions, Self.consumerFetch]))
+        #expect(try !isRead(after: [Self.consumerFetch]))
     }
 
     @Test func `a connection without ClusterAction is not read when request memory is exhausted`()
         throws
     {
-        let rule = AccessRule(
-            .deny, "User:ANONYMOUS", .clusterAction, on: .cluster, AccessResourceKind.clusterName)
+        let rule = AclBinding(
+            .deny, "User:ANONYMOUS", .clusterAction, on: .cluster, AclResourceType.clusterName)
         #expect(
             try !isRead(
-                after: [Self.question, Self.followersFetch],
-                Authorizer(.init(superUsers: [], allowsWhatNoRuleNames: true), [rule])))
+                after: [Self.nodeApiVersions, Self.followerFetch],
+                Authorizer(.init(superUsers: [], allowsEveryoneIfNoAclFound: true), [rule])))
     }
 }
 
 @Suite("Connection backpressure")
-struct BusyConnectionTests {
-    private final class Line: Connection {
-        let loop: any Loop
+struct ConnectionBackpressureTests {
+    private final class FakeConnection: Connection {
+        let loop: any EventLoop
         let peer = "10.0.0.7:4711"
         var unsentByteCount = 0
         /// The number of bytes that each response adds to `unsentByteCount`.
         var unsentEach = 0
         private(set) var isReading = true
         private(set) var isClosed = false
-        private(set) var answerCount = 0
-        init(_ loop: any Loop) { self.loop = loop }
-        func send(_ pieces: [OutgoingPiece]) {
-            answerCount += 1
+        private(set) var responseCount = 0
+        init(_ loop: any EventLoop) { self.loop = loop }
+        func send(_ pieces: [OutgoingChunk]) {
+            responseCount += 1
             unsentByteCount += unsentEach
         }
         func setReading(_ isReading: Bool) { self.isReading = isReading }
@@ -109,49 +109,49 @@ struct BusyConnectionTests {
 
     private let loop = ManualLoop()
     private let node: Node
-    private let server: RequestServer
+    private let server: RequestDispatcher
 
     init() throws {
         node = try Node(on: loop)
         let shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: []))
-        server = RequestServer(
+        server = RequestDispatcher(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
-            table: .served)
+            table: .supported)
     }
 
-    private func connect() -> (Line, ClientConnection) {
-        let line = Line(loop)
-        return (line, ClientConnection(server: server, connection: line))
+    private func connect() -> (FakeConnection, ClientConnection) {
+        let transport = FakeConnection(loop)
+        return (transport, ClientConnection(server: server, connection: transport))
     }
 
     @Test func `request processing pauses while too many response bytes are unsent`() throws {
-        let (line, connection) = connect()
-        line.unsentEach = ClientConnection.unsentMax / 2
-        let question = try encodeRequest(
+        let (transport, connection) = connect()
+        transport.unsentEach = ClientConnection.unsentMax / 2
+        let request = try encodeRequest(
             ApiVersionsRequest(), version: 0, correlationID: 1, clientID: "test"
         ).suffix(from: 4)
-        connection.received(Array(repeating: question, count: 10), on: line)
-        #expect(line.answerCount == 2)
-        #expect(!line.isReading)
-        line.unsentByteCount = 0
-        connection.drained(line)
-        #expect(line.answerCount == 4)
-        (line.unsentEach, line.unsentByteCount) = (0, 0)
-        connection.drained(line)
-        #expect(line.answerCount == 10)
-        #expect(line.isReading)
+        connection.received(Array(repeating: request, count: 10), on: transport)
+        #expect(transport.responseCount == 2)
+        #expect(!transport.isReading)
+        transport.unsentByteCount = 0
+        connection.drained(transport)
+        #expect(transport.responseCount == 4)
+        (transport.unsentEach, transport.unsentByteCount) = (0, 0)
+        connection.drained(transport)
+        #expect(transport.responseCount == 10)
+        #expect(transport.isReading)
     }
 
     /// Without this limit, a few unauthenticated clients that never finish their frames could exhaust the node's
     /// memory.
     @Test func `a large frame is not read while other partial frames use up the memory budget`() {
-        let budget = node.arrivalBudget
+        let budget = node.partialFrameBudget
         let (first, holder) = connect()
-        holder.began(frameOf: budget.limit, on: first)
+        holder.frameStarted(frameOf: budget.limit, on: first)
         #expect(first.isReading)
         let (second, waiter) = connect()
-        waiter.began(frameOf: 100_000, on: second)
+        waiter.frameStarted(frameOf: 100_000, on: second)
         #expect(!second.isReading)
         holder.received([], on: first)
         #expect(second.isReading)
@@ -162,12 +162,12 @@ struct BusyConnectionTests {
 
     @Test func `a connection is closed if its partial frame blocks other connections too long`() {
         let (first, holder) = connect()
-        holder.began(frameOf: node.arrivalBudget.limit, on: first)
+        holder.frameStarted(frameOf: node.partialFrameBudget.limit, on: first)
         let (second, waiter) = connect()
-        waiter.began(frameOf: 100_000, on: second)
-        loop.pass(Arrival.patience - .seconds(1))
+        waiter.frameStarted(frameOf: 100_000, on: second)
+        loop.advance(PartialFrame.timeout - .seconds(1))
         #expect(!first.isClosed)
-        loop.pass(.seconds(10))
+        loop.advance(.seconds(10))
         #expect(first.isClosed)
         holder.closed(first, .closedLocally)
         #expect(second.isReading)
@@ -175,26 +175,26 @@ struct BusyConnectionTests {
     }
 
     @Test func `a node's software name exempts only small frames from the memory budget`() {
-        let (line, connection) = connect()
-        connection.identity.software = ClientSoftware(name: PeerVersions.softwareName, version: "1")
-        connection.began(frameOf: Arrival.unprovenMax, on: line)
-        #expect(node.arrivalBudget.used == 0)
-        connection.received([], on: line)
-        connection.began(frameOf: Arrival.unprovenMax + 1, on: line)
-        #expect(node.arrivalBudget.used == Arrival.unprovenMax + 1)
+        let (transport, connection) = connect()
+        connection.identity.software = ClientSoftware(name: PeerAPIVersions.softwareName, version: "1")
+        connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax, on: transport)
+        #expect(node.partialFrameBudget.used == 0)
+        connection.received([], on: transport)
+        connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax + 1, on: transport)
+        #expect(node.partialFrameBudget.used == PartialFrame.unverifiedPeerBytesMax + 1)
     }
 
     @Test func `a controller listener charges only large frames to its memory budget`() {
-        let controller = RequestServer(
+        let controller = RequestDispatcher(
             listener: ListenerContext(name: "CONTROLLER", kind: .controller), shard: server.shard,
-            table: .served)
-        let line = Line(loop)
-        let connection = ClientConnection(server: controller, connection: line)
-        connection.began(frameOf: Arrival.unprovenMax, on: line)
-        #expect(node.controllerArrivalBudget.used == 0)
-        connection.received([], on: line)
-        connection.began(frameOf: Arrival.unprovenMax + 1, on: line)
-        #expect(node.controllerArrivalBudget.used == Arrival.unprovenMax + 1)
-        #expect(node.arrivalBudget.used == 0)
+            table: .supported)
+        let transport = FakeConnection(loop)
+        let connection = ClientConnection(server: controller, connection: transport)
+        connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax, on: transport)
+        #expect(node.controllerPartialFrameBudget.used == 0)
+        connection.received([], on: transport)
+        connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax + 1, on: transport)
+        #expect(node.controllerPartialFrameBudget.used == PartialFrame.unverifiedPeerBytesMax + 1)
+        #expect(node.partialFrameBudget.used == 0)
     }
 }

@@ -16,7 +16,7 @@ struct ClosingLogsTests {
     private let disk: MemoryFileSystem
     private let flusher: VirtualFlusher
     private let directory: LogDirectory
-    private let upkeep: Upkeep
+    private let maintenance: LogMaintenanceScheduler
 
     /// Creates a broker with `count` logs, each holding one record that is not synced.
     init() throws {
@@ -38,17 +38,17 @@ struct ClosingLogsTests {
                 name, topicID: key.topicID, in: handle.path(of: name), on: disk, now: 0)
             var batch = try RecordBatchView(try VirtualReplica.batch(of: 1, from: 0))
             _ = try log.append(&batch, epoch: 0, now: 0)
-            shard.adopt(FoundLog(key: key, log: log, directory: handle, highWatermark: 0))
+            shard.adopt(LoadedLog(key: key, log: log, directory: handle, highWatermark: 0))
         }
-        upkeep = Upkeep(
+        maintenance = LogMaintenanceScheduler(
             node: node, shards: [LoopBound(shard, on: loop)],
-            directories: [OpenDirectory(directory: directory, handle: handle)])
-        upkeep.start()
+            directories: [LockedLogDirectory(directory: directory, handle: handle)])
+        maintenance.start()
     }
 
     private func stop() {
         let isDone = Atomic(false)
-        upkeep.closeLogs(epoch: 5) { isDone.store(true, ordering: .relaxed) }
+        maintenance.closeLogs(epoch: 5) { isDone.store(true, ordering: .relaxed) }
         loop.run(.seconds(1))
         let hasEnded = isDone.load(ordering: .relaxed)
         #expect(hasEnded)
@@ -57,7 +57,7 @@ struct ClosingLogsTests {
     /// Syncing thousands of logs one at a time would exceed the time that a process is given to shut down.
     @Test func `a clean shutdown syncs all logs through the flusher, not on the event loop`() {
         let alone = Atomic(0)
-        disk.whenSyncing = { [flusher] in
+        disk.onSync = { [flusher] in
             if !flusher.isWorking { alone.add(1, ordering: .relaxed) }
         }
         stop()
@@ -73,9 +73,9 @@ struct ClosingLogsTests {
         #expect(contents.logs.count == Int(Self.count))
         for (name, path) in contents.logs {
             let log = try PartitionLog.open(
-                name, topicID: nil, in: path, history: contents.history(of: name), on: disk, now: 0)
+                name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk, now: 0)
             #expect(log.logEndOffset == 1)
-            #expect(log.opening == LogOpening())
+            #expect(log.recoveryReport == LogRecoveryReport())
         }
     }
 

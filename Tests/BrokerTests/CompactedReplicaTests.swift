@@ -57,11 +57,11 @@ private struct CompactedReplica {
         }
         log.recoveryPointWritten(log.recoveryPoint)
         shard.adopt(
-            FoundLog(
+            LoadedLog(
                 key: key, log: log, directory: directories[0], highWatermark: log.logEndOffset))
         partition = try #require(shard.partitions[key])
         partition.apply(
-            AssignedState(
+            ReplicaAssignmentState(
                 leader: 1, leaderEpoch: 0, partitionEpoch: 1, replicas: [1], inSyncReplicas: [1]))
         loop.run(.seconds(1))
     }
@@ -99,7 +99,7 @@ private struct CompactedReplica {
     }
 
     func metrics() -> String {
-        Exposition.render(shard.node.metrics.snapshot(at: loop.now)).utf8 ?? ""
+        PrometheusEncoder.render(shard.node.metrics.snapshot(at: loop.now)).utf8 ?? ""
     }
 }
 
@@ -168,18 +168,18 @@ struct CompactedReplicaTests {
     {
         let replica = try CompactedReplica()
         let name = "uncleanable_partitions_count{logDirectory=\"/data\"}"
-        let whole = try #require(replica.disk.contents(CompactedReplica.path))
-        var damaged = whole
-        damaged[300_000] ^= 4
-        replica.disk.write(damaged, to: CompactedReplica.path)
+        let intact = try #require(replica.disk.contents(CompactedReplica.path))
+        var corrupted = intact
+        corrupted[300_000] ^= 4
+        replica.disk.write(corrupted, to: CompactedReplica.path)
         replica.shard.startCleaning()
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo == .zero)
         #expect(replica.metrics().contains("\(name) 1\n"))
         // No other replica exists to repair the corrupt range from.
-        #expect(replica.partition.holes.map(\.isLeft) == [true])
-        replica.disk.write(whole, to: CompactedReplica.path)
-        replica.shard.damageEnded(in: replica.partition.key)
+        #expect(replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
+        replica.disk.write(intact, to: CompactedReplica.path)
+        replica.shard.corruptionRepaired(in: replica.partition.key)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo > .zero)
         #expect(replica.metrics().contains("\(name) 0\n"))
@@ -189,20 +189,20 @@ struct CompactedReplicaTests {
 @Suite("Log cleaner memory")
 struct CleaningMemoryTests {
     @Test func `concurrent compactions share the cleaner memory according to their needs`() {
-        let (memory, mebibyte) = (CleaningMemory(), 1 << 20)
-        #expect(memory.take(1000, of: 16 * mebibyte) == 1000)
-        memory.giveBack(1000)
-        #expect(memory.take(100 * mebibyte, of: 16 * mebibyte) == 8 * mebibyte)
-        #expect(memory.take(100 * mebibyte, of: 16 * mebibyte) == 4 * mebibyte)
-        #expect(memory.take(3 * mebibyte, of: 16 * mebibyte) == 2 * mebibyte)
-        #expect(memory.take(3 * mebibyte, of: 16 * mebibyte) == mebibyte)
-        #expect(memory.take(3 * mebibyte, of: 16 * mebibyte) == mebibyte)
-        #expect(memory.take(3 * mebibyte, of: 16 * mebibyte) == nil)
-        memory.giveBack(8 * mebibyte)
-        #expect(memory.take(3 * mebibyte, of: 16 * mebibyte) == 3 * mebibyte)
+        let (memory, mebibyte) = (CleanerMemoryPool(), 1 << 20)
+        #expect(memory.reserve(1000, of: 16 * mebibyte) == 1000)
+        memory.release(1000)
+        #expect(memory.reserve(100 * mebibyte, of: 16 * mebibyte) == 8 * mebibyte)
+        #expect(memory.reserve(100 * mebibyte, of: 16 * mebibyte) == 4 * mebibyte)
+        #expect(memory.reserve(3 * mebibyte, of: 16 * mebibyte) == 2 * mebibyte)
+        #expect(memory.reserve(3 * mebibyte, of: 16 * mebibyte) == mebibyte)
+        #expect(memory.reserve(3 * mebibyte, of: 16 * mebibyte) == mebibyte)
+        #expect(memory.reserve(3 * mebibyte, of: 16 * mebibyte) == nil)
+        memory.release(8 * mebibyte)
+        #expect(memory.reserve(3 * mebibyte, of: 16 * mebibyte) == 3 * mebibyte)
     }
 
     @Test func `one compaction can start however small the cleaner memory limit is`() {
-        #expect(CleaningMemory().take(1 << 20, of: 1000) == 1000)
+        #expect(CleanerMemoryPool().reserve(1 << 20, of: 1000) == 1000)
     }
 }

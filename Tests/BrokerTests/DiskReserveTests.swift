@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Disk space reserve for the metadata log")
 struct DiskReserveTests {
-    private final class Calls: @unchecked Sendable {
+    private final class CallCounter: @unchecked Sendable {
         // SAFETY: each test runs on a single thread.
         var count = 0
     }
@@ -17,7 +17,7 @@ struct DiskReserveTests {
         FileError(.noSpace, operation: "write", path: "/data", reason: "full"))
 
     private func make(
-        _ system: MemoryFileSystem, _ calls: Calls = Calls()
+        _ system: MemoryFileSystem, _ calls: CallCounter = CallCounter()
     ) throws -> DiskReserve {
         try system.createDirectory("/data", withParents: true)
         return try DiskReserve(in: "/data", on: system) { calls.count += 1 }
@@ -27,11 +27,11 @@ struct DiskReserveTests {
         throws
     {
         let system = MemoryFileSystem()
-        let calls = Calls()
+        let calls = CallCounter()
         let reserve = try make(system, calls)
-        try reserve.take()
+        try reserve.allocate()
         var attempts = 0
-        let written = try reserve.backing { () throws(LogError) -> Bool in
+        let written = try reserve.withFallback { () throws(LogError) -> Bool in
             attempts += 1
             guard attempts > 1 else { throw full }
             #expect(calls.count == 1)
@@ -41,16 +41,16 @@ struct DiskReserveTests {
         #expect(written)
         #expect(attempts == 2)
         #expect(throws: full) {
-            try reserve.backing { () throws(LogError) in throw full }
+            try reserve.withFallback { () throws(LogError) in throw full }
         }
         #expect(calls.count == 1)
     }
 
     @Test func `errors other than a full disk do not release the disk reserve`() throws {
         let reserve = try make(MemoryFileSystem())
-        try reserve.take()
+        try reserve.allocate()
         #expect(throws: LogError.closed) {
-            try reserve.backing { () throws(LogError) in throw .closed }
+            try reserve.withFallback { () throws(LogError) in throw .closed }
         }
         #expect(reserve.isHeld)
     }
@@ -61,7 +61,7 @@ struct DiskReserveTests {
         system.free = 64 << 20
         let first = try make(system)
         #expect(first.size == 4 << 20)
-        try first.take()
+        try first.allocate()
         system.free = 0
         #expect(try make(system).size == 4 << 20)
         #expect(try DiskReserve.size(in: "/data", on: system) == 4 << 20)
@@ -71,19 +71,19 @@ struct DiskReserveTests {
         let system = MemoryFileSystem()
         system.free = 64 << 20
         let handle = LogDirectoryHandle(
-            id: DirectoryID(UUID(high: 1, low: 2)), path: "/data", flusher: NoFlusher(),
-            background: NoFlusher())
+            id: DirectoryID(UUID(high: 1, low: 2)), path: "/data", flusher: TrappingFlusher(),
+            background: TrappingFlusher())
         let reserve = try make(system)
         handle.reserve = reserve
-        try reserve.take()
-        #expect(handle.noteFull())
-        #expect(!handle.noteFull())
+        try reserve.allocate()
+        #expect(handle.markFull())
+        #expect(!handle.markFull())
         #expect(try reserve.release())
         system.free = 4 << 20
-        #expect(try !handle.lookForRoom(on: system))
+        #expect(try !handle.recheckFreeSpace(on: system))
         #expect(handle.isFull)
         system.free = 5 << 20
-        #expect(try handle.lookForRoom(on: system))
+        #expect(try handle.recheckFreeSpace(on: system))
         #expect(!handle.isFull)
         #expect(reserve.isHeld)
     }
@@ -98,15 +98,15 @@ struct DiskReserveTests {
         disk.volumes["/other"] = 2
         let directories = try ["/data", "/data2", "/other"].map { path in
             try disk.createDirectory(path, withParents: true)
-            return OpenDirectory(
+            return LockedLogDirectory(
                 directory: try LogDirectory(path, on: disk),
                 handle: LogDirectoryHandle(
-                    id: DirectoryID(UUID(high: 1, low: 2)), path: path, flusher: NoFlusher(),
-                    background: NoFlusher()))
+                    id: DirectoryID(UUID(high: 1, low: 2)), path: path, flusher: TrappingFlusher(),
+                    background: TrappingFlusher()))
         }
         let handles = directories.map(\.handle)
         let storage = try NodeStorage.open(
-            CheckedStorage(
+            ValidatedLogDirectories(
                 clusterID: "test", directories: directories, handles: handles,
                 configuration: node.configuration), world: node.world, log: node.log)
         #expect(handles.map(\.isFull) == [false, false, false])

@@ -18,7 +18,7 @@ import WireMessages
 struct FailoverHandlingTests {
     /// A client's connection to the broker.
     private final class TestClient: Connection {
-        let loop: any Loop
+        let loop: any EventLoop
         let peer = "10.0.0.7:4711"
         let unsentByteCount = 0
         private(set) var isClosed = false
@@ -29,12 +29,12 @@ struct FailoverHandlingTests {
             loop = shard.loop
             let listener = ListenerContext(name: "PLAINTEXT", kind: .broker)
             connection = ClientConnection(
-                server: RequestServer(listener: listener, shard: shard, table: .served),
+                server: RequestDispatcher(listener: listener, shard: shard, table: .supported),
                 connection: self)
             connection?.identity.software = ClientSoftware(name: software, version: "1")
         }
 
-        func send(_ pieces: [OutgoingPiece]) {
+        func send(_ pieces: [OutgoingChunk]) {
             for case .bytes(let bytes) in pieces { received += bytes.array }
         }
         func setReading(_ isReading: Bool) {}
@@ -110,8 +110,8 @@ struct FailoverHandlingTests {
         let replica = try VirtualReplica(0)
         (loop, shard) = (replica.loop, replica.shard)
         try apply([Self.registration(of: 1), Self.registration(of: 2)])
-        try shard.hear(of: "local", local, isr: [1, 2])
-        try shard.hear(of: "remote", remote, isr: [2, 1])
+        try shard.applyTopic(named: "local", local, isr: [1, 2])
+        try shard.applyTopic(named: "remote", remote, isr: [2, 1])
     }
 
     private static func registration(of id: Int32, isFenced: Bool = false) -> MetadataRecord {
@@ -125,12 +125,12 @@ struct FailoverHandlingTests {
 
     private func apply(_ records: [MetadataRecord]) throws {
         var (next, delta) = (shard.image, MetadataDelta(from: shard.image))
-        for record in records { delta.note(try next.apply(record)) }
+        for record in records { delta.add(try next.apply(record)) }
         shard.apply(next, delta)
     }
 
     private func loseFollower(byDisconnect: Bool = false) {
-        var status = LeaderIsolation.Status()
+        var status = LeaderIsolationDetector.Status()
         if byDisconnect { status.disconnected = [2] } else { status.unreachable = [2] }
         shard.isolationChanged(to: status)
         loop.run(.milliseconds(10))
@@ -258,7 +258,7 @@ struct FailoverHandlingTests {
         try clients[3].fetch()
         shard.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
         try clients[3].requestMetadata(of: "local")
-        loop.run(ClientRefresher.idleTimeout * 2)
+        loop.run(ClientMetadataRefresher.idleTimeout * 2)
         #expect(clients.map(\.isClosed) == [true, false, false, false])
     }
 
@@ -271,18 +271,18 @@ struct FailoverHandlingTests {
         let clients = names.map { TestClient(of: shard, software: $0) }
         for client in clients { try client.fetch() }
         shard.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
-        loop.run(ClientRefresher.idleTimeout * 2)
+        loop.run(ClientMetadataRefresher.idleTimeout * 2)
         #expect(clients.map(\.isClosed) == [true, true, false, false, false])
     }
 
     @Test func `a forced refresh closes no connection if the setting is disabled`() throws {
         let replica = try VirtualReplica(0, ["failover.client.disconnect.enable=false"])
-        try replica.shard.hear(of: "local", local, isr: [1, 2])
+        try replica.shard.applyTopic(named: "local", local, isr: [1, 2])
         let client = TestClient(of: replica.shard)
         try client.fetch()
         replica.shard.clientRefresher.refreshClients(
             of: [local], movedFrom: 3, at: replica.loop.now)
-        replica.loop.run(ClientRefresher.idleTimeout * 2)
+        replica.loop.run(ClientMetadataRefresher.idleTimeout * 2)
         #expect(!client.isClosed)
     }
 }

@@ -24,8 +24,8 @@ struct FetchSessionTests {
         let it = session(0..<3)
         it.update(target(1, from: 5))
         #expect(it.targets.map(\.fetchOffset) == [0, 5, 0])
-        it.forget(target(0).key)
-        it.forget(target(7).key)
+        it.remove(target(0).key)
+        it.remove(target(7).key)
         #expect(Set(it.targets.map(\.key.partition)) == [1, 2])
         it.update(target(2, from: 8))
         #expect(it.targets.first { $0.key.partition == 2 }?.fetchOffset == 8)
@@ -33,61 +33,61 @@ struct FetchSessionTests {
 
     @Test func `a fetch session is empty after all its partitions are removed`() {
         let it = session(0..<2)
-        it.forget(target(0).key)
-        it.forget(target(1).key)
+        it.remove(target(0).key)
+        it.remove(target(1).key)
         #expect(it.targets.isEmpty && it.order().isEmpty)
     }
 
     @Test func `a fetch session rotates its order to start after the last served partition`() {
         let it = session(0..<3)
         #expect(it.order() == [0, 1, 2])
-        it.servedLast(0)
+        it.recordLastServed(0)
         #expect(it.order() == [1, 2, 0])
-        it.servedLast(2)
+        it.recordLastServed(2)
         #expect(it.order() == [0, 1, 2])
     }
 
     @Test func `a fetch session tracks the high watermark sent to fetchers that report theirs`() {
         let it = session(0..<1)
-        var asking = target(1, from: 9)
-        asking.knownHighWatermark = 3
-        it.update(asking)
-        var answer = FetchAnswer()
-        answer.highWatermark = 7
-        #expect(it.targets[1].lacks(answer.highWatermark))
-        _ = it.tell(answer, at: 0)
-        _ = it.tell(answer, at: 1)
+        var fetchTarget = target(1, from: 9)
+        fetchTarget.knownHighWatermark = 3
+        it.update(fetchTarget)
+        var result = FetchPartitionResult()
+        result.highWatermark = 7
+        #expect(it.targets[1].needsHighWatermark(result.highWatermark))
+        _ = it.recordSent(result, at: 0)
+        _ = it.recordSent(result, at: 1)
         #expect(it.targets.map(\.knownHighWatermark) == [Offset(.max), 7])
-        #expect(!it.targets[1].lacks(answer.highWatermark))
+        #expect(!it.targets[1].needsHighWatermark(result.highWatermark))
         // The fetcher reports the old high watermark again, because a response can cross with its next request.
-        it.update(asking)
-        answer.tellsHighWatermark = it.targets[1].lacks(answer.highWatermark)
-        #expect(it.tell(answer, at: 1) == true)
+        it.update(fetchTarget)
+        result.hasNewHighWatermark = it.targets[1].needsHighWatermark(result.highWatermark)
+        #expect(it.recordSent(result, at: 1) == true)
         // The fetcher has no use for a high watermark beyond its own log end offset.
-        asking.knownHighWatermark = 9
-        #expect(!asking.lacks(12))
-        #expect(!it.targets[0].lacks(12))
+        fetchTarget.knownHighWatermark = 9
+        #expect(!fetchTarget.needsHighWatermark(12))
+        #expect(!it.targets[0].needsHighWatermark(12))
     }
 
     @Test func `a preferred read replica is included in every incremental fetch response`() {
         let it = session(0..<1)
-        var answer = FetchAnswer()
-        answer.preferredReplica = 2
-        #expect(answer.isUrgent)
-        #expect(it.tell(answer, at: 0) == true)
-        #expect(it.tell(answer, at: 0) == true)
+        var result = FetchPartitionResult()
+        result.preferredReplica = 2
+        #expect(result.isUrgent)
+        #expect(it.recordSent(result, at: 0) == true)
+        #expect(it.recordSent(result, at: 0) == true)
     }
 
     @Test func `a fetch session omits an unchanged partition, except after an error`() {
         let it = session(0..<1)
-        var answer = FetchAnswer()
-        answer.highWatermark = 4
-        #expect(it.tell(answer, at: 0) == true)
-        #expect(it.tell(answer, at: 0) == false)
-        #expect(it.tell(.failure(.notLeaderOrFollower), at: 0) == true)
-        #expect(it.tell(answer, at: 0) == true)
-        answer.records = [.bytes([1])]
-        #expect(it.tell(answer, at: 0) == true)
+        var result = FetchPartitionResult()
+        result.highWatermark = 4
+        #expect(it.recordSent(result, at: 0) == true)
+        #expect(it.recordSent(result, at: 0) == false)
+        #expect(it.recordSent(.failure(.notLeaderOrFollower), at: 0) == true)
+        #expect(it.recordSent(result, at: 0) == true)
+        result.records = [.bytes([1])]
+        #expect(it.recordSent(result, at: 0) == true)
     }
 
     @Test func `the fetch session epoch starts at 1 and increments`() {

@@ -11,16 +11,16 @@ import Testing
 @Suite("Group commit")
 struct GroupCommitTests {
     /// A flusher whose syncs complete when the test calls `end`.
-    private final class HeldFlusher: Flusher {
+    private final class ManualFlusher: Flusher {
         let busySince: Instant? = nil
         private let requests = Mutex<[(paths: [String], end: @Sendable (FileError?) -> Void)]>([])
 
-        var asked: [[String]] { requests.withLock { $0.map(\.paths) } }
+        var pendingSyncs: [[String]] { requests.withLock { $0.map(\.paths) } }
 
         func end(_ index: Int) { requests.withLock { $0.remove(at: index) }.end(nil) }
 
         func sync(
-            _ files: [any File], paths: [SyncPath], on loop: any Loop,
+            _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
             completion: @escaping @Sendable (FileError?) -> Void
         ) {
             let names = files.map { String($0.path.split(separator: "/")[1]) }
@@ -31,7 +31,7 @@ struct GroupCommitTests {
     }
 
     private let replica: VirtualReplica
-    private let flusher = HeldFlusher()
+    private let flusher = ManualFlusher()
     private let partitions: [Partition]
 
     init() throws {
@@ -48,7 +48,7 @@ struct GroupCommitTests {
             try VirtualReplica.append(0, to: log)
             try log.flush()
             replica.shard.adopt(
-                FoundLog(key: key, log: log, directory: directory, highWatermark: 1))
+                LoadedLog(key: key, log: log, directory: directory, highWatermark: 1))
             return try #require(replica.shard.partitions[key])
         }
     }
@@ -64,29 +64,29 @@ struct GroupCommitTests {
 
     @Test func `all writes of one event loop iteration share one sync request`() throws {
         try write(0, 1, 0)
-        #expect(flusher.asked == [["orders-1", "orders-2"]])
+        #expect(flusher.pendingSyncs == [["orders-1", "orders-2"]])
         flusher.end(0)
         try write()
-        #expect(flusher.asked.isEmpty && partitions.map(\.log.durableOffset) == [3, 2])
+        #expect(flusher.pendingSyncs.isEmpty && partitions.map(\.log.durableOffset) == [3, 2])
     }
 
     @Test func `a partition does not wait for the sync of another partition`() throws {
         try write(0)
         try write(1)
-        try #require(flusher.asked == [["orders-1"], ["orders-2"]])
+        try #require(flusher.pendingSyncs == [["orders-1"], ["orders-2"]])
         flusher.end(1)
         #expect(partitions.map(\.log.durableOffset) == [1, 2])
     }
 
     @Test func `all writes that arrive during a sync share one follow-up sync`() throws {
         for _ in 0..<5 { try write(0) }
-        #expect(flusher.asked.count == 1)
+        #expect(flusher.pendingSyncs.count == 1)
         flusher.end(0)
         #expect(partitions[0].log.durableOffset == 2)
         try write()
-        try #require(flusher.asked.count == 1)
+        try #require(flusher.pendingSyncs.count == 1)
         flusher.end(0)
         try write()
-        #expect(flusher.asked.isEmpty && partitions[0].log.durableOffset == 6)
+        #expect(flusher.pendingSyncs.isEmpty && partitions[0].log.durableOffset == 6)
     }
 }

@@ -7,29 +7,29 @@ import WireMessages
 
 @Suite("Configuration of auto-created topics")
 struct InternalTopicsTests {
-    private func made(_ name: Identifier, _ lines: [String: String] = [:]) -> [String: String] {
+    private func createdConfig(_ name: Identifier, _ lines: [String: String] = [:]) -> [String: String] {
         let request = InternalTopics.request(to: name, BrokerSettings(fromFile: lines))
-        var facts = ["partitions": "\(request.numPartitions)"]
-        facts["replicas"] = "\(request.replicationFactor)"
-        for config in request.configs { facts[config.name] = config.value }
-        return facts
+        var values = ["partitions": "\(request.numPartitions)"]
+        values["replicas"] = "\(request.replicationFactor)"
+        for config in request.configs { values[config.name] = config.value }
+        return values
     }
 
     @Test func `an internal topic is created with the configuration that its coordinator needs`() {
         #expect(
-            made("__consumer_offsets") == [
+            createdConfig("__consumer_offsets") == [
                 "partitions": "50", "replicas": "3", "cleanup.policy": "compact",
                 "compression.type": "producer", "segment.bytes": "104857600",
             ])
         #expect(
-            made("__transaction_state", ["transaction.state.log.min.isr": "1"]) == [
+            createdConfig("__transaction_state", ["transaction.state.log.min.isr": "1"]) == [
                 "partitions": "50", "replicas": "3", "cleanup.policy": "compact",
                 "compression.type": "uncompressed", "segment.bytes": "104857600",
                 "min.insync.replicas": "1", "unclean.leader.election.enable": "false",
             ])
         let lines = ["share.coordinator.state.topic.num.partitions": "4"]
         #expect(
-            made("__share_group_state", lines) == [
+            createdConfig("__share_group_state", lines) == [
                 "partitions": "4", "replicas": "3", "cleanup.policy": "delete",
                 "compression.type": "producer", "segment.bytes": "104857600",
                 "min.insync.replicas": "2", "retention.ms": "-1", "retention.bytes": "-1",
@@ -37,11 +37,11 @@ struct InternalTopicsTests {
     }
 
     @Test func `an ordinary auto-created topic uses the controller's defaults`() {
-        #expect(made("orders") == ["partitions": "-1", "replicas": "-1"])
+        #expect(createdConfig("orders") == ["partitions": "-1", "replicas": "-1"])
     }
 
     @Test func `an auto-created topic uses the defaults in the broker's own file`() {
         let lines = ["num.partitions": "4", "default.replication.factor": "2"]
-        #expect(made("orders", lines) == ["partitions": "4", "replicas": "2"])
+        #expect(createdConfig("orders", lines) == ["partitions": "4", "replicas": "2"])
     }
 }

@@ -10,13 +10,13 @@ import Testing
 
 @Suite("Batches with a large uncompressed size")
 struct LargeBatchTests {
-    private final class Answers {
+    private final class ProduceResults {
         var offsets: [String: Offset] = [:]
         var errors: [String: ErrorCode] = [:]
     }
 
     private let replica: VirtualReplica
-    private let answers = Answers()
+    private let results = ProduceResults()
 
     init() throws { replica = try VirtualReplica(0) }
 
@@ -31,32 +31,32 @@ struct LargeBatchTests {
     }
 
     private func produce(_ name: String, _ records: SharedBytes) {
-        let answers = answers
+        let results = results
         let operation = ProduceOperation(partCount: 1) { outcomes in
-            answers.offsets[name] = outcomes[0].baseOffset
-            answers.errors[name] = outcomes[0].error
+            results.offsets[name] = outcomes[0].baseOffset
+            results.errors[name] = outcomes[0].error
         }
         replica.shard.produce(
-            ProduceBatch(
-                parts: [ProducePart(index: 0, key: replica.partition.key, records: records)],
+            ShardProduceRequest(
+                parts: [PartitionProduceRequest(index: 0, key: replica.partition.key, records: records)],
                 acknowledgement: .none, version: 9, deadline: replica.loop.now + .seconds(30),
                 operation: LoopBound(operation, on: replica.loop)))
     }
 
     @Test func `a large batch is validated off the event loop and keeps its append order`() throws {
-        let large = LargeBatches.unpackedMin * 2
+        let large = OffloadedValidationQueue.inlineDecompressedBytesMax * 2
         produce("small", try batch(of: 10))
         produce("large", try batch(of: large))
         produce("behind", try batch(of: 10))
         produce("larger", try batch(of: large * 2))
         produce("last", try batch(of: 10))
-        #expect(answers.offsets == ["small": 0])
+        #expect(results.offsets == ["small": 0])
         replica.loop.run(.seconds(1))
-        #expect(answers.offsets == ["small": 0, "large": 1, "behind": 2, "larger": 3, "last": 4])
+        #expect(results.offsets == ["small": 0, "large": 1, "behind": 2, "larger": 3, "last": 4])
     }
 
     @Test func `an invalid large batch is rejected without affecting the next batch`() throws {
-        var bytes = try batch(of: LargeBatches.unpackedMin * 2).array
+        var bytes = try batch(of: OffloadedValidationQueue.inlineDecompressedBytesMax * 2).array
         // The CRC covers the record count, so the test recomputes it to imitate a producer that miscounts.
         bytes[60] = 2
         bytes[26] = 1
@@ -68,7 +68,7 @@ struct LargeBatchTests {
         produce("wrong", SharedBytes(bytes))
         produce("behind", try batch(of: 10))
         replica.loop.run(.seconds(1))
-        #expect(answers.errors == ["wrong": .invalidRecord, "behind": .none])
-        #expect(answers.offsets["behind"] == 0)
+        #expect(results.errors == ["wrong": .invalidRecord, "behind": .none])
+        #expect(results.offsets["behind"] == 0)
     }
 }

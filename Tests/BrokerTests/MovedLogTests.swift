@@ -9,7 +9,7 @@ import Testing
 
 /// The source log has six records in leader epoch 0.
 @Suite("Resuming a future replica after a restart")
-struct ResumedCopyTests {
+struct FutureReplicaResumeTests {
     /// Returns the log end offset of a future replica that holds `offsets`, after the move resumes.
     private func resumedEnd(of offsets: Range<Int64>, epoch: LeaderEpoch = 0) throws -> Offset? {
         let replica = try VirtualReplica(6)

@@ -9,14 +9,14 @@ import WireMessages
 
 @Suite("Throttled connections")
 struct MutedConnectionTests {
-    private final class Line: Connection {
-        let loop: any Loop
+    private final class FakeConnection: Connection {
+        let loop: any EventLoop
         let peer = "10.0.0.7:4711"
         let unsentByteCount = 0
         private(set) var isReading = true
-        private(set) var answerCount = 0
-        init(_ loop: any Loop) { self.loop = loop }
-        func send(_ pieces: [OutgoingPiece]) { answerCount += 1 }
+        private(set) var responseCount = 0
+        init(_ loop: any EventLoop) { self.loop = loop }
+        func send(_ pieces: [OutgoingChunk]) { responseCount += 1 }
         func setReading(_ isReading: Bool) { self.isReading = isReading }
         func close(discarding: Bool) {}
     }
@@ -28,24 +28,24 @@ struct MutedConnectionTests {
         let shard = Shard(
             index: 0, loop: loop, node: try Node(on: loop),
             storage: BrokerStorage(directories: []))
-        let server = RequestServer(
+        let server = RequestDispatcher(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
-            table: .served)
-        let line = Line(loop)
-        let connection = ClientConnection(server: server, connection: line)
-        let question = try encodeRequest(
+            table: .supported)
+        let transport = FakeConnection(loop)
+        let connection = ClientConnection(server: server, connection: transport)
+        let request = try encodeRequest(
             ApiVersionsRequest(), version: 0, correlationID: 1, clientID: "test"
         ).suffix(from: 4)
 
-        connection.received([question], on: line)
-        #expect(line.answerCount == 1)
+        connection.received([request], on: transport)
+        #expect(transport.responseCount == 1)
         connection.mute(for: .seconds(2))
-        connection.received([question, question], on: line)
-        loop.pass(.milliseconds(1_999))
-        #expect(line.answerCount == 1)
-        #expect(!line.isReading)
-        loop.pass(.milliseconds(1))
-        #expect(line.answerCount == 3)
-        #expect(line.isReading)
+        connection.received([request, request], on: transport)
+        loop.advance(.milliseconds(1_999))
+        #expect(transport.responseCount == 1)
+        #expect(!transport.isReading)
+        loop.advance(.milliseconds(1))
+        #expect(transport.responseCount == 3)
+        #expect(transport.isReading)
     }
 }

@@ -13,18 +13,18 @@ struct PeerConnectionTests {
     /// A fake peer that advertises the configured API versions and records the requests that it receives.
     private final class Server {
         var offered: [(ApiKey, ClosedRange<Int16>)]
-        var questionMax: Int16 = 4
+        var apiVersionsMax: Int16 = 4
         var identity: NodeIdentity?
-        private(set) var asked: [String] = []
+        private(set) var receivedRequests: [String] = []
 
         init(_ offered: [(ApiKey, ClosedRange<Int16>)]) { self.offered = offered }
 
-        func answer(_ frame: SharedBytes, _ reply: (SharedBytes) -> Void) {
+        func handle(_ frame: SharedBytes, _ reply: (SharedBytes) -> Void) {
             do {
                 var reader = ByteReader(frame)
                 let header = try RequestHeader(request: &reader)
                 let version = header.requestApiVersion
-                asked.append("\(header.apiKey) v\(version)")
+                receivedRequests.append("\(header.apiKey) v\(version)")
                 if header.apiKey == .apiVersions {
                     reply(try versions(version, header.correlationID))
                 } else {
@@ -38,15 +38,15 @@ struct PeerConnectionTests {
 
         private func versions(_ version: Int16, _ correlationID: Int32) throws -> SharedBytes {
             var response = ApiVersionsResponse()
-            response.apiKeys = (offered + [(.apiVersions, 0...questionMax)]).map { key, range in
-                var shown = ApiVersionsResponse.ApiVersion()
-                shown.apiKey = key.rawValue
-                shown.minVersion = range.lowerBound
-                shown.maxVersion = range.upperBound
-                return shown
+            response.apiKeys = (offered + [(.apiVersions, 0...apiVersionsMax)]).map { key, range in
+                var entry = ApiVersionsResponse.ApiVersion()
+                entry.apiKey = key.rawValue
+                entry.minVersion = range.lowerBound
+                entry.maxVersion = range.upperBound
+                return entry
             }
             response.unknownTaggedFields = identity.map { [$0.field] } ?? []
-            guard version <= questionMax else {
+            guard version <= apiVersionsMax else {
                 response.errorCode = .unsupportedVersion
                 return try encodeResponse(response, version: 0, correlationID: correlationID)
             }
@@ -63,13 +63,13 @@ struct PeerConnectionTests {
         network = VirtualNetwork(loop)
         let server = Server([(.allocateProducerIds, 0...0), (.fetch, 4...18)])
         self.server = server
-        network.servers[9092] = { frame, reply in server.answer(frame, reply) }
+        network.servers[9092] = { frame, reply in server.handle(frame, reply) }
         connection = PeerConnection(
             host: "localhost", port: 9092, clientID: "test", loop: loop, transport: network,
             security: PeerSecurity(clusterID: "ours").expecting(BrokerID(2)))
     }
 
-    private func ask<Request: RequestMessage>(
+    private func send<Request: RequestMessage>(
         _ request: Request, _ versions: ClosedRange<Int16>
     ) -> PeerError? {
         var outcome: Result<Request.Response, PeerError>?
@@ -83,10 +83,10 @@ struct PeerConnectionTests {
     }
 
     @Test func `a peer connection sends ApiVersions once, before its first request`() {
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
         #expect(
-            server.asked == ["ApiVersions v4", "AllocateProducerIds v0", "AllocateProducerIds v0"])
+            server.receivedRequests == ["ApiVersions v4", "AllocateProducerIds v0", "AllocateProducerIds v0"])
         #expect(connection.isOpen)
     }
 
@@ -94,47 +94,47 @@ struct PeerConnectionTests {
     {
         server.identity = NodeIdentity(nodeID: BrokerID(3), clusterID: "ours")
         #expect(
-            ask(AllocateProducerIdsRequest(), 0...0)
+            send(AllocateProducerIdsRequest(), 0...0)
                 == .wrongPeer(.node(expected: BrokerID(2), found: BrokerID(3))))
         server.identity = NodeIdentity(nodeID: BrokerID(2), clusterID: "theirs")
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == .wrongPeer(.cluster))
-        #expect(server.asked == ["ApiVersions v4", "ApiVersions v4"])
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == .wrongPeer(.cluster))
+        #expect(server.receivedRequests == ["ApiVersions v4", "ApiVersions v4"])
         server.identity = NodeIdentity(nodeID: BrokerID(2), clusterID: "ours")
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
     }
 
     @Test func `ApiVersions is retried in an older version if the peer is older`() {
-        server.questionMax = 2
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
-        #expect(server.asked == ["ApiVersions v4", "ApiVersions v2", "AllocateProducerIds v0"])
+        server.apiVersionsMax = 2
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(server.receivedRequests == ["ApiVersions v4", "ApiVersions v2", "AllocateProducerIds v0"])
     }
 
     @Test func `the highest common version is used, and only unsupported requests fail`() {
         server.offered = [(.allocateProducerIds, 0...0), (.fetch, 4...16)]
-        var versions: PeerVersions?
+        var versions: PeerAPIVersions?
         connection.negotiated = { versions = $0 }
-        #expect(ask(FetchRequest(), 17...18) == .unsupportedVersion(.fetch))
-        #expect(ask(VoteRequest(), 2...2) == .unsupportedVersion(.vote))
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
-        #expect(versions?.best(of: 15...18, for: .fetch) == 16)
-        #expect(versions?.best(of: 0...3, for: .fetch) == nil)
+        #expect(send(FetchRequest(), 17...18) == .unsupportedVersion(.fetch))
+        #expect(send(VoteRequest(), 2...2) == .unsupportedVersion(.vote))
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(versions?.latestUsableVersion(of: 15...18, for: .fetch) == 16)
+        #expect(versions?.latestUsableVersion(of: 0...3, for: .fetch) == nil)
         #expect(connection.isOpen)
     }
 
     @Test func `API versions are renegotiated after a reconnect`() {
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
         let server = server
         network.kill(9092)
         loop.run(.milliseconds(10))
-        network.servers[9092] = { frame, reply in server.answer(frame, reply) }
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
-        #expect(server.asked.filter { $0 == "ApiVersions v4" }.count == 2)
+        network.servers[9092] = { frame, reply in server.handle(frame, reply) }
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
+        #expect(server.receivedRequests.filter { $0 == "ApiVersions v4" }.count == 2)
     }
 
     /// Makes the server respond to each request after a delay.
     private func delayResponses(by delay: Duration) {
         network.servers[9092] = { [server, loop] frame, reply in
-            _ = loop.arm(at: loop.now + delay) { server.answer(frame, reply) }
+            _ = loop.scheduleTimer(at: loop.now + delay) { server.handle(frame, reply) }
         }
     }
 
@@ -154,7 +154,7 @@ struct PeerConnectionTests {
 
     @Test func `a connection attempt is replaced if its handshake is lost`() {
         network.servers[9092] = { _, _ in }
-        #expect(ask(AllocateProducerIdsRequest(), 0...0) == .timedOut)
+        #expect(send(AllocateProducerIdsRequest(), 0...0) == .timedOut)
         delayResponses(by: .zero)
         loop.run(.seconds(4))
         #expect(connection.isOpen)
@@ -170,7 +170,7 @@ struct PeerConnectionTests {
             writer.int16(0)
             reply(writer.finish())
         }
-        guard case .undecodable? = ask(AllocateProducerIdsRequest(), 0...0) else {
+        guard case .undecodable? = send(AllocateProducerIdsRequest(), 0...0) else {
             Issue.record("A two-byte response must fail to decode.")
             return
         }

@@ -11,26 +11,26 @@ import WireMessages
 @Suite("Connections over the limit")
 struct ProvisionalConnectionsTests {
     private final class Socket: Connection {
-        let loop: any Loop
+        let loop: any EventLoop
         let peer = "10.0.0.7:4711"
         let unsentByteCount = 0
-        init(_ loop: any Loop) { self.loop = loop }
-        func send(_ pieces: [OutgoingPiece]) {}
+        init(_ loop: any EventLoop) { self.loop = loop }
+        func send(_ pieces: [OutgoingChunk]) {}
         func setReading(_ isReading: Bool) {}
         func close(discarding: Bool) {}
     }
 
     private let loop = VirtualLoop()
-    private let server: RequestServer
+    private let server: RequestDispatcher
     /// Holds at most two connections.
     private let pool: ProvisionalConnections
 
     init() throws {
         let shard = Shard(
             index: 0, loop: loop, node: try Node(on: loop), storage: BrokerStorage(directories: []))
-        server = RequestServer(
+        server = RequestDispatcher(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
-            table: .served)
+            table: .supported)
         pool = ProvisionalConnections(loop: loop, descriptorLimit: 128, loopCount: 1)
     }
 
@@ -65,7 +65,7 @@ struct ProvisionalConnectionsTests {
         fetch.replicaID = 2
         try send(fetch, 12, on: follower)
         let silent = try connect()
-        loop.run(ProvisionalConnections.grace * 2)
+        loop.run(ProvisionalConnections.gracePeriod * 2)
         #expect(silent.isClosed && !announced.isClosed)
         loop.run(ProvisionalConnections.timeout)
         #expect(announced.isClosed && !follower.isClosed)

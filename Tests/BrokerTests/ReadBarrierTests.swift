@@ -25,9 +25,9 @@ struct ReadBarrierTests {
 
     /// Appends a record with `acks=0`, which takes the path of `acks=1` and needs no lease.
     @discardableResult
-    private func produce(_ acknowledgement: Acknowledgement = .none) throws -> Result {
+    private func produce(_ acknowledgement: RequiredAcks = .none) throws -> Result {
         let result = Result()
-        let part = ProducePart(
+        let part = PartitionProduceRequest(
             index: 0, key: key, records: try VirtualReplica.batch(of: 1, from: 0))
         shard.produce(
             [part], acknowledgement, version: 9, deadline: replica.loop.now + .seconds(30),
@@ -44,7 +44,7 @@ struct ReadBarrierTests {
     }
 
     @Test func `a read waits for an acknowledged write's sync but the producer does not`() throws {
-        try shard.hear(of: "t", key.topicID, isr: [1])
+        try shard.applyTopic(named: "t", key.topicID, isr: [1])
         #expect(try produce().isAcknowledged)
         let result = read()
         replica.loop.run(.milliseconds(50))
@@ -55,19 +55,19 @@ struct ReadBarrierTests {
     }
 
     @Test func `a read does not wait for a write that is not acknowledged yet`() throws {
-        try shard.hear(of: "t", key.topicID, isr: [1])
+        try shard.applyTopic(named: "t", key.topicID, isr: [1])
         #expect(try !produce(.all).isAcknowledged)
         #expect(read().highWatermark == 0)
     }
 
     @Test func `a read does not wait for followers`() throws {
-        try shard.hear(of: "t", key.topicID, isr: [1, 2])
+        try shard.applyTopic(named: "t", key.topicID, isr: [1, 2])
         try produce()
         #expect(read().highWatermark == 0)
     }
 
     @Test func `a read is served from the old high watermark when the disk stalls`() throws {
-        try shard.hear(of: "t", key.topicID, isr: [1])
+        try shard.applyTopic(named: "t", key.topicID, isr: [1])
         for flusher in replica.flushers { flusher.isDead = true }
         try produce()
         let result = read()
@@ -77,7 +77,7 @@ struct ReadBarrierTests {
     }
 
     @Test func `a read stops waiting when the leadership ends`() throws {
-        try shard.hear(of: "t", key.topicID, isr: [1])
+        try shard.applyTopic(named: "t", key.topicID, isr: [1])
         try produce()
         let result = read()
         shard.partitions[key]?.goOffline()

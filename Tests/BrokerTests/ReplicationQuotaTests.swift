@@ -13,22 +13,22 @@ struct ReplicationQuotaTests {
     }
 
     @Test func `an unlimited replication quota is never exceeded`() {
-        quota.copied(.max / 2, at: at(0))
+        quota.record(.max / 2, at: at(0))
         #expect(!quota.isExceeded(at: at(0), rate: .max))
     }
 
     @Test func `a replication quota is exceeded by one second's bytes and refills over time`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
-        quota.copied(999, at: at(0))
+        quota.record(999, at: at(0))
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
-        quota.copied(1, at: at(0))
+        quota.record(1, at: at(0))
         #expect(quota.isExceeded(at: at(0), rate: 1000))
         #expect(!quota.isExceeded(at: at(10), rate: 1000))
     }
 
     @Test func `a large transfer keeps the replication quota exceeded in proportion to its size`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
-        quota.copied(4000, at: at(0))
+        quota.record(4000, at: at(0))
         #expect(quota.isExceeded(at: at(2990), rate: 1000))
         #expect(!quota.isExceeded(at: at(3010), rate: 1000))
     }
@@ -36,13 +36,13 @@ struct ReplicationQuotaTests {
     @Test func `an idle replication quota accumulates at most one second's bytes`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         #expect(!quota.isExceeded(at: at(60_000), rate: 1000))
-        quota.copied(1000, at: at(60_000))
+        quota.record(1000, at: at(60_000))
         #expect(quota.isExceeded(at: at(60_000), rate: 1000))
     }
 
     @Test func `a replication quota resets when its rate changes`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
-        quota.copied(100_000, at: at(0))
+        quota.record(100_000, at: at(0))
         #expect(quota.isExceeded(at: at(1), rate: 1000))
         #expect(!quota.isExceeded(at: at(1), rate: 2000))
     }

@@ -6,52 +6,52 @@ import Testing
 @Suite("Request memory budget")
 struct RequestBudgetTests {
     /// Records the order in which waiters are admitted.
-    private final class Guests: Sendable {
+    private final class AdmissionRecorder: Sendable {
         private let list = Mutex<[Int]>([])
         var all: [Int] { list.withLock { $0 } }
-        func enter(_ guest: Int) { list.withLock { $0.append(guest) } }
+        func record(_ waiter: Int) { list.withLock { $0.append(waiter) } }
     }
 
     private let budget = RequestBudget(limit: 100)
-    private let guests = Guests()
+    private let admitted = AdmissionRecorder()
 
-    private func stand(_ guest: Int) -> Bool {
-        budget.standInLine { [guests] in guests.enter(guest) }
+    private func enqueue(_ waiter: Int) -> Bool {
+        budget.enqueueWaiter { [admitted] in admitted.record(waiter) }
     }
 
     @Test func `no connection waits while the request budget has capacity`() {
-        budget.take(99)
+        budget.acquire(99)
         #expect(!budget.isFull)
-        #expect(!stand(1))
-        budget.give(99)
-        #expect(guests.all == [])
+        #expect(!enqueue(1))
+        budget.release(99)
+        #expect(admitted.all == [])
     }
 
     @Test func `waiters for the request budget are admitted one at a time in FIFO order`() {
-        budget.take(150)
+        budget.acquire(150)
         #expect(budget.isFull)
-        for guest in 1...3 { #expect(stand(guest)) }
-        budget.give(20)
-        #expect(guests.all == [])
-        budget.give(40)
-        #expect(guests.all == [1])
-        budget.letNextIn()
-        #expect(guests.all == [1, 2])
-        budget.take(20)
-        budget.letNextIn()
-        #expect(guests.all == [1, 2])
-        budget.give(110)
-        #expect(guests.all == [1, 2, 3])
-        budget.letNextIn()
+        for waiter in 1...3 { #expect(enqueue(waiter)) }
+        budget.release(20)
+        #expect(admitted.all == [])
+        budget.release(40)
+        #expect(admitted.all == [1])
+        budget.resumeNextWaiter()
+        #expect(admitted.all == [1, 2])
+        budget.acquire(20)
+        budget.resumeNextWaiter()
+        #expect(admitted.all == [1, 2])
+        budget.release(110)
+        #expect(admitted.all == [1, 2, 3])
+        budget.resumeNextWaiter()
         #expect(budget.used == 0)
     }
 
     @Test func `the request budget returns to zero after 1000 requests release their memory`() {
-        for size in 1...1000 { budget.take(size) }
-        for guest in 1...1000 { #expect(stand(guest)) }
-        for size in 1...1000 { budget.give(size) }
-        while guests.all.count < 1000 { budget.letNextIn() }
-        #expect(guests.all == Array(1...1000))
+        for size in 1...1000 { budget.acquire(size) }
+        for waiter in 1...1000 { #expect(enqueue(waiter)) }
+        for size in 1...1000 { budget.release(size) }
+        while admitted.all.count < 1000 { budget.resumeNextWaiter() }
+        #expect(admitted.all == Array(1...1000))
         #expect(budget.used == 0)
     }
 }

@@ -12,13 +12,13 @@ import WireMessages
 struct ResponseLimitTests {
     /// A transport whose peer reads only when the test lowers `unsentByteCount`.
     private final class Transport: Connection {
-        let loop: any Loop
+        let loop: any EventLoop
         let peer = "10.0.0.7:4711"
         var unsentByteCount = 0
         private(set) var responseCount = 0
         private(set) var isClosed = false
-        init(_ loop: any Loop) { self.loop = loop }
-        func send(_ pieces: [OutgoingPiece]) {
+        init(_ loop: any EventLoop) { self.loop = loop }
+        func send(_ pieces: [OutgoingChunk]) {
             responseCount += 1
             unsentByteCount += pieces.reduce(0) { $0 + $1.count }
         }
@@ -28,17 +28,17 @@ struct ResponseLimitTests {
 
     private let loop = ManualLoop()
     private let budget: ResponseBudget
-    private let server: RequestServer
+    private let server: RequestDispatcher
     private let small: SharedBytes
     private let large: SharedBytes
 
     init() throws {
         let node = try Node(on: loop)
         budget = node.responseBudget
-        server = RequestServer(
+        server = RequestDispatcher(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker),
             shard: Shard(index: 0, loop: loop, node: node, storage: BrokerStorage(directories: [])),
-            table: .served)
+            table: .supported)
         var configs = DescribeConfigsRequest()
         configs.resources = Array(
             repeating: .init(resourceType: 4, resourceName: "1", configurationKeys: nil), count: 40)
@@ -60,7 +60,7 @@ struct ResponseLimitTests {
         let size = transport.unsentByteCount
         #expect(size > ResponseBudget.smallMax)
         transport.unsentByteCount = 1
-        connection.regulate()
+        connection.updateFlowControl()
         #expect(budget.used > size)
         transport.unsentByteCount = 0
         connection.drained(transport)
@@ -81,9 +81,9 @@ struct ResponseLimitTests {
     @Test func `a request that waits too long for memory closes its connection`() {
         let filler = budget.charge(budget.limit)
         let (transport, connection) = connect(sending: [large])
-        loop.pass(ResponseMemory.waitMax - .seconds(1))
+        loop.advance(ResponseMemoryState.waitMax - .seconds(1))
         #expect(!transport.isClosed)
-        loop.pass(.seconds(1))
+        loop.advance(.seconds(1))
         #expect(transport.isClosed)
         withExtendedLifetime((filler, connection)) {}
     }
@@ -91,11 +91,11 @@ struct ResponseLimitTests {
     @Test func `a client that does not read is closed only when another response waits`() {
         let (stalled, holder) = connect(sending: [large])
         let filler = budget.charge(budget.limit - 1)
-        loop.pass(.minutes(1))
+        loop.advance(.minutes(1))
         #expect(!stalled.isClosed)
         let (waiting, waiter) = connect(sending: [large])
         #expect(waiting.responseCount == 0)
-        loop.pass(ResponseMemory.checkInterval)
+        loop.advance(ResponseMemoryState.checkInterval)
         #expect(stalled.isClosed)
         #expect(waiting.responseCount == 1)
         withExtendedLifetime((filler, holder, waiter)) {}
@@ -108,7 +108,7 @@ struct ResponseLimitTests {
         let step = reading.unsentByteCount / 20
         for _ in 0..<19 {
             reading.unsentByteCount -= step
-            loop.pass(ResponseMemory.checkInterval)
+            loop.advance(ResponseMemoryState.checkInterval)
         }
         #expect(!reading.isClosed)
         withExtendedLifetime((filler, holder, waiter)) {}
@@ -164,7 +164,7 @@ struct RequestEntriesTests {
     private func entries<Request: RequestMessage>(in request: Request) throws -> Int {
         var writer = ByteWriter()
         try request.encode(to: &writer, version: 1)
-        let decoded: (request: Request, entries: Int) = try RequestEntries.decode(
+        let decoded: (request: Request, entries: Int) = try RequestEntryLimits.decode(
             writer.finish(), version: 1)
         return decoded.entries
     }
@@ -180,7 +180,7 @@ struct RequestEntriesTests {
     @Test func `a request may have the maximum number of entries with the longest topic name`()
         throws
     {
-        let limit = RequestEntries.standardMax
+        let limit = RequestEntryLimits.defaultMax
         #expect(try entries(in: election(nameLength: 249, entries: limit)) == limit)
         #expect(throws: DecodeError.tooManyElements) {
             try entries(in: election(nameLength: 1, entries: limit + 1))
@@ -194,7 +194,7 @@ struct RequestEntriesTests {
     }
 
     @Test func `a long name lowers the number of entries that a request may have`() throws {
-        let limit = RequestEntries.flattenedBytesMax / 32_000
+        let limit = RequestEntryLimits.flattenedBytesMax / 32_000
         #expect(try entries(in: election(nameLength: 32_000, entries: limit)) == limit)
         #expect(throws: DecodeError.tooManyElements) {
             try entries(in: election(nameLength: 32_000, entries: limit + 1))
@@ -205,7 +205,7 @@ struct RequestEntriesTests {
 @Suite("Turn scheduler")
 struct TurnSchedulerTests {
     /// A loop whose clock advances only when a job sets it.
-    private final class SteppedLoop: Loop, @unchecked Sendable {
+    private final class SteppedLoop: EventLoop, @unchecked Sendable {
         // SAFETY: a test uses it on one thread.
         private(set) var now = Instant.zero
         var clock = Instant.zero
@@ -215,10 +215,10 @@ struct TurnSchedulerTests {
 
         func post(_ work: @escaping @Sendable () -> Void) { posted.append(work) }
         func atEndOfTurn(_ work: @escaping () -> Void) { work() }
-        func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
+        func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
             TimerID(rawValue: 0)
         }
-        func disarm(_ timer: TimerID) {}
+        func cancelTimer(_ timer: TimerID) {}
 
         func turn() {
             now = clock
@@ -231,12 +231,12 @@ struct TurnSchedulerTests {
     private let loop = SteppedLoop()
 
     @Test func `jobs beyond the time slice run in later turns and keep their order`() {
-        let scheduler = TurnScheduler(on: loop)
+        let scheduler = TimeSliceScheduler(on: loop)
         var done: [Int] = []
         for number in 0..<5 {
             scheduler.runInOrder {
                 done.append(number)
-                loop.clock = loop.clock + TurnScheduler.sliceMax / 2
+                loop.clock = loop.clock + TimeSliceScheduler.sliceMax / 2
             }
         }
         #expect(done == [0, 1])
@@ -247,12 +247,12 @@ struct TurnSchedulerTests {
     }
 
     @Test func `cheap jobs run first and one expensive job runs in each turn`() {
-        let scheduler = TurnScheduler(on: loop)
+        let scheduler = TimeSliceScheduler(on: loop)
         var done: [String] = []
         for name in ["expensive 1", "expensive 2", "cheap 1", "cheap 2"] {
             scheduler.enqueue(isExpensive: name.hasPrefix("expensive")) {
                 done.append(name)
-                loop.clock = loop.clock + TurnScheduler.sliceMax
+                loop.clock = loop.clock + TimeSliceScheduler.sliceMax
             }
         }
         loop.turn()

@@ -49,7 +49,7 @@ struct SharePersisterTests {
     }
 
     @Test func `the share coordinator's batch limit covers a share partition's in-flight state`() {
-        #expect(SharePartition.runsMax <= ShareStateShard.batchesMax)
+        #expect(SharePartition.runsMax <= ShareCoordinatorShard.batchesMax)
     }
 
     @Test func `a share state request completes immediately if it is empty or the queue is full`()
@@ -57,20 +57,20 @@ struct SharePersisterTests {
     {
         let loop = VirtualLoop()
         let shard = try begin(loop)
-        var answers = 0
+        var responseCount = 0
         shard.sharePersister.send(request([])) {
             #expect($0.results.isEmpty)
-            answers += 1
+            responseCount += 1
         }
-        #expect(answers == 1)
+        #expect(responseCount == 1)
         for _ in 0..<SharePersister.waitingMax {
-            shard.sharePersister.send(request([0])) { _ in answers += 1 }
+            shard.sharePersister.send(request([0])) { _ in responseCount += 1 }
         }
-        #expect(answers == 1)
+        #expect(responseCount == 1)
         shard.sharePersister.send(request([0])) {
             #expect($0.results[0].partitions[0].errorCode == .coordinatorNotAvailable)
-            answers += 1
+            responseCount += 1
         }
-        #expect(answers == 2)
+        #expect(responseCount == 2)
     }
 }

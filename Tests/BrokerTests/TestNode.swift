@@ -8,7 +8,7 @@ import TestSupport
 
 extension Node {
     /// Creates a broker with an empty in-memory disk that uses `loop` for both data and metadata.
-    convenience init(on loop: any Loop, _ settings: [String] = []) throws {
+    convenience init(on loop: any EventLoop, _ settings: [String] = []) throws {
         let lines = [
             "process.roles=broker", "node.id=1", "listeners=PLAINTEXT://localhost:9092",
             "controller.listener.names=CONTROLLER", "controller.quorum.voters=2@localhost:9093",
@@ -17,7 +17,7 @@ extension Node {
         let configuration = try NodeConfiguration.parse(
             try Properties(parsing: (lines + settings).joined(separator: "\n")),
             hostName: "localhost")
-        let world = World(
+        let world = NodeEnvironment(
             fileSystem: MemoryFileSystem(), transport: VirtualNetwork(VirtualLoop()),
             entropy: VirtualEntropy(seed: 1), dataLoops: [loop], metadataLoop: loop)
         let logging = Logging(level: .error, clock: { Timestamp.none }, sink: { print($0) })

@@ -9,21 +9,21 @@ extension Shard {
     /// is the leader.
     ///
     /// - Parameter directory: The log directory that the metadata assigns to the replicas of broker 1.
-    func hear(
-        of name: Identifier, _ id: TopicID, partitionCount: Int32 = 1, isr: [Int32],
+    func applyTopic(
+        named name: Identifier, _ id: TopicID, partitionCount: Int32 = 1, isr: [Int32],
         in directory: DirectoryID = .unassigned
     ) throws {
         var (next, delta) = (image, MetadataDelta(from: image))
         var topic = TopicRecord()
         (topic.name, topic.topicID) = (name, id.uuid)
-        delta.note(try next.apply(.topic(topic)))
+        delta.add(try next.apply(.topic(topic)))
         for number in 0..<partitionCount {
             var record = PartitionRecord()
             (record.topicID, record.partitionID) = (id.uuid, number)
             (record.replicas, record.isr, record.leader) = ([1, 2], isr, isr[0])
             (record.leaderEpoch, record.partitionEpoch) = (0, 0)
             record.directories = [directory.uuid, DirectoryID.unassigned.uuid]
-            delta.note(try next.apply(.partition(record)))
+            delta.add(try next.apply(.partition(record)))
         }
         apply(next, delta)
     }

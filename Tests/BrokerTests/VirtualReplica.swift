@@ -45,7 +45,7 @@ struct VirtualReplica {
         try log.flush()
         log.recoveryPointWritten(log.recoveryPoint)
         shard.adopt(
-            FoundLog(
+            LoadedLog(
                 key: key, log: log, directory: directories[0], highWatermark: log.logEndOffset))
         partition = try #require(shard.partitions[key])
         lead(by: 1, in: 0)
@@ -75,13 +75,13 @@ struct VirtualReplica {
     /// Starts a new leader epoch. If this replica (broker 1) is the leader, it is the only ISR member.
     func lead(by leader: BrokerID, in epoch: LeaderEpoch) {
         partition.apply(
-            AssignedState(
+            ReplicaAssignmentState(
                 leader: leader, leaderEpoch: epoch, partitionEpoch: PartitionEpoch(epoch.rawValue),
                 replicas: [1, 2, 3], inSyncReplicas: leader == 1 ? [1] : [1, 2, 3]))
     }
 
     /// Returns the names of the partition's future-replica and deleted-log directories.
-    func remains() throws -> [String] {
+    func leftoverDirectories() throws -> [String] {
         try directories.flatMap { try disk.list($0.path).map(\.name) }
             .filter { $0.hasPrefix("orders-0.") }
     }

@@ -10,8 +10,8 @@ struct AssignorTests {
     func member(
         _ id: Identifier, _ topics: [Identifier] = ["t"], owns: [TopicPartition] = [],
         generation: Int32 = 1, instance: Identifier? = nil, rack: Identifier? = nil
-    ) -> GroupMember {
-        GroupMember(
+    ) -> MemberSubscription {
+        MemberSubscription(
             id: id, instanceID: instance, topics: topics.sorted(), owned: owns.sorted(),
             generation: generation, rack: rack)
     }
@@ -23,33 +23,33 @@ struct AssignorTests {
     @Test
     func `the range assignor assigns contiguous partitions and gives the first members one extra`()
     {
-        let shares = Assignor.range.assign(
+        let assignments = Assignor.range.assign(
             [member("b"), member("a", ["t", "u"])], counts: ["t": 5, "u": 2])
-        #expect(shares["a"] == t(0, 1, 2) + t(0, 1, topic: "u"))
-        #expect(shares["b"] == t(3, 4))
+        #expect(assignments["a"] == t(0, 1, 2) + t(0, 1, topic: "u"))
+        #expect(assignments["b"] == t(3, 4))
     }
 
     @Test func `the range assignor orders static members by instance ID`() {
-        let shares = Assignor.range.assign(
+        let assignments = Assignor.range.assign(
             [member("a", instance: "2"), member("z", instance: "1"), member("0")],
             counts: ["t": 3])
-        #expect(shares == ["z": t(0), "a": t(1), "0": t(2)])
+        #expect(assignments == ["z": t(0), "a": t(1), "0": t(2)])
     }
 
     @Test func `the round-robin assignor skips members that do not subscribe to a topic`() {
-        let shares = Assignor.roundRobin.assign(
+        let assignments = Assignor.roundRobin.assign(
             [member("a", ["t", "u"]), member("b")], counts: ["t": 3, "u": 2])
-        #expect(shares["a"] == t(0, 2) + t(0, 1, topic: "u"))
-        #expect(shares["b"] == t(1))
+        #expect(assignments["a"] == t(0, 2) + t(0, 1, topic: "u"))
+        #expect(assignments["b"] == t(1))
     }
 
     @Test func `the sticky assignor moves only the partitions needed for balance`() {
-        let shares = Assignor.sticky.assign(
+        let assignments = Assignor.sticky.assign(
             [member("a", owns: t(0, 2, 4)), member("b", owns: t(1, 3, 5)), member("c")],
             counts: ["t": 6])
-        #expect(shares.mapValues(\.count) == ["a": 2, "b": 2, "c": 2])
-        #expect(Set(shares["a"] ?? []).isSubset(of: t(0, 2, 4)))
-        #expect(Set(shares["b"] ?? []).isSubset(of: t(1, 3, 5)))
+        #expect(assignments.mapValues(\.count) == ["a": 2, "b": 2, "c": 2])
+        #expect(Set(assignments["a"] ?? []).isSubset(of: t(0, 2, 4)))
+        #expect(Set(assignments["b"] ?? []).isSubset(of: t(1, 3, 5)))
     }
 
     @Test func `the cooperative assignor does not reassign a partition until its owner revokes it`()
@@ -81,8 +81,8 @@ struct AssignorTests {
     ) {
         let members = [member("a", rack: "y"), member("b", rack: "x")]
         let racks: [Set<Identifier>] = [["x"], ["x"], ["y", "x"], ["y"]]
-        let shares = assignor.assign(members, counts: ["t": 4], racks: ["t": racks])
-        #expect(shares == ["a": t(2, 3), "b": t(0, 1)])
+        let assignments = assignor.assign(members, counts: ["t": 4], racks: ["t": racks])
+        #expect(assignments == ["a": t(2, 3), "b": t(0, 1)])
         let far = assignor.assign(
             members, counts: ["t": 4], racks: ["t": Array(repeating: ["x"], count: 4)])
         #expect(far.mapValues(\.count) == ["a": 2, "b": 2])
@@ -90,9 +90,9 @@ struct AssignorTests {
 
     @Test func `the range assignor keeps co-partitioned topics aligned regardless of racks`() {
         let members = [member("a", ["t", "u"], rack: "x"), member("b", ["t", "u"], rack: "y")]
-        let shares = Assignor.range.assign(
+        let assignments = Assignor.range.assign(
             members, counts: ["t": 2, "u": 2], racks: ["t": [["y"], ["x"]], "u": [["x"], ["y"]]])
-        #expect(shares == ["a": t(0) + t(0, topic: "u"), "b": t(1) + t(1, topic: "u")])
+        #expect(assignments == ["a": t(0) + t(0, topic: "u"), "b": t(1) + t(1, topic: "u")])
         let alike = Assignor.range.assign(
             members, counts: ["t": 2, "u": 2], racks: ["t": [["y"], ["x"]], "u": [["y"], ["x"]]])
         #expect(alike == ["a": t(1) + t(1, topic: "u"), "b": t(0) + t(0, topic: "u")])
@@ -122,10 +122,10 @@ struct AssignorTests {
         }
         // A cooperative assignment needs several rebalances to converge.
         for round in 1...4 {
-            let shares = assignor.assign(members, counts: counts, racks: racks)
+            let assignments = assignor.assign(members, counts: counts, racks: racks)
             var seen: Set<TopicPartition> = []
             for member in members {
-                for partition in shares[member.id] ?? [] {
+                for partition in assignments[member.id] ?? [] {
                     #expect(seen.insert(partition).inserted, "\(partition) has two owners")
                     #expect(member.topics.contains(partition.topic))
                 }
@@ -134,7 +134,7 @@ struct AssignorTests {
             if !assignor.isCooperative || round == 4 { #expect(seen == all) }
             members = members.map { member in
                 self.member(
-                    member.id, member.topics, owns: shares[member.id] ?? [],
+                    member.id, member.topics, owns: assignments[member.id] ?? [],
                     generation: Int32(round), rack: member.rack)
             }
         }
@@ -154,13 +154,13 @@ struct AssignorTests {
             let owned = members[index].owned + [partition]
             members[index] = member("m\(index)", ["t", "u"], owns: owned)
         }
-        let shares = Assignor.sticky.assign(members, counts: counts)
-        let loads = members.map { shares[$0.id]?.count ?? 0 }
+        let assignments = Assignor.sticky.assign(members, counts: counts)
+        let loads = members.map { assignments[$0.id]?.count ?? 0 }
         #expect((loads.max() ?? 0) - (loads.min() ?? 0) <= 1)
         let settled = members.map {
-            member($0.id, $0.topics, owns: shares[$0.id] ?? [], generation: 2)
+            member($0.id, $0.topics, owns: assignments[$0.id] ?? [], generation: 2)
         }
-        #expect(Assignor.sticky.assign(settled, counts: counts) == shares)
+        #expect(Assignor.sticky.assign(settled, counts: counts) == assignments)
     }
 
     // MARK: Consumer protocol encoding

@@ -8,108 +8,108 @@ import WireMessages
 
 @Suite("Client connections")
 struct ConnectionTests {
-    func ask(_ play: inout Play, _ to: Destination = .any, limit: Duration = .seconds(5)) -> CallID
+    func sendCall(_ harness: inout ClientTestHarness, _ to: RequestDestination = .any, limit: Duration = .seconds(5)) -> CallID
     {
-        play.core.call(
-            OutgoingRequest(DescribeClusterRequest()), to: to, within: limit, now: play.now)
+        harness.core.call(
+            OutgoingRequest(DescribeClusterRequest()), to: to, within: limit, now: harness.now)
     }
 
     @Test func `a call addressed to a node is sent to that node`() throws {
-        var play = Play(Play.Cluster())
-        let id = ask(&play, .node(3))
-        try play.run()
-        #expect(play.asked.map(\.node) == [3])
-        play.answer(play.asked[0], with: DescribeClusterResponse())
-        try play.run()
-        #expect(play.answers[id] == .some(nil))
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        let id = sendCall(&harness, .node(3))
+        try harness.run()
+        #expect(harness.pendingRequests.map(\.node) == [3])
+        harness.respond(to: harness.pendingRequests[0], with: DescribeClusterResponse())
+        try harness.run()
+        #expect(harness.callResults[id] == .some(nil))
     }
 
     @Test func `a bootstrap connection is reused for the node with the same address`()
         throws
     {
-        var play = Play(Play.Cluster())
-        _ = ask(&play, .node(1))
-        try play.run()
-        #expect(play.asked.map(\.node) == [1])
-        #expect(play.connectCount == 1)
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        _ = sendCall(&harness, .node(1))
+        try harness.run()
+        #expect(harness.pendingRequests.map(\.node) == [1])
+        #expect(harness.connectCount == 1)
     }
 
     @Test func `a call to an unknown node refreshes metadata with backoff until the node appears`()
         throws
     {
-        var play = Play(Play.Cluster())
-        _ = ask(&play, .node(9))
-        try play.pass(.seconds(2))
-        #expect(play.metadataCount > 10)
-        #expect(play.metadataCount < 30)
-        play.cluster.nodes.append(9)
-        try play.pass(.milliseconds(200))
-        #expect(play.asked.map(\.node) == [9])
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        _ = sendCall(&harness, .node(9))
+        try harness.advanceTime(by: .seconds(2))
+        #expect(harness.metadataCount > 10)
+        #expect(harness.metadataCount < 30)
+        harness.cluster.nodes.append(9)
+        try harness.advanceTime(by: .milliseconds(200))
+        #expect(harness.pendingRequests.map(\.node) == [9])
     }
 
     @Test func `a call fails as unreachable when no server accepts connections`() throws {
-        var cluster = Play.Cluster()
+        var cluster = ClientTestHarness.Cluster()
         cluster.unreachable = [1, 2, 3]
-        var play = Play(cluster)
-        let id = ask(&play, limit: .seconds(5))
-        try play.pass(.seconds(6))
+        var harness = ClientTestHarness(cluster)
+        let id = sendCall(&harness, limit: .seconds(5))
+        try harness.advanceTime(by: .seconds(6))
         #expect(
-            play.answers[id]
+            harness.callResults[id]
                 == .unreachable(servers: ["h:9001"], limit: .seconds(5), cause: "refused"))
-        #expect(play.connectCount > 3)
-        #expect(play.connectCount < 40, "connection attempts must back off")
+        #expect(harness.connectCount > 3)
+        #expect(harness.connectCount < 40, "connection attempts must back off")
     }
 
     @Test func `a call fails as unresponsive when the server accepts connections but hangs`() throws {
-        var cluster = Play.Cluster()
+        var cluster = ClientTestHarness.Cluster()
         cluster.hanging = [1]
-        var play = Play(cluster)
-        let id = ask(&play, limit: .seconds(5))
-        try play.pass(.seconds(6))
-        #expect(play.answers[id] == .unanswered(servers: ["h:9001"], limit: .seconds(5)))
+        var harness = ClientTestHarness(cluster)
+        let id = sendCall(&harness, limit: .seconds(5))
+        try harness.advanceTime(by: .seconds(6))
+        #expect(harness.callResults[id] == .unresponsive(servers: ["h:9001"], limit: .seconds(5)))
     }
 
     @Test func `a call is retried after its connection breaks`() throws {
-        var play = Play(Play.Cluster())
-        let id = ask(&play, .node(2))
-        try play.run()
-        play.breakConnections(to: 2)
-        try play.pass(.seconds(1))
-        #expect(play.asked.map(\.node) == [2])
-        play.answer(play.asked[0], with: DescribeClusterResponse())
-        try play.run()
-        #expect(play.answers[id] == .some(nil))
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        let id = sendCall(&harness, .node(2))
+        try harness.run()
+        harness.breakConnections(to: 2)
+        try harness.advanceTime(by: .seconds(1))
+        #expect(harness.pendingRequests.map(\.node) == [2])
+        harness.respond(to: harness.pendingRequests[0], with: DescribeClusterResponse())
+        try harness.run()
+        #expect(harness.callResults[id] == .some(nil))
     }
 
     @Test func `the client reconnects to the bootstrap servers when all known nodes are gone`()
         throws
     {
-        var play = Play(Play.Cluster())
-        _ = ask(&play, .node(2))
-        try play.run()
-        play.answer(play.asked.removeFirst(), with: DescribeClusterResponse())
-        play.cluster.nodes = []
-        play.breakConnections(to: 2)
-        try play.pass(.seconds(2))
-        play.cluster.unreachable = [1, 2, 3]
-        play.breakConnections(to: 1)
-        _ = ask(&play, limit: .seconds(60))
-        try play.pass(.seconds(2))
-        play.cluster.unreachable = []
-        try play.pass(.seconds(3))
-        #expect(play.asked.map(\.node) == [1])
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        _ = sendCall(&harness, .node(2))
+        try harness.run()
+        harness.respond(to: harness.pendingRequests.removeFirst(), with: DescribeClusterResponse())
+        harness.cluster.nodes = []
+        harness.breakConnections(to: 2)
+        try harness.advanceTime(by: .seconds(2))
+        harness.cluster.unreachable = [1, 2, 3]
+        harness.breakConnections(to: 1)
+        _ = sendCall(&harness, limit: .seconds(60))
+        try harness.advanceTime(by: .seconds(2))
+        harness.cluster.unreachable = []
+        try harness.advanceTime(by: .seconds(3))
+        #expect(harness.pendingRequests.map(\.node) == [1])
     }
 
     @Test func `a request timeout closes the connection and the call retries until its deadline`()
         throws
     {
-        var configuration = Play.configuration
+        var configuration = ClientTestHarness.configuration
         configuration.requestTimeout = .seconds(2)
-        var play = Play(Play.Cluster(), configuration: configuration)
-        let id = ask(&play, .node(2), limit: .seconds(3))
-        try play.pass(.seconds(10))
-        #expect(play.asked.count == 2)
-        guard case .timedOut(_, _, let cause)?? = play.answers[id] else {
+        var harness = ClientTestHarness(ClientTestHarness.Cluster(), configuration: configuration)
+        let id = sendCall(&harness, .node(2), limit: .seconds(3))
+        try harness.advanceTime(by: .seconds(10))
+        #expect(harness.pendingRequests.count == 2)
+        guard case .timedOut(_, _, let cause)?? = harness.callResults[id] else {
             Issue.record("the call must have timed out")
             return
         }
@@ -117,30 +117,30 @@ struct ConnectionTests {
     }
 
     @Test func `a response with an unexpected correlation ID closes the connection`() throws {
-        var play = Play(Play.Cluster())
-        _ = ask(&play, .node(2))
-        try play.run()
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        _ = sendCall(&harness, .node(2))
+        try harness.run()
         var wrong = ResponseHeader()
         wrong.correlationID = 99
         var writer = ByteWriter()
         try wrong.encode(to: &writer, version: 1)
-        let before = play.open.count
-        play.core.received([writer.finish()], on: play.asked[0].connection, now: play.now)
-        try play.run()
-        #expect(play.open.count == before - 1)
+        let before = harness.open.count
+        harness.core.received([writer.finish()], on: harness.pendingRequests[0].connection, now: harness.now)
+        try harness.run()
+        #expect(harness.open.count == before - 1)
     }
 
     @Test func `the client retries ApiVersions with a lower version for an older server`() throws {
-        var play = Play(Play.Cluster())
-        _ = ask(&play)
-        play.core.advance(to: play.now)
-        guard case .connect(let id, _)? = play.core.takeEffects().first else {
+        var harness = ClientTestHarness(ClientTestHarness.Cluster())
+        _ = sendCall(&harness)
+        harness.core.advance(to: harness.now)
+        guard case .connect(let id, _)? = harness.core.takeEffects().first else {
             Issue.record("a connection must be opened")
             return
         }
-        play.core.connected(id, now: play.now)
-        play.core.advance(to: play.now)
-        guard case .send(_, let frame)? = play.core.takeEffects().first else {
+        harness.core.connected(id, now: harness.now)
+        harness.core.advance(to: harness.now)
+        guard case .send(_, let frame)? = harness.core.takeEffects().first else {
             Issue.record("the client must send ApiVersions")
             return
         }
@@ -150,14 +150,14 @@ struct ConnectionTests {
         var range = ApiVersionsResponse.ApiVersion()
         range.apiKey = 18
         range.maxVersion = 2
-        var refusal = ApiVersionsResponse()
-        refusal.errorCode = .unsupportedVersion
-        refusal.apiKeys = [range]
-        let answer = try encodeResponse(
-            refusal, version: 0, correlationID: header.correlationID)
-        play.core.received([answer.suffix(from: 4)], on: id, now: play.now)
-        play.core.advance(to: play.now)
-        guard case .send(_, let second)? = play.core.takeEffects().first else {
+        var rejection = ApiVersionsResponse()
+        rejection.errorCode = .unsupportedVersion
+        rejection.apiKeys = [range]
+        let encoded = try encodeResponse(
+            rejection, version: 0, correlationID: header.correlationID)
+        harness.core.received([encoded.suffix(from: 4)], on: id, now: harness.now)
+        harness.core.advance(to: harness.now)
+        guard case .send(_, let second)? = harness.core.takeEffects().first else {
             Issue.record("the client must resend ApiVersions")
             return
         }
@@ -166,25 +166,25 @@ struct ConnectionTests {
     }
 
     @Test func `a call fails when the server supports no common API version`() throws {
-        var cluster = Play.Cluster()
+        var cluster = ClientTestHarness.Cluster()
         cluster.versions = [.describeCluster: 9...9]
-        var play = Play(cluster)
-        let id = ask(&play)
-        try play.run()
+        var harness = ClientTestHarness(cluster)
+        let id = sendCall(&harness)
+        try harness.run()
         #expect(
-            play.answers[id] == .unsupportedVersion(api: "DescribeCluster", peer: "h:9001"))
+            harness.callResults[id] == .unsupportedVersion(api: "DescribeCluster", peer: "h:9001"))
     }
 
     @Test func `a call fails immediately when a broker client connects to a controller listener`()
         throws
     {
-        var cluster = Play.Cluster()
+        var cluster = ClientTestHarness.Cluster()
         cluster.missing = [.metadata]
-        var play = Play(cluster)
-        let id = ask(&play)
-        try play.run()
-        guard case .refused(.mismatchedEndpointType, let message)? = play.answers[id] else {
-            Issue.record("\(String(describing: play.answers[id]))")
+        var harness = ClientTestHarness(cluster)
+        let id = sendCall(&harness)
+        try harness.run()
+        guard case .rejected(.mismatchedEndpointType, let message)? = harness.callResults[id] else {
+            Issue.record("\(String(describing: harness.callResults[id]))")
             return
         }
         #expect(message?.hasPrefix("h:9001 is a controller listener") == true)
@@ -195,55 +195,55 @@ struct ConnectionTests {
             bootstrapServers: (1...3).map { ServerAddress(host: "h", port: 9_000 + $0) })
         configuration.requestTimeout = .seconds(30)
         for hanging in Int32(1)...3 {
-            var cluster = Play.Cluster()
+            var cluster = ClientTestHarness.Cluster()
             cluster.hanging = [BrokerID(hanging)]
-            var play = Play(cluster, configuration: configuration)
-            _ = ask(&play, limit: .seconds(10))
-            try play.pass(.seconds(4))
-            #expect(play.asked.count == 1)
-            #expect(play.asked.first?.node != BrokerID(hanging))
+            var harness = ClientTestHarness(cluster, configuration: configuration)
+            _ = sendCall(&harness, limit: .seconds(10))
+            try harness.advanceTime(by: .seconds(4))
+            #expect(harness.pendingRequests.count == 1)
+            #expect(harness.pendingRequests.first?.node != BrokerID(hanging))
         }
     }
 
     /// A killed container's address disappears: connection attempts get no TCP reset, and DNS lookups are slow too.
     @Test func `a call goes to another bootstrap server when a connection attempt stalls`() throws {
         for missing: Set<BrokerID> in [[1, 2], [1, 3], [2, 3]] {
-            var cluster = Play.Cluster()
-            cluster.gone = missing
-            var play = Play(
+            var cluster = ClientTestHarness.Cluster()
+            cluster.stalled = missing
+            var harness = ClientTestHarness(
                 cluster,
                 configuration: ClientConfiguration(
                     bootstrapServers: (9001...9003).map { ServerAddress(host: "h", port: $0) }))
-            _ = ask(&play)
-            try play.pass(.seconds(4))
-            #expect(play.asked.count == 1, "\(missing)")
-            #expect(missing.isDisjoint(with: play.asked.map(\.node)))
+            _ = sendCall(&harness)
+            try harness.advanceTime(by: .seconds(4))
+            #expect(harness.pendingRequests.count == 1, "\(missing)")
+            #expect(missing.isDisjoint(with: harness.pendingRequests.map(\.node)))
             // A call addressed to a specific node waits for that node until its deadline.
-            let id = ask(&play, .node(missing.sorted()[0]), limit: .seconds(8))
-            try play.pass(.seconds(7))
-            #expect(play.answers[id] == nil && play.asked.count == 1)
-            #expect(play.connectCount < 12)
+            let id = sendCall(&harness, .node(missing.sorted()[0]), limit: .seconds(8))
+            try harness.advanceTime(by: .seconds(7))
+            #expect(harness.callResults[id] == nil && harness.pendingRequests.count == 1)
+            #expect(harness.connectCount < 12)
         }
     }
 
     @Test func `random bytes in a response never crash the client`() throws {
         var random = PRNG(seed: 11)
         for _ in 0..<300 {
-            var cluster = Play.Cluster()
-            cluster.answersMetadata = false
-            var play = Play(cluster)
-            _ = ask(&play)
-            _ = ask(&play, .node(1))
-            try play.run()
-            for item in play.asked {
+            var cluster = ClientTestHarness.Cluster()
+            cluster.respondsToMetadata = false
+            var harness = ClientTestHarness(cluster)
+            _ = sendCall(&harness)
+            _ = sendCall(&harness, .node(1))
+            try harness.run()
+            for item in harness.pendingRequests {
                 var writer = ByteWriter()
                 writer.int32(item.header.correlationID)
                 for _ in 0..<random.below(60) {
                     writer.int8(Int8(truncatingIfNeeded: random.next()))
                 }
-                play.core.received([writer.finish()], on: item.connection, now: play.now)
+                harness.core.received([writer.finish()], on: item.connection, now: harness.now)
             }
-            try play.run()
+            try harness.run()
         }
     }
 }

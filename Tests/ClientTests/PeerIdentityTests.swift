@@ -11,8 +11,8 @@ import WireMessages
 struct PeerIdentityTests {
     private let address = ServerAddress(host: "kafka-1", port: 9092)
 
-    private func makeNetwork() -> Network {
-        var network = Network(
+    private func makeNetwork() -> NetworkClient {
+        var network = NetworkClient(
             ClientConfiguration(bootstrapServers: [address]), random: PRNG(seed: 1))
         network.clusterID = "ours"
         return network
@@ -20,9 +20,9 @@ struct PeerIdentityTests {
 
     /// Connects to `peer`, which reports the given identity. Returns whether the connection became ready.
     private func connect(
-        _ network: inout Network, to peer: Peer, reaching node: Int32, of cluster: String = "ours"
+        _ network: inout NetworkClient, to peer: Peer, reaching node: Int32, of cluster: String = "ours"
     ) throws -> Bool {
-        network.wantConnection(to: peer, now: .zero)
+        network.ensureConnection(to: peer, now: .zero)
         let index = try #require(network.indexByPeer[peer])
         let id = try #require(network.links[index].connection)
         network.connected(id, now: .zero)

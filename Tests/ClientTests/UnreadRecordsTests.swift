@@ -23,23 +23,23 @@ struct UnreadRecordsTests {
     @Test func `the unread buffer reports the first unyielded offset of each partition`() {
         let unread = UnreadRecords()
         unread.fill(with: [run(Self.t0, 5...6), run(Self.t1, 0...1), run(Self.t0, 7...7)])
-        #expect(unread.places == [Self.t0: 5, Self.t1: 0])
+        #expect(unread.firstOffsets == [Self.t0: 5, Self.t1: 0])
         #expect(unread.next()?.offset == 5)
-        #expect(unread.places == [Self.t0: 6, Self.t1: 0])
+        #expect(unread.firstOffsets == [Self.t0: 6, Self.t1: 0])
         #expect(unread.next()?.offset == 6)
-        #expect(unread.places == [Self.t0: 7, Self.t1: 0])
+        #expect(unread.firstOffsets == [Self.t0: 7, Self.t1: 0])
         #expect(unread.next()?.partition == Self.t1)
-        #expect(unread.takePlaces() == [Self.t0: 7, Self.t1: 1])
+        #expect(unread.takeFirstOffsets() == [Self.t0: 7, Self.t1: 1])
         #expect(unread.next() == nil)
-        #expect(unread.places.isEmpty)
+        #expect(unread.firstOffsets.isEmpty)
     }
 
     @Test func `discarding one partition's unread records keeps those of other partitions`() {
         let unread = UnreadRecords()
         unread.fill(with: [run(Self.t0, 5...6), run(Self.t1, 0...1), run(Self.t0, 7...7)])
         _ = unread.next()
-        unread.forget(Self.t0)
-        #expect(unread.places == [Self.t1: 0])
+        unread.discard(Self.t0)
+        #expect(unread.firstOffsets == [Self.t1: 0])
         #expect(unread.next()?.partition == Self.t1)
     }
 }

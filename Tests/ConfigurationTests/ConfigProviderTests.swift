@@ -15,8 +15,8 @@ struct ConfigProviderTests {
     /// Substitutes each variable in `value` with a description of its provider, allowlist, path and key.
     private func filled(_ value: String) throws -> String? {
         let properties = try Properties(parsing: Self.head + "a=" + value)
-        return try properties.filled { provider, path, key in
-            "<\(provider.place) \(provider.limit ?? "-") \(path) \(key)>"
+        return try properties.resolvingVariables { provider, path, key in
+            "<\(provider.providerType) \(provider.limit ?? "-") \(path) \(key)>"
         }["a"]
     }
 
@@ -38,23 +38,23 @@ struct ConfigProviderTests {
 
     @Test func `variables are not substituted if no config providers are configured`() throws {
         let properties = try Properties(parsing: "a=${env:X}")
-        #expect(try properties.filled { _, _, _ in "x" } == properties)
+        #expect(try properties.resolvingVariables { _, _, _ in "x" } == properties)
     }
 
     @Test func `a config variable without a value is an error`() throws {
         let properties = try Properties(parsing: Self.head + "a=${env:X}")
-        #expect(throws: SettingProblem.self) { try properties.filled { _, _, _ in nil } }
+        #expect(throws: ConfigError.self) { try properties.resolvingVariables { _, _, _ in nil } }
     }
 
     @Test func `config variable substitution is not recursive`() throws {
         let properties = try Properties(parsing: Self.head + "a=${env:X}")
-        #expect(try properties.filled { _, _, _ in "${env:X}" }["a"] == "${env:X}")
+        #expect(try properties.resolvingVariables { _, _, _ in "${env:X}" }["a"] == "${env:X}")
     }
 
     @Test func `a config provider with a missing or unknown class is rejected`() throws {
         for line in ["", "config.providers.x.class=com.example.Vault"] {
             let properties = try Properties(parsing: "config.providers=x\n" + line)
-            #expect(throws: SettingProblem.self) { try properties.filled { _, _, _ in "" } }
+            #expect(throws: ConfigError.self) { try properties.resolvingVariables { _, _, _ in "" } }
         }
     }
 }

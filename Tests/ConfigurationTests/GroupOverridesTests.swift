@@ -77,7 +77,7 @@ struct GroupOverridesTests {
         #expect(own?.source == .group)
         let alone = GroupOverrides.resolve(
             "share.isolation.level", overrides: [:], broker: broker)
-        #expect(alone?.source == .standard)
+        #expect(alone?.source == .defaultConfig)
         #expect(GroupOverrides.resolve("retention.ms", overrides: [:], broker: broker) == nil)
     }
 }

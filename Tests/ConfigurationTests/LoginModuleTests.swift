@@ -25,7 +25,7 @@ struct LoginModuleTests {
         ("", LoginModule.ParseError.noModule), ("Plain", .noFlag), ("Plain user=x;", .noFlag),
         ("Plain required user", .noValue(option: "user")),
         ("Plain required user=;", .noValue(option: "user")),
-        ("Plain required user=\"secret", .openText(option: "user")),
+        ("Plain required user=\"secret", .unterminatedString(option: "user")),
         ("Plain required user=\"secret\"", .noSemicolon),
         ("Plain required; Other required;", .secondModule),
     ])

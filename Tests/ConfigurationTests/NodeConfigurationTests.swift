@@ -28,7 +28,7 @@ struct NodeConfigurationTests {
     }
 
     /// Applies the changes to the base configuration and returns the names of the rejected settings.
-    private func refusals(_ changes: String...) throws -> [String] {
+    private func rejectedSettings(_ changes: String...) throws -> [String] {
         var properties = try Properties(parsing: Self.combined)
         for change in changes {
             if change.hasPrefix("-") {
@@ -62,7 +62,7 @@ struct NodeConfigurationTests {
         #expect(node.directories == ["/data/a", "/data/b"])
         #expect(node.warnings == [])
         #expect(node.electionTimeout == .milliseconds(300))
-        #expect(node.brokerSession == .seconds(2))
+        #expect(node.brokerSessionTimeout == .seconds(2))
         #expect(node.httpListener == HostAndPort(host: "127.0.0.1", port: 9644))
     }
 
@@ -88,62 +88,62 @@ struct NodeConfigurationTests {
 
     @Test func `broker.id is accepted as an alias of node.id unless they conflict`() throws {
         #expect(try parse("-node.id", "broker.id=2").nodeID == BrokerID(2))
-        #expect(try refusals("broker.id=2") == ["broker.id"])
+        #expect(try rejectedSettings("broker.id=2") == ["broker.id"])
     }
 
     @Test func `a node configuration without a required setting is rejected`() throws {
         #expect(
-            try refusals("-process.roles", "-node.id") == ["process.roles", "node.id", "listeners"])
-        #expect(try refusals("-controller.listener.names").first == "controller.listener.names")
-        #expect(try refusals("process.roles=boss") == ["process.roles", "listeners"])
+            try rejectedSettings("-process.roles", "-node.id") == ["process.roles", "node.id", "listeners"])
+        #expect(try rejectedSettings("-controller.listener.names").first == "controller.listener.names")
+        #expect(try rejectedSettings("process.roles=boss") == ["process.roles", "listeners"])
     }
 
     @Test func `listeners that do not match the node's roles are rejected`() throws {
-        #expect(try refusals("listeners=PLAINTEXT://:9092") == ["listeners"])
-        #expect(try refusals("process.roles=broker", "node.id=9") == ["listeners"])
+        #expect(try rejectedSettings("listeners=PLAINTEXT://:9092") == ["listeners"])
+        #expect(try rejectedSettings("process.roles=broker", "node.id=9") == ["listeners"])
         #expect(
-            try refusals("process.roles=controller", "-advertised.listeners") == ["listeners"])
+            try rejectedSettings("process.roles=controller", "-advertised.listeners") == ["listeners"])
         #expect(
-            try refusals("listeners=CONTROLLER://:9093", "-advertised.listeners") == ["listeners"])
+            try rejectedSettings("listeners=CONTROLLER://:9093", "-advertised.listeners") == ["listeners"])
     }
 
     @Test func `quorum voters that are invalid or do not match the node's roles are rejected`()
         throws
     {
-        #expect(try refusals("node.id=4") == ["controller.quorum.voters"])
+        #expect(try rejectedSettings("node.id=4") == ["controller.quorum.voters"])
         #expect(
-            try refusals("process.roles=broker", "listeners=PLAINTEXT://:9092")
+            try rejectedSettings("process.roles=broker", "listeners=PLAINTEXT://:9092")
                 == ["controller.quorum.voters"])
         #expect(
-            try refusals("-controller.quorum.voters") == ["controller.quorum.bootstrap.servers"])
+            try rejectedSettings("-controller.quorum.voters") == ["controller.quorum.bootstrap.servers"])
         #expect(
-            try refusals("controller.quorum.voters=1@localhost:9093,1@localhost:9193")
+            try rejectedSettings("controller.quorum.voters=1@localhost:9093,1@localhost:9193")
                 == ["controller.quorum.voters"])
         #expect(
-            try refusals("controller.quorum.voters=localhost:9093") == ["controller.quorum.voters"])
+            try rejectedSettings("controller.quorum.voters=localhost:9093") == ["controller.quorum.voters"])
     }
 
     @Test func `wildcard advertised addresses and malformed or duplicate listeners are rejected`()
         throws
     {
         #expect(
-            try refusals("advertised.listeners=PLAINTEXT://0.0.0.0:9092") == [
+            try rejectedSettings("advertised.listeners=PLAINTEXT://0.0.0.0:9092") == [
                 "advertised.listeners"
             ])
         #expect(
-            try refusals(
+            try rejectedSettings(
                 "-advertised.listeners", "listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://:9093")
                 == ["advertised.listeners"])
         #expect(
-            try refusals("advertised.listeners=OTHER://localhost:9092").contains(
+            try rejectedSettings("advertised.listeners=OTHER://localhost:9092").contains(
                 "advertised.listeners"))
         #expect(
-            try refusals("listeners=PLAINTEXT://:9092,CONTROLLER://:9092") == ["listeners"])
+            try rejectedSettings("listeners=PLAINTEXT://:9092,CONTROLLER://:9092") == ["listeners"])
         #expect(
-            try refusals("listeners=PLAINTEXT://localhost,CONTROLLER://:9093").contains("listeners")
+            try rejectedSettings("listeners=PLAINTEXT://localhost,CONTROLLER://:9093").contains("listeners")
         )
         #expect(
-            try refusals("listeners=PLAINTEXT://:9092,PLAINTEXT://:9094,CONTROLLER://:9093")
+            try rejectedSettings("listeners=PLAINTEXT://:9092,PLAINTEXT://:9094,CONTROLLER://:9093")
                 == ["listeners"])
     }
 
@@ -166,7 +166,7 @@ struct NodeConfigurationTests {
         #expect(advertised.advertisedControllerListeners.map(\.host) == ["b"])
         for wrong in ["CONTROLLER://0.0.0.0:9093", "PLAINTEXT://b:9092"] {
             #expect(
-                try refusals("advertised.listeners=PLAINTEXT://a:9092," + wrong) == [
+                try rejectedSettings("advertised.listeners=PLAINTEXT://a:9092," + wrong) == [
                     "advertised.listeners"
                 ])
         }
@@ -197,13 +197,13 @@ struct NodeConfigurationTests {
 
     @Test func `a listener without a security protocol is rejected`() throws {
         #expect(
-            try refusals("listeners=OUTSIDE://:9092,CONTROLLER://:9093", "-advertised.listeners")
+            try rejectedSettings("listeners=OUTSIDE://:9092,CONTROLLER://:9093", "-advertised.listeners")
                 .contains("listener.security.protocol.map"))
     }
 
     @Test func `a SASL listener with the default Kerberos mechanism is rejected`() throws {
         #expect(
-            try refusals(
+            try rejectedSettings(
                 "listeners=SASL_SSL://:9092,CONTROLLER://:9093",
                 "advertised.listeners=SASL_SSL://here:9092",
                 "security.inter.broker.protocol=SASL_SSL")
@@ -212,7 +212,7 @@ struct NodeConfigurationTests {
 
     /// A broker does not listen on the controller listener, but it uses that listener's settings to connect.
     @Test func `a broker needs valid security settings for the controller listener`() throws {
-        func refusals(_ changes: String...) throws -> [String] {
+        func rejectedSettings(_ changes: String...) throws -> [String] {
             var properties = try Properties(
                 parsing: """
                     process.roles=broker
@@ -226,26 +226,26 @@ struct NodeConfigurationTests {
             }
             return []
         }
-        #expect(try refusals() == [])
+        #expect(try rejectedSettings() == [])
         let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT"
-        #expect(try refusals(map) == ["listener.security.protocol.map"])
+        #expect(try rejectedSettings(map) == ["listener.security.protocol.map"])
         let login = "sasl.mechanism.controller.protocol"
-        #expect(try refusals(map + ",CONTROLLER:SASL_SSL") == [login])
-        #expect(try refusals(map + ",CONTROLLER:PLAINTEXT") == [])
-        #expect(try refusals(map + ",CONTROLLER:SSL") == [])
-        #expect(try refusals("controller.listener.names=SASL_SSL") == [login])
+        #expect(try rejectedSettings(map + ",CONTROLLER:SASL_SSL") == [login])
+        #expect(try rejectedSettings(map + ",CONTROLLER:PLAINTEXT") == [])
+        #expect(try rejectedSettings(map + ",CONTROLLER:SSL") == [])
+        #expect(try rejectedSettings("controller.listener.names=SASL_SSL") == [login])
     }
 
     @Test func `a broker must advertise at least one non-controller listener`() throws {
-        #expect(try refusals("advertised.listeners=") == ["advertised.listeners"])
+        #expect(try rejectedSettings("advertised.listeners=") == ["advertised.listeners"])
         #expect(
-            try refusals("advertised.listeners=CONTROLLER://localhost:9093")
+            try rejectedSettings("advertised.listeners=CONTROLLER://localhost:9093")
                 == ["advertised.listeners"])
     }
 
     @Test func `early.start.listeners with an unknown listener is rejected`() throws {
-        #expect(try refusals("early.start.listeners=PLAINTEXT,controller") == [])
-        #expect(try refusals("early.start.listeners=INSIDE") == ["early.start.listeners"])
+        #expect(try rejectedSettings("early.start.listeners=PLAINTEXT,controller") == [])
+        #expect(try rejectedSettings("early.start.listeners=INSIDE") == ["early.start.listeners"])
     }
 
     @Test func `per-IP connection limit overrides require an IP address and a valid count`() throws
@@ -260,7 +260,7 @@ struct NodeConfigurationTests {
                 ])
         for wrong in ["a b:3", "127.0.0.1", "127.0.0.1:many", "127.0.0.1:-1", ":4"] {
             #expect(
-                try refusals("max.connections.per.ip.overrides=" + wrong)
+                try rejectedSettings("max.connections.per.ip.overrides=" + wrong)
                     == ["max.connections.per.ip.overrides"])
         }
     }
@@ -269,32 +269,32 @@ struct NodeConfigurationTests {
     {
         let standard =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-        #expect(try refusals("authorizer.class.name=my.Own") == ["authorizer.class.name"])
-        #expect(try refusals(standard) == ["super.users"])
-        #expect(try refusals(standard, "super.users=User:ann") == ["super.users"])
+        #expect(try rejectedSettings("authorizer.class.name=my.Own") == ["authorizer.class.name"])
+        #expect(try rejectedSettings(standard) == ["super.users"])
+        #expect(try rejectedSettings(standard, "super.users=User:ann") == ["super.users"])
         #expect(
-            try refusals(standard, "super.users=ann", "allow.everyone.if.no.acl.found=true")
+            try rejectedSettings(standard, "super.users=ann", "allow.everyone.if.no.acl.found=true")
                 == ["super.users"])
-        #expect(try refusals(standard, "super.users=User:ann; User:ANONYMOUS").isEmpty)
-        #expect(try refusals(standard, "allow.everyone.if.no.acl.found=true").isEmpty)
+        #expect(try rejectedSettings(standard, "super.users=User:ann; User:ANONYMOUS").isEmpty)
+        #expect(try rejectedSettings(standard, "allow.everyone.if.no.acl.found=true").isEmpty)
     }
 
     @Test func `the inter-broker listener must be one of the broker's advertised listeners`() throws
     {
-        #expect(try refusals("inter.broker.listener.name=INSIDE") == ["inter.broker.listener.name"])
+        #expect(try rejectedSettings("inter.broker.listener.name=INSIDE") == ["inter.broker.listener.name"])
         #expect(
-            try refusals("inter.broker.listener.name=CONTROLLER") == ["inter.broker.listener.name"])
+            try rejectedSettings("inter.broker.listener.name=CONTROLLER") == ["inter.broker.listener.name"])
     }
 
     @Test func `a broker session timeout below three heartbeat intervals is rejected`() throws {
-        #expect(try refusals("broker.session.timeout.ms=500") == ["broker.session.timeout.ms"])
+        #expect(try rejectedSettings("broker.session.timeout.ms=500") == ["broker.session.timeout.ms"])
         #expect(
-            try parse("broker.heartbeat.interval.ms=1000").brokerSession == .seconds(3),
+            try parse("broker.heartbeat.interval.ms=1000").brokerSessionTimeout == .seconds(3),
             "the default session timeout scales with the heartbeat interval")
     }
 
     @Test func `all configuration errors are reported together`() throws {
-        let names = try refusals("num.partitions=0", "log.segment.bytes=1", "node.id=4")
+        let names = try rejectedSettings("num.partitions=0", "log.segment.bytes=1", "node.id=4")
         #expect(Set(names) == ["num.partitions", "log.segment.bytes", "controller.quorum.voters"])
     }
 
@@ -335,9 +335,9 @@ struct NodeConfigurationTests {
         #expect(ConnectionLimits(node.settings).perAddress == Int(Int32.max))
         #expect(node.defaultPartitions == 1)
         #expect(node.defaultReplicationFactor == 1)
-        #expect(node.createsTopicsOnDemand)
+        #expect(node.autoCreatesTopics)
         #expect(node.allowsTopicDeletion)
-        #expect(node.flushStall == .seconds(5))
+        #expect(node.flushStallTimeout == .seconds(5))
         #expect(node.recoveryPointInterval == .minutes(1))
         #expect(node.logStartCheckpointInterval == .minutes(1))
         #expect(node.highWatermarkCheckpointInterval == .seconds(5))

@@ -74,15 +74,15 @@ struct SettingsTests {
         name: String, value: String
     ) throws {
         let setting = try #require(Settings.broker(name))
-        let problem = #expect(throws: SettingProblem.self) { try setting.check(value) }
+        let problem = #expect(throws: ConfigError.self) { try setting.check(value) }
         #expect(problem?.description.contains(value) ?? false)
         #expect(problem?.description.contains(name) ?? false)
     }
 
     @Test func `a validation error hides a password value`() throws {
-        let rule = SettingRule.notBlank
+        let rule = SettingValidator.notBlank
         let setting = Setting.password("p", nil, valid: rule, "A secret.")
-        let problem = #expect(throws: SettingProblem.self) { try setting.check("  ") }
+        let problem = #expect(throws: ConfigError.self) { try setting.check("  ") }
         #expect(problem?.value == "[hidden]")
     }
 

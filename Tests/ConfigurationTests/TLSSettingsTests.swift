@@ -8,7 +8,7 @@ struct TLSSettingsTests {
         try TLSSettings { values[$0] }
     }
 
-    private func refused(_ values: [String: String]) -> String? {
+    private func rejectedSetting(_ values: [String: String]) -> String? {
         do { _ = try TLSSettings { values[$0] } } catch { return error.name }
         return nil
     }
@@ -24,8 +24,8 @@ struct TLSSettingsTests {
 
     @Test func `TLS settings are parsed from Kafka's ssl properties`() throws {
         let standard = try settings([:])
-        #expect(standard.keys == nil)
-        #expect(standard.trusted == nil)
+        #expect(standard.keyStore == nil)
+        #expect(standard.trustStore == nil)
         #expect(standard.versions == [.tls12, .tls13])
         #expect(standard.checksHostNames)
 
@@ -36,8 +36,8 @@ struct TLSSettingsTests {
             "ssl.endpoint.identification.algorithm": "",
             "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384, TLS_AES_128_GCM_SHA256",
         ])
-        #expect(stores.keys == .pkcs12File("/k.jks", password: "a"))
-        #expect(stores.trusted == .pkcs12File("/t.p12", password: nil))
+        #expect(stores.keyStore == .pkcs12File("/k.jks", password: "a"))
+        #expect(stores.trustStore == .pkcs12File("/t.p12", password: nil))
         #expect(stores.clientCertificate == .required)
         #expect(stores.versions == [.tls13])
         #expect(!stores.checksHostNames)
@@ -48,8 +48,8 @@ struct TLSSettingsTests {
             "ssl.keystore.certificate.chain": "CHAIN", "ssl.truststore.type": "pem",
             "ssl.truststore.certificates": "ROOT",
         ])
-        #expect(text.keys == .pemText("KEY\nCHAIN", password: "p"))
-        #expect(text.trusted == .pemText("ROOT", password: nil))
+        #expect(text.keyStore == .pemText("KEY\nCHAIN", password: "p"))
+        #expect(text.trustStore == .pemText("ROOT", password: nil))
     }
 
     @Test func `invalid or conflicting TLS settings are rejected`() {
@@ -83,7 +83,7 @@ struct TLSSettingsTests {
                 "ssl.endpoint.identification.algorithm"
             ),
         ]
-        for (values, name) in cases { #expect(refused(values) == name) }
+        for (values, name) in cases { #expect(rejectedSetting(values) == name) }
     }
 
     private func node(_ lines: String...) throws -> NodeConfiguration {
@@ -105,19 +105,19 @@ struct TLSSettingsTests {
             "listener.name.outside.ssl.client.auth=none")
         #expect(node.securityProtocols == ["INSIDE": .ssl, "OUTSIDE": .ssl, "CONTROLLER": .ssl])
         let inside = try node.tlsSettings(of: "INSIDE")
-        #expect(inside.keys == .pkcs12File("/k", password: "a"))
+        #expect(inside.keyStore == .pkcs12File("/k", password: "a"))
         #expect(inside.clientCertificate == .required)
-        #expect(inside.believesItself)
+        #expect(inside.verifiesOwnCertificate)
         let outside = try node.tlsSettings(of: "OUTSIDE")
-        #expect(outside.keys == .pkcs12File("/o", password: "a"))
+        #expect(outside.keyStore == .pkcs12File("/o", password: "a"))
         #expect(outside.clientCertificate == .none)
-        #expect(!outside.believesItself)
+        #expect(!outside.verifiesOwnCertificate)
 
         var changed = node.settings
         let own = ["listener.name.outside.ssl.keystore.location": "/new"]
-        #expect(changed.replaceDynamic(clusterDefault: [:], own: own).isEmpty)
+        #expect(changed.replaceDynamic(clusterDefault: [:], perBroker: own).isEmpty)
         #expect(
-            try node.tlsSettings(of: "OUTSIDE", changed).keys == .pkcs12File("/new", password: "a"))
+            try node.tlsSettings(of: "OUTSIDE", changed).keyStore == .pkcs12File("/new", password: "a"))
     }
 
     @Test func `listener-prefixed settings are described by their full name, hiding passwords`()
@@ -127,19 +127,19 @@ struct TLSSettingsTests {
             "ssl.client.auth=required", "listener.name.outside.ssl.client.auth=none",
             "listener.name.outside.ssl.key.password=secret", "listener.name.outside.nonsense=1")
         #expect(
-            node.settings.namesOfListeners == [
+            node.settings.listenerPrefixedNames == [
                 "listener.name.outside.ssl.client.auth", "listener.name.outside.ssl.key.password",
             ])
-        let shown = node.settings.namesOfListeners.compactMap(node.settings.resolve)
-        #expect(shown.map(\.shownValue) == ["none", nil])
+        let shown = node.settings.listenerPrefixedNames.compactMap(node.settings.resolve)
+        #expect(shown.map(\.displayValue) == ["none", nil])
         #expect(shown.map(\.source) == [.staticBroker, .staticBroker])
     }
 
     @Test func `a key store is required only for TLS listeners that the node binds`() throws {
         let node = try node()
-        #expect(throws: SettingProblem.self) { try node.tlsSettings(of: "INSIDE") }
+        #expect(throws: ConfigError.self) { try node.tlsSettings(of: "INSIDE") }
         // A broker is only a client of the controller listener.
-        #expect(try node.tlsSettings(of: "CONTROLLER").keys == nil)
+        #expect(try node.tlsSettings(of: "CONTROLLER").keyStore == nil)
     }
 
     @Test func `with mutual TLS, super.users need not include the anonymous principal`() throws {

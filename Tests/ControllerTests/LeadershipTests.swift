@@ -10,11 +10,11 @@ import Testing
 @Suite("Controller activation and resignation")
 struct LeadershipTests {
     @Test func `a controller discards uncommitted changes when it resigns`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("kept", [[1, 2]])
         let committed = cluster.image
-        cluster.commitsAtOnce = false
+        cluster.commitsImmediately = false
         try cluster.create("lost", [[1, 2]])
         #expect(cluster.controller.lastPendingOffset == cluster.nextOffset - Int64(1))
         #expect(cluster.controller.committedImage == committed)
@@ -25,9 +25,9 @@ struct LeadershipTests {
     }
 
     @Test func `the committed image contains only the records committed so far`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
-        cluster.commitsAtOnce = false
+        cluster.commitsImmediately = false
         try cluster.create("a", [[1]])
         let first = cluster.nextOffset - Int64(1)
         try cluster.create("b", [[1]])
@@ -39,7 +39,7 @@ struct LeadershipTests {
     }
 
     @Test func `a standby controller becomes active with the image that it replayed`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "2")])
         let settings = ControllerSettings(nodeID: 101, clusterID: "cluster", broker: .init())
@@ -75,7 +75,7 @@ struct LeadershipTests {
 
     @Test func `the first controller of a new cluster writes the bootstrap feature levels`() throws
     {
-        let cluster = Cluster(elr: true)
+        let cluster = ControllerFixture(elr: true)
         #expect(cluster.image.metadataVersion == .newest)
         #expect(cluster.image.hasEligibleLeaderReplicas)
         // The extra record is the cluster-wide min.insync.replicas.
@@ -84,11 +84,11 @@ struct LeadershipTests {
 
     /// Once in the log, such a record would affect every later controller.
     @Test func `records that violate an invariant are rejected before they are appended`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         let topic = try cluster.create("t", [[1, 2, 3]])
-        try cluster.beat(3, fence: true)
-        func refusal(_ change: (inout PartitionChangeRecord) -> Void) -> String? {
+        try cluster.heartbeat(3, fence: true)
+        func rejection(_ change: (inout PartitionChangeRecord) -> Void) -> String? {
             var record = PartitionChangeRecord()
             record.topicID = topic.uuid
             record.partitionID = 0
@@ -100,11 +100,11 @@ struct LeadershipTests {
                 return error.code == .unknownServerError ? error.message : "\(error.code)"
             }
         }
-        #expect(refusal { $0.isr = [1] } == nil)
-        #expect(refusal { $0.isr = [2] }?.hasSuffix("leaderOutsideISR") == true)
-        #expect(refusal { $0.isr = [1, 4] }?.hasSuffix("isrOutsideReplicas") == true)
-        #expect(refusal { $0.isr = [1, 3] }?.hasSuffix("with a fenced broker") == true)
-        #expect(refusal { $0.partitionID = 7 }?.contains("cannot be replayed") == true)
+        #expect(rejection { $0.isr = [1] } == nil)
+        #expect(rejection { $0.isr = [2] }?.hasSuffix("leaderOutsideISR") == true)
+        #expect(rejection { $0.isr = [1, 4] }?.hasSuffix("isrOutsideReplicas") == true)
+        #expect(rejection { $0.isr = [1, 3] }?.hasSuffix("with a fenced broker") == true)
+        #expect(rejection { $0.partitionID = 7 }?.contains("cannot be replayed") == true)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
     }
 
@@ -128,8 +128,8 @@ struct RandomFailureTests {
     func `partition invariants hold under random broker failures and admin operations`(seed: UInt64)
         throws
     {
-        var chance = PRNG(seed: seed)
-        var cluster = Cluster(seed: seed, elr: seed % 2 == 0)
+        var random = PRNG(seed: seed)
+        var cluster = ControllerFixture(seed: seed, elr: seed % 2 == 0)
         let brokers: [BrokerID] = [1, 2, 3, 4]
         try cluster.start(brokers, rack: { $0.rawValue % 2 == 0 ? "even" : nil })
         var incarnation: UInt64 = 2
@@ -140,38 +140,38 @@ struct RandomFailureTests {
                     ("min.insync.replicas", "\(1 + number % 3)"),
                     ("unclean.leader.election.enable", number == 3 ? "true" : "false"),
                 ])
-            cluster.take(cluster.controller.createTopics([topic], validateOnly: false))
+            cluster.applyResult(cluster.controller.createTopics([topic], validateOnly: false))
         }
         for _ in 0..<250 {
-            let broker = brokers[chance.below(brokers.count)]
-            switch chance.below(15) {
-            case 0: try cluster.beat(broker, fence: true)
-            case 1, 2, 3: try cluster.beat(broker)
-            case 4: try cluster.beat(broker, shutdown: true)
+            let broker = brokers[random.below(brokers.count)]
+            switch random.below(15) {
+            case 0: try cluster.heartbeat(broker, fence: true)
+            case 1, 2, 3: try cluster.heartbeat(broker)
+            case 4: try cluster.heartbeat(broker, shutdown: true)
             case 5:
                 cluster.controller.connectionLost(by: broker, wasClosed: true, now: cluster.now)
                 let epoch = cluster.image.broker(broker)?.epoch ?? .none
                 try cluster.register(
                     cluster.request(
                         broker, incarnation: incarnation, directories: 2,
-                        previousEpoch: chance.below(2) == 0 ? epoch : .none))
+                        previousEpoch: random.below(2) == 0 ? epoch : .none))
                 incarnation += 1
-            case 6, 7, 8: try alterSomething(&cluster, &chance)
+            case 6, 7, 8: try alterRandomISR(&cluster, &random)
             case 9:
-                _ = try cluster.pass(
-                    .milliseconds(100 + Int(chance.below(3)) * 1_000), alive: [broker])
+                _ = try cluster.advanceTime(
+                    .milliseconds(100 + Int(random.below(3)) * 1_000), alive: [broker])
             case 10:
-                cluster.take(
-                    cluster.controller.electLeaders(of: nil, isUnclean: chance.below(4) == 0))
-            case 11, 12: moveSomething(among: brokers, &cluster, &chance)
+                cluster.applyResult(
+                    cluster.controller.electLeaders(of: nil, isUnclean: random.below(4) == 0))
+            case 11, 12: reassignRandomPartition(among: brokers, &cluster, &random)
             case 13:
-                cluster.take(try cluster.controller.unregisterBroker(broker))
+                cluster.applyResult(try cluster.controller.unregisterBroker(broker))
                 try cluster.register(
                     cluster.request(broker, incarnation: incarnation, directories: 2))
                 incarnation += 1
             default:
-                try cluster.beat(
-                    broker, offline: [Cluster.directory(broker, UInt64(chance.below(2)))])
+                try cluster.heartbeat(
+                    broker, offline: [ControllerFixture.directory(broker, UInt64(random.below(2)))])
             }
             #expect(cluster.violations == [])
         }
@@ -182,25 +182,25 @@ struct RandomFailureTests {
     }
 
     /// Starts or cancels a reassignment of a random partition.
-    private func moveSomething(
-        among brokers: [BrokerID], _ cluster: inout Cluster, _ chance: inout PRNG
+    private func reassignRandomPartition(
+        among brokers: [BrokerID], _ cluster: inout ControllerFixture, _ random: inout PRNG
     ) {
-        let place = TopicPartition("t\(chance.below(4))", Int32(chance.below(5)))
-        let first = chance.below(brokers.count)
-        let target = (0...chance.below(3)).map { brokers[(first + $0) % brokers.count] }
-        let wish = Reassignment(place, to: chance.below(3) == 0 ? nil : target)
-        cluster.take(cluster.controller.reassign([wish], mayChangeFactor: true))
+        let place = TopicPartition("t\(random.below(4))", Int32(random.below(5)))
+        let first = random.below(brokers.count)
+        let target = (0...random.below(3)).map { brokers[(first + $0) % brokers.count] }
+        let requested = ReassignmentRequest(place, to: random.below(3) == 0 ? nil : target)
+        cluster.applyResult(cluster.controller.reassign([requested], mayChangeFactor: true))
     }
 
     /// Sends an AlterPartition request with current epochs and a random ISR for a random partition.
-    private func alterSomething(_ cluster: inout Cluster, _ chance: inout PRNG) throws {
-        let topic: Identifier = "t\(chance.below(4))"
-        let number = Int32(chance.below(5))
+    private func alterRandomISR(_ cluster: inout ControllerFixture, _ random: inout PRNG) throws {
+        let topic: Identifier = "t\(random.below(4))"
+        let number = Int32(random.below(5))
         guard let partition = cluster.partition(topic, number), let leader = partition.leader else {
             return
         }
-        let others = partition.replicas.filter { $0 != leader && chance.below(2) == 0 }
-        let isRecovering = partition.recoveryState == .recovering && chance.below(2) == 0
+        let others = partition.replicas.filter { $0 != leader && random.below(2) == 0 }
+        let isRecovering = partition.recoveryState == .recovering && random.below(2) == 0
         try cluster.alter(
             topic, number, isr: [leader] + (isRecovering ? [] : others),
             recovery: isRecovering ? 1 : 0)

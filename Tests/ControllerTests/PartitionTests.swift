@@ -8,8 +8,8 @@ import Testing
 
 @Suite("AlterPartition")
 struct AlterPartitionTests {
-    private func cluster() throws -> Cluster {
-        var cluster = Cluster()
+    private func cluster() throws -> ControllerFixture {
+        var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]])
         return cluster
@@ -32,8 +32,8 @@ struct AlterPartitionTests {
     {
         var cluster = try cluster()
         try cluster.alter("t", isr: [1, 2])
-        try cluster.beat(1, fence: true)
-        try cluster.beat(1)
+        try cluster.heartbeat(1, fence: true)
+        try cluster.heartbeat(1)
         // Leader is 2 now, at leader epoch 1 and partition epoch 2.
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
         #expect(try cluster.alter("t", isr: [2], by: 3, leaderEpoch: 2) == .notController)
@@ -48,13 +48,13 @@ struct AlterPartitionTests {
         #expect(try cluster.alter("t", isr: [2], recovery: 1) == .invalidRequest)
         #expect(try cluster.alter("t", isr: [2], recovery: 7) == .invalidRequest)
         #expect(try cluster.alter("t", isr: [2, 1], epochs: [1: 999]) == .ineligibleReplica)
-        try cluster.beat(3, fence: true)
+        try cluster.heartbeat(3, fence: true)
         #expect(try cluster.alter("t", isr: [2, 3]) == .ineligibleReplica)
         #expect(
-            refusal {
+            rejection {
                 _ = try cluster.controller.alterPartitions([], by: 2, epoch: 77)
             } == .staleBrokerEpoch)
-        let unknown = PartitionAlteration(
+        let unknown = ISRChangeRequest(
             key: PartitionKey(.zero, 0), leaderEpoch: 0, partitionEpoch: 0, isr: [])
         let epoch = try #require(cluster.image.broker(2)?.epoch)
         let result = try cluster.controller.alterPartitions([unknown], by: 2, epoch: epoch)
@@ -82,7 +82,7 @@ struct AlterPartitionTests {
     @Test func `a broker in controlled shutdown cannot be added to the ISR`() throws {
         var cluster = try cluster()
         try cluster.create("u", [[3, 1]])
-        try cluster.beat(3, shutdown: true)
+        try cluster.heartbeat(3, shutdown: true)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
         #expect(try cluster.alter("t", isr: [1, 2, 3]) == .ineligibleReplica)
     }
@@ -91,9 +91,9 @@ struct AlterPartitionTests {
     {
         var cluster = try cluster()
         try cluster.alter("t", isr: [1])
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(1, fence: true)
         #expect(cluster.partition("t")?.line == "leader -1 isr 1")
-        let results = cluster.take(
+        let results = cluster.applyResult(
             cluster.controller.electLeaders(of: [TopicPartition("t", 0)], isUnclean: true))
         #expect(results.map { $0.error?.code } == [nil])
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
@@ -128,26 +128,26 @@ struct AlterPartitionTests {
 @Suite("Partition leader election")
 struct ElectionTests {
     @Test func `a leader election chooses the first in-sync replica in the replica list`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[3, 1, 2]])
         try cluster.alter("t", isr: [2, 3])
-        try cluster.beat(3, fence: true)
+        try cluster.heartbeat(3, fence: true)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
         // The preferred replica does not regain leadership just by being unfenced.
-        try cluster.beat(3)
+        try cluster.heartbeat(3)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
     @Test func `ElectLeaders elects the preferred replica or returns the reason why it cannot`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2], [2, 1]])
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(1, fence: true)
         func elect(_ partitions: [TopicPartition]?, _ isUnclean: Bool = false) -> [ErrorCode?] {
-            cluster.take(cluster.controller.electLeaders(of: partitions, isUnclean: isUnclean))
+            cluster.applyResult(cluster.controller.electLeaders(of: partitions, isUnclean: isUnclean))
                 .map { $0.error?.code }
         }
         #expect(elect([TopicPartition("t", 0)]) == [.preferredLeaderNotAvailable])
@@ -155,47 +155,47 @@ struct ElectionTests {
         #expect(
             elect([TopicPartition("x", 0), TopicPartition("t", 7)])
                 == [.unknownTopicOrPartition, .unknownTopicOrPartition])
-        try cluster.beat(1)
+        try cluster.heartbeat(1)
         try cluster.alter("t", isr: [2, 1])
         #expect(elect(nil) == [nil])
         #expect(cluster.partition("t", 0)?.line == "leader 1 isr 2,1")
         #expect(elect(nil) == [])
         #expect(elect([TopicPartition("t", 0)], true) == [.electionNotNeeded])
-        try cluster.beat(1, fence: true)
-        try cluster.beat(2, fence: true)
+        try cluster.heartbeat(1, fence: true)
+        try cluster.heartbeat(2, fence: true)
         #expect(elect([TopicPartition("t", 0)], true) == [.eligibleLeadersNotAvailable])
     }
 
     @Test func `leadership returns to the preferred replica after the rebalance interval`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
-        try cluster.beat(1, fence: true)
-        try cluster.beat(1)
+        try cluster.heartbeat(1, fence: true)
+        try cluster.heartbeat(1)
         try cluster.alter("t", isr: [2, 1])
-        let occasions = try cluster.pass(.seconds(301), alive: [1, 2])
-        #expect(occasions == [.balanced(elections: 1)])
+        let outcomes = try cluster.advanceTime(.seconds(301), alive: [1, 2])
+        #expect(outcomes == [.balanced(elections: 1)])
         #expect(cluster.partition("t")?.leader == 1)
     }
 
     @Test func `an unclean election happens only if enabled, and immediately after it is enabled`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("safe", [[1, 2]])
         try cluster.create(
             "loose", [[1, 2]], configs: [("unclean.leader.election.enable", "true")])
         for topic in ["safe", "loose"] { try cluster.alter(Identifier(topic), isr: [1]) }
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(1, fence: true)
         #expect(cluster.partition("safe")?.line == "leader -1 isr 1")
         #expect(cluster.partition("loose")?.line == "leader 2 isr 2")
         let change = ConfigAlteration(
             ConfigResource(.topic, "safe"),
             [.init("unclean.leader.election.enable", .set, "true")])
-        cluster.take(cluster.controller.alterConfigs([change], validateOnly: false))
+        cluster.applyResult(cluster.controller.alterConfigs([change], validateOnly: false))
         #expect(
-            try cluster.pass(.milliseconds(100), alive: [2]) == [.electedUncleanly(elections: 1)])
+            try cluster.advanceTime(.milliseconds(100), alive: [2]) == [.electedUncleanly(elections: 1)])
         #expect(cluster.partition("safe")?.line == "leader 2 isr 2")
         #expect(cluster.partition("safe")?.recoveryState == .recovering)
     }
@@ -203,8 +203,8 @@ struct ElectionTests {
 
 @Suite("Eligible leader replicas")
 struct EligibleReplicaTests {
-    private func cluster() throws -> Cluster {
-        var cluster = Cluster(elr: true)
+    private func cluster() throws -> ControllerFixture {
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "2")])
         return cluster
@@ -218,7 +218,7 @@ struct EligibleReplicaTests {
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
         try cluster.alter("t", isr: [1])
         #expect(cluster.partition("t")?.line == "leader 1 isr 1 elr 2")
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(1, fence: true)
         // Broker 2 has all committed records, so it may lead. Broker 1 was in sync, so it becomes eligible.
         #expect(cluster.partition("t")?.line == "leader 2 isr 2 elr 1")
         #expect(cluster.partition("t")?.recoveryState == .recovered)
@@ -229,12 +229,12 @@ struct EligibleReplicaTests {
 
     @Test func `with an empty ISR the first eligible replica to return becomes leader`() throws {
         var cluster = try cluster()
-        for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
+        for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2,3")
         #expect(cluster.partition("t")?.lastKnownELR == [3])
-        try cluster.beat(1)
+        try cluster.heartbeat(1)
         #expect(cluster.partition("t")?.leader == nil)
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2 elr 3")
         #expect(cluster.partition("t")?.lastKnownELR == [])
         #expect(cluster.violations == [])
@@ -242,29 +242,29 @@ struct EligibleReplicaTests {
 
     @Test func `the last known leader is elected when both the ISR and the ELR are empty`() throws {
         var cluster = try cluster()
-        for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
+        for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }
         // Brokers 2 and 3 restart after an unclean shutdown, which empties the ELR.
         for broker in [2, 3] as [BrokerID] {
             cluster.controller.connectionLost(by: broker, wasClosed: true, now: cluster.now)
             try cluster.register(cluster.request(broker, incarnation: 2))
         }
         #expect(cluster.partition("t")?.line == "leader -1 isr ")
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("t")?.leader == nil)
-        try cluster.beat(3)
+        try cluster.heartbeat(3)
         #expect(cluster.partition("t")?.line == "leader 3 isr 3")
         #expect(cluster.partition("t")?.recoveryState == .recovering)
     }
 
     @Test func `changing min ISR keeps the ELR of a partition with an empty ISR`() throws {
         var cluster = try cluster()
-        for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
+        for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }
         let change = ConfigAlteration(
             ConfigResource(.topic, "t"), [.init("min.insync.replicas", .set, "3")])
-        cluster.take(cluster.controller.alterConfigs([change], validateOnly: false))
+        cluster.applyResult(cluster.controller.alterConfigs([change], validateOnly: false))
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2,3")
         #expect(cluster.partition("t")?.lastKnownELR == [3])
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("t")?.leader == 2)
     }
 
@@ -272,12 +272,12 @@ struct EligibleReplicaTests {
     @Test func `the ELR is cleared when a leader is elected from it with a min ISR of one`() throws
     {
         var cluster = try cluster()
-        for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
+        for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }
         let change = ConfigAlteration(
             ConfigResource(.topic, "t"), [.init("min.insync.replicas", .set, "1")])
-        cluster.take(cluster.controller.alterConfigs([change], validateOnly: false))
+        cluster.applyResult(cluster.controller.alterConfigs([change], validateOnly: false))
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2,3")
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
@@ -286,7 +286,7 @@ struct EligibleReplicaTests {
         try cluster.alter("t", isr: [1])
         let change = ConfigAlteration(
             ConfigResource(.topic, "t"), [.init("min.insync.replicas", .set, "1")])
-        cluster.take(cluster.controller.alterConfigs([change], validateOnly: false))
+        cluster.applyResult(cluster.controller.alterConfigs([change], validateOnly: false))
         #expect(cluster.partition("t")?.line == "leader 1 isr 1")
     }
 }

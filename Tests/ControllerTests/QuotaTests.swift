@@ -12,16 +12,16 @@ struct QuotaTests {
     private let address = QuotaEntity.Part(type: "ip", name: "10.0.0.1")
 
     private func alter(
-        _ cluster: inout Cluster, _ entity: [QuotaEntity.Part],
+        _ cluster: inout ControllerFixture, _ entity: [QuotaEntity.Part],
         _ limits: [(key: String, value: Double?)], only: Bool = false
     ) -> ErrorCode? {
-        cluster.take(
+        cluster.applyResult(
             cluster.controller.alterQuotas([QuotaAlteration(entity, limits)], validateOnly: only))[
                 0]?.code
     }
 
     @Test func `client quotas can be set and removed`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let entity = QuotaEntity([ann, everyClient])
         let limits: [(key: String, value: Double?)] = [
             ("producer_byte_rate", 1024), ("request_percentage", 12.5),
@@ -42,7 +42,7 @@ struct QuotaTests {
     }
 
     @Test func `an invalid quota change is rejected and has no effect`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let good: (key: String, value: Double?) = ("producer_byte_rate", 1)
         let cases: [([QuotaEntity.Part], [(key: String, value: Double?)])] = [
             ([], [good]),
@@ -68,10 +68,10 @@ struct QuotaTests {
     }
 
     @Test func `a duplicated quota entity is rejected while the other entities are applied`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let twice = QuotaAlteration([ann], [("producer_byte_rate", 1)])
         let once = QuotaAlteration([address], [("connection_creation_rate", 1)])
-        let errors = cluster.take(
+        let errors = cluster.applyResult(
             cluster.controller.alterQuotas([twice, once, twice], validateOnly: false))
         #expect(errors.map { $0?.code } == [.invalidRequest, nil, .invalidRequest])
         #expect(cluster.image.quota(.connectionCreationRate, address: "10.0.0.1") == 1)
@@ -79,11 +79,11 @@ struct QuotaTests {
     }
 
     @Test func `a quota request with too many entities fails with POLICY_VIOLATION`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let many = (0...cluster.controller.recordsMax).map {
             QuotaAlteration([.init(type: "user", name: "\($0)")], [("producer_byte_rate", 1)])
         }
-        let errors = cluster.take(
+        let errors = cluster.applyResult(
             cluster.controller.alterQuotas(many, validateOnly: false))
         #expect(errors.count == many.count)
         #expect(errors.allSatisfy { $0?.code == .policyViolation })
@@ -91,21 +91,21 @@ struct QuotaTests {
     }
 
     @Test func `the quota of the most specific matching entity applies`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         func user(_ name: Identifier?) -> QuotaEntity.Part { .init(type: "user", name: name) }
         func client(_ name: Identifier?) -> QuotaEntity.Part {
             .init(type: "client-id", name: name)
         }
         // The entities from least to most specific (KIP-55), each with the group that shares its quota.
-        let order: [([QuotaEntity.Part], QuotaShare)] = [
-            ([client(nil)], QuotaShare(user: nil, clientID: "c")),
-            ([client("c")], QuotaShare(user: nil, clientID: "c")),
-            ([user(nil)], QuotaShare(user: "ann", clientID: nil)),
-            ([user(nil), client(nil)], QuotaShare(user: "ann", clientID: "c")),
-            ([user(nil), client("c")], QuotaShare(user: "ann", clientID: "c")),
-            ([user("ann")], QuotaShare(user: "ann", clientID: nil)),
-            ([user("ann"), client(nil)], QuotaShare(user: "ann", clientID: "c")),
-            ([user("ann"), client("c")], QuotaShare(user: "ann", clientID: "c")),
+        let order: [([QuotaEntity.Part], ClientQuotaGroup)] = [
+            ([client(nil)], ClientQuotaGroup(user: nil, clientID: "c")),
+            ([client("c")], ClientQuotaGroup(user: nil, clientID: "c")),
+            ([user(nil)], ClientQuotaGroup(user: "ann", clientID: nil)),
+            ([user(nil), client(nil)], ClientQuotaGroup(user: "ann", clientID: "c")),
+            ([user(nil), client("c")], ClientQuotaGroup(user: "ann", clientID: "c")),
+            ([user("ann")], ClientQuotaGroup(user: "ann", clientID: nil)),
+            ([user("ann"), client(nil)], ClientQuotaGroup(user: "ann", clientID: "c")),
+            ([user("ann"), client("c")], ClientQuotaGroup(user: "ann", clientID: "c")),
         ]
         for (index, (entity, share)) in order.enumerated() {
             let rate = Double(index + 1)

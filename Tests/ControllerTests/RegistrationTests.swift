@@ -9,7 +9,7 @@ import Testing
 @Suite("Broker registration")
 struct RegistrationTests {
     @Test func `a newly registered broker is fenced and its epoch is the record's offset`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let offset = cluster.nextOffset
         let epoch = try cluster.register(cluster.request(1))
         #expect(epoch.rawValue == offset.rawValue)
@@ -20,14 +20,14 @@ struct RegistrationTests {
     @Test func `a registration with an invalid cluster id, directories or features is rejected`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.register(cluster.request(2))
-        let cases: [(ErrorCode, (inout BrokerEnrollment) -> Void)] = [
+        let cases: [(ErrorCode, (inout BrokerRegistrationParams) -> Void)] = [
             (.inconsistentClusterId, { $0.clusterID = "other" }),
             (.invalidRegistration, { $0.directories = [] }),
             (.invalidRegistration, { $0.directories += $0.directories }),
             (.invalidRegistration, { $0.directories = [.migrating] }),
-            (.invalidRegistration, { $0.directories = [Cluster.directory(2)] }),
+            (.invalidRegistration, { $0.directories = [ControllerFixture.directory(2)] }),
             (.unsupportedVersion, { $0.features = [FeatureRange("metadata.version", 7...29)] }),
             (.unsupportedVersion, { $0.features = [] }),
         ]
@@ -35,7 +35,7 @@ struct RegistrationTests {
             var request = cluster.request(1)
             spoil(&request)
             #expect(
-                refusal {
+                rejection {
                     _ = try cluster.controller.registerBroker(
                         request, nextOffset: cluster.nextOffset, now: cluster.now)
                 } == code)
@@ -46,9 +46,9 @@ struct RegistrationTests {
     @Test func `registering the same incarnation again keeps the broker's epoch and fencing state`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let epoch = try cluster.register(cluster.request(1))
-        try cluster.beat(1)
+        try cluster.heartbeat(1)
         var again = cluster.request(1)
         again.rack = "r9"
         #expect(try cluster.register(again) == epoch)
@@ -58,14 +58,14 @@ struct RegistrationTests {
 
     @Test func `a new incarnation cannot register until the old one's session has expired`() throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         let other = cluster.request(1, incarnation: 2)
-        #expect(refusal { try cluster.register(other) } == .duplicateBrokerRegistration)
+        #expect(rejection { try cluster.register(other) } == .duplicateBrokerRegistration)
         cluster.now = cluster.now + .milliseconds(1_999)
-        #expect(refusal { try cluster.register(other) } == .duplicateBrokerRegistration)
+        #expect(rejection { try cluster.register(other) } == .duplicateBrokerRegistration)
         cluster.now = cluster.now + .milliseconds(1)
-        #expect(refusal { try cluster.register(other) } == nil)
+        #expect(rejection { try cluster.register(other) } == nil)
         #expect(cluster.image.broker(1)?.isFenced == true)
     }
 
@@ -73,27 +73,27 @@ struct RegistrationTests {
     func `a restarted broker can register immediately once its old connection is lost`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.controller.connectionLost(by: 1, wasClosed: true, now: cluster.now)
-        #expect(refusal { try cluster.register(cluster.request(1, incarnation: 2)) } == nil)
+        #expect(rejection { try cluster.register(cluster.request(1, incarnation: 2)) } == nil)
     }
 
     @Test func `a new incarnation can register while the old one is in controlled shutdown`() throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
-        try cluster.beat(1, shutdown: true)
+        try cluster.heartbeat(1, shutdown: true)
         #expect(cluster.image.broker(1)?.isInControlledShutdown == true)
-        #expect(refusal { try cluster.register(cluster.request(1, incarnation: 2)) } == nil)
+        #expect(rejection { try cluster.register(cluster.request(1, incarnation: 2)) } == nil)
         #expect(cluster.image.broker(1)?.isInControlledShutdown == false)
     }
 
     @Test func `registering after an unclean shutdown removes the broker from the ISR and ELR`()
         throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "3")])
         try cluster.alter("t", isr: [1, 3])
@@ -113,7 +113,7 @@ struct RegistrationTests {
     func `a broker with a replaced disk leaves the ISR and its replicas move to the new disk`()
         throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
         try cluster.create("alone", [[2]])
@@ -121,13 +121,13 @@ struct RegistrationTests {
         let epoch = try #require(cluster.image.broker(2)?.epoch)
         // This applies even if the broker reports its previous epoch.
         var request = cluster.request(2, incarnation: 2, previousEpoch: epoch)
-        request.directories = [Cluster.directory(2, 7)]
+        request.directories = [ControllerFixture.directory(2, 7)]
         try cluster.register(request)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1")
-        #expect(cluster.partition("t")?.directory(on: 2) == Cluster.directory(2, 7))
-        #expect(cluster.partition("t")?.directory(on: 1) == Cluster.directory(1))
+        #expect(cluster.partition("t")?.directory(on: 2) == ControllerFixture.directory(2, 7))
+        #expect(cluster.partition("t")?.directory(on: 1) == ControllerFixture.directory(1))
         #expect(cluster.partition("alone")?.leader == nil)
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("alone")?.leader == nil)
         #expect(cluster.violations == [])
     }
@@ -136,16 +136,16 @@ struct RegistrationTests {
     func `a partition stays leaderless if its last in-sync replica returns with a replaced disk`()
         throws
     {
-        var cluster = Cluster(elr: false)
+        var cluster = ControllerFixture(elr: false)
         try cluster.start([1, 2])
         try cluster.create("alone", [[2]])
         cluster.controller.connectionLost(by: 2, wasClosed: true, now: cluster.now)
         var request = cluster.request(2, incarnation: 2)
-        request.directories = [Cluster.directory(2, 7)]
+        request.directories = [ControllerFixture.directory(2, 7)]
         try cluster.register(request)
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("alone")?.leader == nil)
-        #expect(cluster.partition("alone")?.directory(on: 2) == Cluster.directory(2))
+        #expect(cluster.partition("alone")?.directory(on: 2) == ControllerFixture.directory(2))
         #expect(cluster.violations == [])
     }
 
@@ -154,46 +154,46 @@ struct RegistrationTests {
         `the last known leader's replica moves to a replaced disk only after another replica leads`()
         throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]], configs: [("min.insync.replicas", "2")])
-        try cluster.beat(2, fence: true)
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(2, fence: true)
+        try cluster.heartbeat(1, fence: true)
         cluster.controller.connectionLost(by: 1, wasClosed: true, now: cluster.now)
         #expect(cluster.partition("t")?.lastKnownELR == [1])
         var request = cluster.request(1, incarnation: 2)
-        request.directories = [Cluster.directory(1, 7)]
+        request.directories = [ControllerFixture.directory(1, 7)]
         try cluster.register(request)
-        #expect(cluster.partition("t")?.directory(on: 1) == Cluster.directory(1))
-        try cluster.beat(1)
+        #expect(cluster.partition("t")?.directory(on: 1) == ControllerFixture.directory(1))
+        try cluster.heartbeat(1)
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2")
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
-        #expect(cluster.partition("t")?.directory(on: 1) == Cluster.directory(1, 7))
+        #expect(cluster.partition("t")?.directory(on: 1) == ControllerFixture.directory(1, 7))
         #expect(cluster.violations == [])
     }
 
     @Test func `a replica in an offline directory is not moved to the broker's other directories`()
         throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 3, 4])
         var request = cluster.request(2, directories: 2)
         let failing = request.directories[1]
         try cluster.register(request)
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         let id = try cluster.create(
             "t", [[1, 2, 3, 4]], configs: [("min.insync.replicas", "3")])
         let epoch = try #require(cluster.image.broker(2)?.epoch)
-        _ = cluster.take(
+        _ = cluster.applyResult(
             try cluster.controller.assignReplicas(
                 [DirectoryAssignment(directory: failing, key: PartitionKey(id, 0))], by: 2,
                 epoch: epoch))
-        try cluster.beat(4, fence: true)
-        try cluster.beat(2, offline: [failing])
+        try cluster.heartbeat(4, fence: true)
+        try cluster.heartbeat(2, offline: [failing])
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,3 elr 2")
         // The ISR recovers without broker 2. A replica in a missing directory would be moved at this point.
-        try cluster.beat(4)
+        try cluster.heartbeat(4)
         #expect(try cluster.alter("t", isr: [1, 3, 4]) == .none)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,3,4")
         #expect(cluster.partition("t")?.directory(on: 2) == failing)
@@ -208,7 +208,7 @@ struct RegistrationTests {
     @Test func `a killed broker stays eligible only for topics that fsync before acknowledging`()
         throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2, 3])
         try cluster.create("disk", [[1, 2, 3]], configs: [("min.insync.replicas", "3")])
         try cluster.create(
@@ -227,14 +227,14 @@ struct RegistrationTests {
     func `a killed broker's eligibility depends on its own effective flush config`(ownFile: String)
         throws
     {
-        var cluster = Cluster(fileSettings: ["log.flush.before.ack": ownFile], elr: true)
+        var cluster = ControllerFixture(fileSettings: ["log.flush.before.ack": ownFile], elr: true)
         try cluster.start([1, 2])
         var request = cluster.request(3)
         let name = "log.flush.before.ack"
         /// Kills and restarts broker 3, and returns the state of two topics. One of them sets `flush.before.ack=true`.
         func kill() throws -> [String] {
             try cluster.register(request)
-            try cluster.beat(3)
+            try cluster.heartbeat(3)
             for topic in ["plain", "disk"] {
                 if cluster.partition(Identifier(topic)) == nil {
                     let own = topic == "disk" ? [("flush.before.ack", "true")] : []
@@ -250,20 +250,20 @@ struct RegistrationTests {
             try cluster.register(request)
             return ["plain", "disk"].compactMap { cluster.partition($0)?.line }
         }
-        let (kept, lost) = ("leader 1 isr 1,2 elr 3", "leader 1 isr 1,2")
-        #expect(try kill() == [kept, kept])
+        let (retained, lost) = ("leader 1 isr 1,2 elr 3", "leader 1 isr 1,2")
+        #expect(try kill() == [retained, retained])
         request.features.append(FeatureRange(FeatureName.martletMemory, 0...1))
-        #expect(try kill() == [lost, kept])
+        #expect(try kill() == [lost, retained])
         cluster.append([.config(ConfigRecord(.broker, "", name, "true"))])
-        #expect(try kill() == [kept, kept])
+        #expect(try kill() == [retained, retained])
         cluster.append([.config(ConfigRecord(.broker, "3", name, "false"))])
-        #expect(try kill() == [lost, kept])
+        #expect(try kill() == [lost, retained])
         #expect(cluster.violations == [])
     }
 
     @Test func `after a clean shutdown a broker stays eligible for topics that skip fsync`() throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2, 3])
         try cluster.create(
             "memory", [[1, 2, 3]],
@@ -272,24 +272,24 @@ struct RegistrationTests {
         var goodbye = BrokerHeartbeat(
             broker: 3, epoch: epoch, metadataOffset: cluster.nextOffset - 1)
         goodbye.wantsShutdown = true
-        cluster.take(try cluster.controller.heartbeat(goodbye, now: cluster.now))
+        cluster.applyResult(try cluster.controller.heartbeat(goodbye, now: cluster.now))
         #expect(cluster.partition("memory")?.line == "leader 1 isr 1,2 elr 3")
         try cluster.register(cluster.request(3, incarnation: 2, previousEpoch: epoch))
         #expect(cluster.partition("memory")?.line == "leader 1 isr 1,2 elr 3")
     }
 
     @Test func `unregistering a broker moves its leaderships and rejects its heartbeats`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
-        cluster.take(try cluster.controller.unregisterBroker(1))
+        cluster.applyResult(try cluster.controller.unregisterBroker(1))
         #expect(cluster.image.broker(1) == nil)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
         #expect(
-            refusal { _ = try cluster.controller.unregisterBroker(1) } == .brokerIdNotRegistered)
-        let beat = BrokerHeartbeat(broker: 1, epoch: 3, metadataOffset: 9)
+            rejection { _ = try cluster.controller.unregisterBroker(1) } == .brokerIdNotRegistered)
+        let heartbeat = BrokerHeartbeat(broker: 1, epoch: 3, metadataOffset: 9)
         #expect(
-            refusal { _ = try cluster.controller.heartbeat(beat, now: cluster.now) }
+            rejection { _ = try cluster.controller.heartbeat(heartbeat, now: cluster.now) }
                 == .staleBrokerEpoch)
     }
 
@@ -297,18 +297,18 @@ struct RegistrationTests {
     @Test func `a broker that registers again after being unregistered is removed from the ELR`()
         throws
     {
-        var cluster = Cluster(elr: true)
+        var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[2, 1]], configs: [("min.insync.replicas", "2")])
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(1, fence: true)
         let epoch = try #require(cluster.image.broker(1)?.epoch)
-        cluster.take(try cluster.controller.unregisterBroker(1))
-        try cluster.beat(2, fence: true)
+        cluster.applyResult(try cluster.controller.unregisterBroker(1))
+        try cluster.heartbeat(2, fence: true)
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2,1")
         try cluster.register(cluster.request(1, incarnation: 2, previousEpoch: epoch))
-        try cluster.beat(1)
+        try cluster.heartbeat(1)
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2")
-        try cluster.beat(2)
+        try cluster.heartbeat(2)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
         #expect(cluster.violations == [])
     }
@@ -316,17 +316,17 @@ struct RegistrationTests {
     @Test func `a controller registration is stored once and rejected for unsupported features`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         var registration = ControllerRegistration(
             id: 100, incarnationID: UUID(high: 1, low: 1),
             endpoints: [Endpoint(listener: "CONTROLLER", host: "c", port: 9_093)],
             features: BootstrapRecords.supported)
-        cluster.take(try cluster.controller.registerController(registration))
+        cluster.applyResult(try cluster.controller.registerController(registration))
         #expect(cluster.image.controller(100) == registration)
         #expect(try cluster.controller.registerController(registration).records.isEmpty)
         registration.features = [FeatureRange("metadata.version", 1...6)]
         #expect(
-            refusal { _ = try cluster.controller.registerController(registration) }
+            rejection { _ = try cluster.controller.registerController(registration) }
                 == .unsupportedVersion)
     }
 }

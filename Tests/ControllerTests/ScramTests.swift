@@ -9,8 +9,8 @@ import Testing
 
 @Suite("SCRAM credential changes")
 struct ScramTests {
-    private func key(_ user: Identifier, _ mechanism: Int8 = 1) -> ScramKey {
-        ScramKey(user: user, mechanism: mechanism)
+    private func key(_ user: Identifier, _ mechanism: Int8 = 1) -> ScramCredentialKey {
+        ScramCredentialKey(user: user, mechanism: mechanism)
     }
 
     private func credential(
@@ -24,14 +24,14 @@ struct ScramTests {
         return .set(record)
     }
 
-    private func alter(_ cluster: inout Cluster, _ alterations: ScramAlteration...) -> [String] {
-        cluster.take(cluster.controller.alterScramCredentials(alterations)).map {
+    private func alter(_ cluster: inout ControllerFixture, _ alterations: ScramAlteration...) -> [String] {
+        cluster.applyResult(cluster.controller.alterScramCredentials(alterations)).map {
             "\($0.user): \($0.error?.code.name ?? "done")"
         }
     }
 
     @Test func `SCRAM credentials can be set, replaced and removed`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         #expect(
             alter(&cluster, credential("ben"), credential("ann", 2), credential("ann", 1))
                 == ["ann: done", "ben: done"])
@@ -42,7 +42,7 @@ struct ScramTests {
     }
 
     @Test func `an invalid SCRAM credential change is rejected with the matching error`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         let cases: [(ScramAlteration, ErrorCode)] = [
             (credential(""), .unacceptableCredential),
             (credential("ann", 0), .unsupportedSaslMechanism),
@@ -60,7 +60,7 @@ struct ScramTests {
     }
 
     @Test func `the SCRAM credential changes for one user apply atomically`() {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         #expect(
             alter(&cluster, credential("ann"), credential("ann", 3), credential("ben"))
                 == ["ann: UNSUPPORTED_SASL_MECHANISM", "ben: done"])
@@ -71,7 +71,7 @@ struct ScramTests {
     }
 
     @Test func `SCRAM credentials are rejected if the metadata version does not support them`() {
-        var cluster = Cluster(metadataVersion: 10)
+        var cluster = ControllerFixture(metadataVersion: 10)
         #expect(alter(&cluster, credential("ann")) == ["ann: UNSUPPORTED_VERSION"])
     }
 }

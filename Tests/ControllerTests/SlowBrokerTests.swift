@@ -7,45 +7,45 @@ import Testing
 
 @Suite("Broker sessions under slowness")
 struct SlowBrokerTests {
-    private func isFenced(_ cluster: Cluster) -> Bool { cluster.image.broker(1)?.isFenced == true }
+    private func isFenced(_ cluster: ControllerFixture) -> Bool { cluster.image.broker(1)?.isFenced == true }
 
     @Test func `a session is suspended while the heartbeat response waits for a commit`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.controller.heartbeatResponseDelayed(to: 1)
-        _ = try cluster.pass(.seconds(10))
+        _ = try cluster.advanceTime(.seconds(10))
         #expect(!isFenced(cluster))
         cluster.controller.delayedHeartbeatResponseSent(to: 1, now: cluster.now)
-        _ = try cluster.pass(.milliseconds(1_900))
+        _ = try cluster.advanceTime(.milliseconds(1_900))
         #expect(!isFenced(cluster))
-        _ = try cluster.pass(.milliseconds(200))
+        _ = try cluster.advanceTime(.milliseconds(200))
         #expect(isFenced(cluster))
     }
 
     @Test func `a lost connection fences a broker whose heartbeat response is delayed`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.controller.heartbeatResponseDelayed(to: 1)
         cluster.controller.connectionLost(by: 1, wasClosed: true, now: cluster.now)
-        _ = try cluster.pass(.milliseconds(400))
+        _ = try cluster.advanceTime(.milliseconds(400))
         #expect(isFenced(cluster))
     }
 
     @Test func `a session grows after a late heartbeat and shrinks after prompt ones`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
-        _ = try cluster.pass(.seconds(3))
+        _ = try cluster.advanceTime(.seconds(3))
         #expect(isFenced(cluster))
         for _ in 0..<5 {
-            try cluster.beat(1)
-            _ = try cluster.pass(.seconds(3))
+            try cluster.heartbeat(1)
+            _ = try cluster.advanceTime(.seconds(3))
             #expect(!isFenced(cluster))
         }
         for _ in 0..<10 {
-            try cluster.beat(1)
-            _ = try cluster.pass(.milliseconds(200))
+            try cluster.heartbeat(1)
+            _ = try cluster.advanceTime(.milliseconds(200))
         }
-        _ = try cluster.pass(.seconds(2))
+        _ = try cluster.advanceTime(.seconds(2))
         #expect(isFenced(cluster))
     }
 }

@@ -13,25 +13,25 @@ struct TokenTests {
     /// Creates a cluster whose tokens expire after one hour without renewal, and after five hours at most.
     private func cluster(
         secret: String? = "secret", metadataVersion: Int16 = 30
-    ) -> Cluster {
+    ) -> ControllerFixture {
         var settings = [
             "delegation.token.expiry.time.ms": "\(Self.hour)",
             "delegation.token.max.lifetime.ms": "\(5 * Self.hour)",
             "delegation.token.expiry.check.interval.ms": "60000",
         ]
         settings["delegation.token.secret.key"] = secret
-        return Cluster(fileSettings: settings, metadataVersion: metadataVersion)
+        return ControllerFixture(fileSettings: settings, metadataVersion: metadataVersion)
     }
 
     @discardableResult
     private func issue(
-        _ id: Identifier, in cluster: inout Cluster, for owner: Identifier = "User:ann",
+        _ id: Identifier, in cluster: inout ControllerFixture, for owner: Identifier = "User:ann",
         by requester: Identifier = "User:ann", renewers: [Identifier] = ["User:rob"],
         lifetime: Duration? = nil, at now: Timestamp = 1_000
     ) throws -> DelegationTokenRecord {
-        let token = NewToken(
+        let token = NewDelegationToken(
             id: id, owner: owner, requester: requester, renewers: renewers, lifetime: lifetime)
-        return cluster.take(try cluster.controller.createToken(token, at: now))
+        return cluster.applyResult(try cluster.controller.createToken(token, at: now))
     }
 
     @Test func `renewals extend a delegation token only up to its maximum lifetime`() throws {
@@ -44,7 +44,7 @@ struct TokenTests {
         for minutes in [1, 50, 100, 150, 200, 250, 290] as [Int64] {
             let now = Timestamp(1_000 + minutes * 60_000)
             let end = try cluster.controller.renewToken("t", by: "User:rob", for: nil, at: now)
-            ends.append((cluster.take(end).rawValue - 1_000) / 60_000)
+            ends.append((cluster.applyResult(end).rawValue - 1_000) / 60_000)
         }
         #expect(ends == [61, 110, 160, 210, 260, 300, 300])
     }
@@ -57,7 +57,7 @@ struct TokenTests {
         func renew(_ minutes: Int64) throws -> Int64 {
             let result = try cluster.controller.renewToken(
                 "t", by: "User:ann", for: .minutes(minutes), at: 1_000)
-            return cluster.take(result).rawValue - 1_000
+            return cluster.applyResult(result).rawValue - 1_000
         }
         #expect(try renew(10) == 600_000)
         #expect(try renew(70) == Self.hour)
@@ -72,9 +72,9 @@ struct TokenTests {
         try issue("b", in: &cluster)
         let later = try cluster.controller.expireToken(
             "a", by: "User:rob", after: .minutes(200), at: 1_000)
-        #expect(cluster.take(later) == Timestamp(1_000 + 200 * 60_000))
+        #expect(cluster.applyResult(later) == Timestamp(1_000 + 200 * 60_000))
         let now = try cluster.controller.expireToken("a", by: "User:ann", after: nil, at: 2_000)
-        #expect(cluster.take(now) == 2_000)
+        #expect(cluster.applyResult(now) == 2_000)
         #expect(cluster.image.allDelegationTokens.map(\.tokenID) == ["b"])
     }
 
@@ -85,17 +85,17 @@ struct TokenTests {
         var cluster = cluster()
         try issue("t", in: &cluster, by: "User:admin")
         #expect(
-            refusal { _ = try cluster.controller.renewToken("x", by: "User:ann", for: nil, at: 0) }
+            rejection { _ = try cluster.controller.renewToken("x", by: "User:ann", for: nil, at: 0) }
                 == .delegationTokenNotFound)
         for other in ["User:admin", "User:eve", "ann"] {
             #expect(
-                refusal {
+                rejection {
                     _ = try cluster.controller.renewToken(
                         "t", by: Identifier(other), for: nil, at: 0)
                 }
                     == .delegationTokenOwnerMismatch)
             #expect(
-                refusal {
+                rejection {
                     _ = try cluster.controller.expireToken(
                         "t", by: Identifier(other), after: nil, at: 0)
                 }
@@ -104,7 +104,7 @@ struct TokenTests {
         // As in Kafka, the expiry is checked before the ownership.
         let late = Timestamp(1_001 + Self.hour)
         #expect(
-            refusal {
+            rejection {
                 _ = try cluster.controller.renewToken("t", by: "User:eve", for: nil, at: late)
             }
                 == .delegationTokenExpired)
@@ -114,10 +114,10 @@ struct TokenTests {
         var cluster = cluster()
         try issue("short", in: &cluster, lifetime: .seconds(30), at: 0)
         try issue("long", in: &cluster, at: 0)
-        #expect(try cluster.pass(.seconds(59)) == [])
+        #expect(try cluster.advanceTime(.seconds(59)) == [])
         #expect(cluster.image.delegationToken("short")?.isExpired(at: 30_000) == false)
         #expect(cluster.image.delegationToken("short")?.isExpired(at: 30_001) == true)
-        #expect(try cluster.pass(.seconds(2)) == [.tokensExpired(count: 1)])
+        #expect(try cluster.advanceTime(.seconds(2)) == [.tokensExpired(count: 1)])
         #expect(cluster.image.allDelegationTokens.map(\.tokenID) == ["long"])
     }
 
@@ -127,19 +127,19 @@ struct TokenTests {
     {
         for secret in [nil, ""] {
             var cluster = cluster(secret: secret)
-            #expect(refusal { try issue("t", in: &cluster) } == .delegationTokenAuthDisabled)
+            #expect(rejection { try issue("t", in: &cluster) } == .delegationTokenAuthDisabled)
         }
         var old = cluster(metadataVersion: 13)
-        #expect(refusal { try issue("t", in: &old) } == .unsupportedVersion)
+        #expect(rejection { try issue("t", in: &old) } == .unsupportedVersion)
         var new = cluster(metadataVersion: 14)
-        #expect(refusal { try issue("t", in: &new) } == nil)
+        #expect(rejection { try issue("t", in: &new) } == nil)
     }
 
     @Test func `the renewers per token and the tokens per requester are limited`() throws {
         var cluster = cluster()
         let many = (0..<1_000).map { "User:somebody-with-a-long-name-\($0)" }
         #expect(
-            refusal { try issue("t", in: &cluster, renewers: many.map(Identifier.init)) }
+            rejection { try issue("t", in: &cluster, renewers: many.map(Identifier.init)) }
                 == .policyViolation)
         var token = DelegationTokenRecord(owner: "User:ann", requester: "User:ann")
         cluster.append(
@@ -147,8 +147,8 @@ struct TokenTests {
                 token.tokenID = "\(number)"
                 return .delegationToken(token)
             })
-        #expect(refusal { try issue("t", in: &cluster) } == .policyViolation)
-        #expect(refusal { try issue("t", in: &cluster, by: "User:bob") } == nil)
+        #expect(rejection { try issue("t", in: &cluster) } == .policyViolation)
+        #expect(rejection { try issue("t", in: &cluster, by: "User:bob") } == nil)
     }
 
     @Test func `a delegation token is preserved by a metadata snapshot`() throws {

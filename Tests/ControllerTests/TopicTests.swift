@@ -11,11 +11,11 @@ import Testing
 struct TopicTests {
     @Test func `a new topic uses the cluster defaults and starts with all replicas in sync`() throws
     {
-        var cluster = Cluster(fileSettings: [
+        var cluster = ControllerFixture(fileSettings: [
             "num.partitions": "4", "default.replication.factor": "2",
         ])
         try cluster.start([1, 2, 3])
-        let results = cluster.take(
+        let results = cluster.applyResult(
             cluster.controller.createTopics([NewTopic(name: "orders")], validateOnly: false))
         let created = try results[0].outcome.get()
         #expect(created.partitions == 4 && created.replicationFactor == 2)
@@ -26,7 +26,7 @@ struct TopicTests {
             #expect(
                 partition.isr == partition.replicas && partition.leader == partition.replicas[0])
             #expect(partition.leaderEpoch == 0 && partition.partitionEpoch == 0)
-            #expect(partition.directories == partition.replicas.map { Cluster.directory($0) })
+            #expect(partition.directories == partition.replicas.map { ControllerFixture.directory($0) })
         }
         #expect(cluster.violations == [])
     }
@@ -34,7 +34,7 @@ struct TopicTests {
     @Test func `an invalid topic is rejected without affecting the other topics in the request`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("a.b", [[1]])
         let cases: [(NewTopic, ErrorCode)] = [
@@ -81,7 +81,7 @@ struct TopicTests {
     }
 
     @Test func `a validate-only CreateTopics request writes no records`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         let result = cluster.controller.createTopics(
             [NewTopic(name: "t", partitions: 3)], validateOnly: true)
@@ -93,9 +93,9 @@ struct TopicTests {
     @Test func `a topic name that collides with an earlier one in the same request is rejected`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
-        let results = cluster.take(
+        let results = cluster.applyResult(
             cluster.controller.createTopics(
                 [NewTopic(name: "a.x", partitions: 1), NewTopic(name: "a_x", partitions: 1)],
                 validateOnly: false))
@@ -105,7 +105,7 @@ struct TopicTests {
     }
 
     @Test func `a topic listed twice in a CreateTopics request is not created`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         let twice = [NewTopic(name: "t"), NewTopic(name: "t")]
         let result = cluster.controller.createTopics(twice, validateOnly: false)
@@ -117,13 +117,13 @@ struct TopicTests {
     func `a new topic's ISR omits fenced brokers, and creation fails if all replicas are fenced`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2])
-        try cluster.beat(2, fence: true)
+        try cluster.heartbeat(2, fence: true)
         try cluster.create("t", [[2, 1]])
         #expect(cluster.partition("t")?.line == "leader 1 isr 1")
         #expect(throws: ControllerError.self) { try cluster.create("u", [[2]]) }
-        try cluster.beat(1, fence: true)
+        try cluster.heartbeat(1, fence: true)
         let result = cluster.controller.createTopics(
             [NewTopic(name: "v", partitions: 1, replicationFactor: 1)], validateOnly: false)
         guard case .failure(let error) = result.response[0].outcome else {
@@ -134,13 +134,13 @@ struct TopicTests {
     }
 
     @Test func `deleting a topic by name or id also deletes its configs`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         let a = try cluster.create("a", [[1]], configs: [("retention.ms", "5")])
         try cluster.create("b", [[1]])
         #expect(cluster.image.config("retention.ms", of: ConfigResource(.topic, "a")) == "5")
         let unknown = TopicID(UUID(high: 7, low: 7))
-        let results = cluster.take(
+        let results = cluster.applyResult(
             try cluster.controller.deleteTopics(
                 [.id(a), .name("b"), .name("c"), .id(unknown)]))
         #expect(
@@ -153,7 +153,7 @@ struct TopicTests {
     }
 
     @Test func `DeleteTopics fails if a topic is listed twice or deletion is disabled`() throws {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         let a = try cluster.create("a", [[1]])
         let twice = try cluster.controller.deleteTopics([.name("a"), .name("a")])
@@ -163,39 +163,39 @@ struct TopicTests {
         let both = try cluster.controller.deleteTopics([.name("a"), .id(a)])
         #expect(both.records.isEmpty)
         #expect(both.response.map { $0.error?.code } == [.invalidRequest, .invalidRequest])
-        var locked = Cluster(fileSettings: ["delete.topic.enable": "false"])
+        var locked = ControllerFixture(fileSettings: ["delete.topic.enable": "false"])
         #expect(
-            refusal { locked.take(try locked.controller.deleteTopics([])) }
+            rejection { locked.applyResult(try locked.controller.deleteTopics([])) }
                 == .topicDeletionDisabled)
     }
 
     @Test func `CreatePartitions adds partitions with the topic's existing replication factor`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2]])
-        func grow(_ growth: PartitionGrowth, only: Bool = false) -> ErrorCode? {
-            let results = cluster.take(
+        func grow(_ growth: PartitionIncrease, only: Bool = false) -> ErrorCode? {
+            let results = cluster.applyResult(
                 cluster.controller.createPartitions([growth], validateOnly: only))
             guard case .failure(let error) = results[0].outcome else { return nil }
             return error.code
         }
-        #expect(grow(PartitionGrowth(topic: "x", count: 2)) == .unknownTopicOrPartition)
-        #expect(grow(PartitionGrowth(topic: "t", count: 1)) == .invalidPartitions)
-        #expect(grow(PartitionGrowth(topic: "t", count: 0)) == .invalidPartitions)
-        #expect(grow(PartitionGrowth(topic: "t", count: 1_000_000)) == .policyViolation)
+        #expect(grow(PartitionIncrease(topic: "x", count: 2)) == .unknownTopicOrPartition)
+        #expect(grow(PartitionIncrease(topic: "t", count: 1)) == .invalidPartitions)
+        #expect(grow(PartitionIncrease(topic: "t", count: 0)) == .invalidPartitions)
+        #expect(grow(PartitionIncrease(topic: "t", count: 1_000_000)) == .policyViolation)
         #expect(
-            grow(PartitionGrowth(topic: "t", count: 3, assignments: [[1, 2]]))
+            grow(PartitionIncrease(topic: "t", count: 3, assignments: [[1, 2]]))
                 == .invalidReplicaAssignment)
         #expect(
-            grow(PartitionGrowth(topic: "t", count: 2, assignments: [[1]]))
+            grow(PartitionIncrease(topic: "t", count: 2, assignments: [[1]]))
                 == .invalidReplicaAssignment)
-        #expect(grow(PartitionGrowth(topic: "t", count: 2), only: true) == nil)
+        #expect(grow(PartitionIncrease(topic: "t", count: 2), only: true) == nil)
         #expect(cluster.image.topic(named: "t")?.partitionCount == 1)
-        #expect(grow(PartitionGrowth(topic: "t", count: 2, assignments: [[3, 1]])) == nil)
+        #expect(grow(PartitionIncrease(topic: "t", count: 2, assignments: [[3, 1]])) == nil)
         #expect(cluster.partition("t", 1)?.line == "leader 3 isr 3,1")
-        #expect(grow(PartitionGrowth(topic: "t", count: 9)) == nil)
+        #expect(grow(PartitionIncrease(topic: "t", count: 9)) == nil)
         #expect(cluster.partition("t", 8)?.replicas.count == 2)
         #expect(cluster.violations == [])
     }
@@ -203,11 +203,11 @@ struct TopicTests {
     @Test func `a topic whose records exceed one batch is created in a metadata transaction`()
         throws
     {
-        var cluster = Cluster()
+        var cluster = ControllerFixture()
         try cluster.start([1])
         let before = cluster.log.count
         let topic = NewTopic(name: "large", partitions: 10_001, replicationFactor: 1)
-        let results = cluster.take(cluster.controller.createTopics([topic], validateOnly: false))
+        let results = cluster.applyResult(cluster.controller.createTopics([topic], validateOnly: false))
         #expect(try results[0].outcome.get().partitions == 10_001)
         #expect(cluster.controller.committedImage.topic(named: "large")?.partitionCount == 10_001)
         guard case .beginTransaction(_) = cluster.log[before],
@@ -227,10 +227,10 @@ struct TopicTests {
     @Test func `a topic whose records exceed one batch is rejected without metadata transactions`()
         throws
     {
-        var cluster = Cluster(metadataVersion: 12)
+        var cluster = ControllerFixture(metadataVersion: 12)
         try cluster.start([1])
         let topic = NewTopic(name: "large", partitions: 10_001, replicationFactor: 1)
-        let results = cluster.take(cluster.controller.createTopics([topic], validateOnly: false))
+        let results = cluster.applyResult(cluster.controller.createTopics([topic], validateOnly: false))
         #expect(throws: ControllerError.self) { try results[0].outcome.get() }
         #expect(cluster.image.topicCount == 0)
     }
@@ -252,8 +252,8 @@ struct PlacementTests {
 
     @Test func `placement spreads leaders and followers evenly over the brokers`() {
         for seed in 0..<20 as Range<UInt64> {
-            var chance = PRNG(seed: seed)
-            var placer = ReplicaPlacer(brokers([nil, nil, nil]), chance: &chance)
+            var random = PRNG(seed: seed)
+            var placer = ReplicaPlacer(brokers([nil, nil, nil]), random: &random)
             var leads: [BrokerID: Int] = [:]
             var follows: [[BrokerID]: Int] = [:]
             for _ in 0..<60 {
@@ -269,9 +269,9 @@ struct PlacementTests {
 
     @Test func `placement puts the replicas of a partition on different racks`() {
         for seed in 0..<20 as Range<UInt64> {
-            var chance = PRNG(seed: seed)
+            var random = PRNG(seed: seed)
             let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
-            var placer = ReplicaPlacer(brokers(racks), chance: &chance)
+            var placer = ReplicaPlacer(brokers(racks), random: &random)
             var counts: [BrokerID: Int] = [:]
             for _ in 0..<60 {
                 let replicas = placer.place(replicationFactor: 3)
@@ -283,8 +283,8 @@ struct PlacementTests {
     }
 
     @Test func `placement uses each broker once even with more replicas than racks`() {
-        var chance = PRNG(seed: 4)
-        var placer = ReplicaPlacer(brokers(["a", "a", "a", "b", nil]), chance: &chance)
+        var random = PRNG(seed: 4)
+        var placer = ReplicaPlacer(brokers(["a", "a", "a", "b", nil]), random: &random)
         for _ in 0..<50 {
             let replicas = placer.place(replicationFactor: 5)
             #expect(Set(replicas).count == 5)
@@ -294,20 +294,20 @@ struct PlacementTests {
     @Test
     func `placement never makes a fenced broker leader and skips brokers that are shutting down`() {
         for seed in 0..<20 as Range<UInt64> {
-            var chance = PRNG(seed: seed)
+            var random = PRNG(seed: seed)
             var placer = ReplicaPlacer(
-                brokers(["a", "a", "b", "b"], fenced: [0, 1], leaving: [3]), chance: &chance)
-            #expect(placer.fault(replicationFactor: 4) != nil)
-            #expect(placer.fault(replicationFactor: 3) == nil)
+                brokers(["a", "a", "b", "b"], fenced: [0, 1], leaving: [3]), random: &random)
+            #expect(placer.validationError(replicationFactor: 4) != nil)
+            #expect(placer.validationError(replicationFactor: 3) == nil)
             for _ in 0..<10 {
                 let replicas = placer.place(replicationFactor: 3)
                 #expect(replicas[0] == 2)
                 #expect(!replicas.contains(3))
             }
         }
-        var chance = PRNG(seed: 1)
+        var random = PRNG(seed: 1)
         #expect(
-            ReplicaPlacer(brokers([nil], fenced: [0]), chance: &chance)
-                .fault(replicationFactor: 1) != nil)
+            ReplicaPlacer(brokers([nil], fenced: [0]), random: &random)
+                .validationError(replicationFactor: 1) != nil)
     }
 }

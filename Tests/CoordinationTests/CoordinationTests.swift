@@ -33,16 +33,16 @@ struct DeadlineQueueTests {
 }
 
 @Suite("Coordinator key partitioning")
-struct CoordinatedKeyTests {
+struct CoordinatorPartitionerTests {
     @Test func `a key's partition is its Java hash code modulo the partition count`() {
         // "abc".hashCode() is 96354, "hello".hashCode() 99162322.
-        #expect(CoordinatedKey.partition(of: "abc", among: 50) == 4)
-        #expect(CoordinatedKey.partition(of: "hello", among: 50) == 22)
-        #expect(CoordinatedKey.partition(of: "", among: 50) == 0)
+        #expect(CoordinatorPartitioner.partition(of: "abc", among: 50) == 4)
+        #expect(CoordinatorPartitioner.partition(of: "hello", among: 50) == 22)
+        #expect(CoordinatorPartitioner.partition(of: "", among: 50) == 0)
     }
 
     @Test func `a key whose hash code is Int32.min maps to partition 0`() {
         // This string's Java hash code is `Int32.min`.
-        #expect(CoordinatedKey.partition(of: "polygenelubricants", among: 50) == 0)
+        #expect(CoordinatorPartitioner.partition(of: "polygenelubricants", among: 50) == 0)
     }
 }

@@ -91,13 +91,13 @@ struct ConsumerAssignorTests {
 
     @Test(arguments: 0..<20 as Range<UInt64>)
     func `the uniform assignor converges to a stable assignment for random racks`(seed: UInt64) {
-        var chance = PRNG(seed: seed)
+        var random = PRNG(seed: seed)
         let names: [Identifier] = ["x", "y", "z"]
         let topics = (1...3).map { place in
-            let count = 1 + chance.below(12)
+            let count = 1 + random.below(12)
             return topic(
                 UInt64(place), Int32(count),
-                racks: (0..<count).map { _ in Set((0..<2).map { _ in names[chance.below(3)] }) })
+                racks: (0..<count).map { _ in Set((0..<2).map { _ in names[random.below(3)] }) })
         }
         func assign(_ current: [Identifier: PartitionSet]) -> [Identifier: PartitionSet] {
             let members = (0..<4).map { number in
@@ -143,12 +143,12 @@ struct ConsumerAssignorTests {
     @Test(arguments: 0..<20 as Range<UInt64>)
     func `both assignors assign every subscribed partition to exactly one subscriber`(seed: UInt64)
     {
-        var chance = PRNG(seed: seed)
-        let topics = (1...4).map { topic(UInt64($0), Int32(1 + chance.below(20))) }
+        var random = PRNG(seed: seed)
+        let topics = (1...4).map { topic(UInt64($0), Int32(1 + random.below(20))) }
         var before: [Identifier: PartitionSet] = [:]
         for _ in 0..<10 {
-            let members = (0..<1 + chance.below(6)).map { number in
-                let some = topics.filter { _ in chance.below(3) > 0 }
+            let members = (0..<1 + random.below(6)).map { number in
+                let some = topics.filter { _ in random.below(3) > 0 }
                 return member("m\(number)", some, current: before["m\(number)"] ?? PartitionSet())
             }
             let taken = topics.filter { one in members.contains { $0.topics.contains(one.id) } }

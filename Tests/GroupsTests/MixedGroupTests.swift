@@ -8,7 +8,7 @@ import Testing
 @testable import Groups
 
 /// A simulated classic protocol consumer with eager rebalancing: it revokes all partitions before it rejoins.
-private struct ClassicConsumer {
+private struct FakeClassicConsumer {
     var id: Identifier = ""
     var generation: Int32 = -1
     var instance: Identifier?
@@ -18,8 +18,8 @@ private struct ClassicConsumer {
     var count: Int { owned.values.reduce(0) { $0 + $1.count } }
 }
 
-extension Play {
-    fileprivate func join(_ one: inout ClassicConsumer) {
+extension GroupCoordinatorFixture {
+    fileprivate func join(_ one: inout FakeClassicConsumer) {
         let instance = one.instance
         var ticket = join("g", one.id, instance: instance)
         if joined(ticket)?.error == .memberIdRequired {
@@ -37,7 +37,7 @@ extension Play {
         sync(&one)
     }
 
-    fileprivate func sync(_ one: inout ClassicConsumer) {
+    fileprivate func sync(_ one: inout FakeClassicConsumer) {
         guard let reply = synced(sync("g", one.id, one.generation)) else { return }
         one.error = reply.error
         guard reply.error == .none, !reply.assignment.isEmpty else { return }
@@ -53,7 +53,7 @@ extension Play {
     }
 
     /// Sends a heartbeat, and rejoins if the response is REBALANCE_IN_PROGRESS.
-    fileprivate func beat(_ one: inout ClassicConsumer) {
+    fileprivate func sendHeartbeat(_ one: inout FakeClassicConsumer) {
         guard let error = heartbeat("g", one.id, one.generation, instance: one.instance) else {
             return
         }
@@ -66,28 +66,28 @@ extension Play {
 
 @Suite("Mixed classic and consumer protocol group")
 struct MixedGroupTests {
-    private func play() throws -> Play {
-        let play = Play()
-        play.shard.image = try Play.image([("t", 6)])
-        return play
+    private func fixture() throws -> GroupCoordinatorFixture {
+        let fixture = GroupCoordinatorFixture()
+        fixture.shard.image = try GroupCoordinatorFixture.image([("t", 6)])
+        return fixture
     }
 
     /// Creates a stable classic group of `count` members whose leader has divided topic `t` among them.
-    private func classicGroup(_ play: Play, _ count: Int) -> [ClassicConsumer] {
-        let tickets = (0..<count).map { _ in play.join("g", takesMemberID: false) }
-        play.pass(.seconds(10))
-        var members = tickets.compactMap { play.joined($0) }.map {
-            ClassicConsumer(id: $0.memberID, generation: $0.generation)
+    private func classicGroup(_ fixture: GroupCoordinatorFixture, _ count: Int) -> [FakeClassicConsumer] {
+        let tickets = (0..<count).map { _ in fixture.join("g", requiresKnownMemberID: false) }
+        fixture.advanceTime(.seconds(10))
+        var members = tickets.compactMap { fixture.joined($0) }.map {
+            FakeClassicConsumer(id: $0.memberID, generation: $0.generation)
         }
         var request = SyncRequest("g")
-        request.member = MemberClaim(members[0].id, generation: 1)
+        request.member = MemberIdentity(members[0].id, generation: 1)
         for (place, member) in members.enumerated() {
             let share = (0..<Int32(6)).filter { Int($0) % count == place }
             request.assignments.append((member.id, Self.assignment(["t": share])))
         }
-        let asked = request
-        play.ask { $0.sync(asked, $1, now: $2, time: $3) }
-        for index in members.indices { play.sync(&members[index]) }
+        let submitted = request
+        fixture.submit { $0.sync(submitted, $1, now: $2, time: $3) }
+        for index in members.indices { fixture.sync(&members[index]) }
         return members
     }
 
@@ -108,78 +108,78 @@ struct MixedGroupTests {
     @Test func `a classic group keeps its assignments when a KIP-848 consumer upgrades it`()
         throws
     {
-        let play = try play()
-        var old = classicGroup(play, 2)
+        let fixture = try fixture()
+        var old = classicGroup(fixture, 2)
         #expect(old.map(\.count) == [3, 3])
-        var new = Consumer(id: "new")
-        play.beat(&new)
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
         #expect(new.error == .none)
         #expect(new.owned.isEmpty)
-        let shown = play.shard.describeConsumer("g")
+        let shown = fixture.shard.describeConsumer("g")
         #expect(shown?.members.map(\.isClassic).filter { $0 }.count == 2)
         #expect(shown?.members.map(\.assigned.count).sorted() == [0, 3, 3])
-        #expect(play.shard.describeClassic("g") == nil)
-        #expect(play.shard.listing.map(\.type) == ["consumer"])
+        #expect(fixture.shard.describeClassic("g") == nil)
+        #expect(fixture.shard.listing.map(\.type) == ["consumer"])
         for _ in 0..<3 {
-            for index in old.indices { play.beat(&old[index]) }
-            play.beat(&new)
+            for index in old.indices { fixture.sendHeartbeat(&old[index]) }
+            fixture.sendHeartbeat(&new)
         }
         #expect(old.map(\.count) == [2, 2])
         #expect(old.map(\.error) == [.none, .none])
         #expect(new.owned.count == 2)
-        #expect(play.shard.describeConsumer("g")?.state == "Stable")
-        #expect(play.rebalances.last?.cause == .protocolChanged)
+        #expect(fixture.shard.describeConsumer("g")?.state == "Stable")
+        #expect(fixture.rebalances.last?.cause == .protocolChanged)
     }
 
     @Test func `a group downgrades and rebalances when its last KIP-848 consumer leaves`()
         throws
     {
-        let play = try play()
-        var old = classicGroup(play, 2)
-        var new = Consumer(id: "new")
+        let fixture = try fixture()
+        var old = classicGroup(fixture, 2)
+        var new = FakeConsumer(id: "new")
         for _ in 0..<3 {
-            play.beat(&new)
-            for index in old.indices { play.beat(&old[index]) }
+            fixture.sendHeartbeat(&new)
+            for index in old.indices { fixture.sendHeartbeat(&old[index]) }
         }
-        play.beat(&new) { $0.epoch = -1 }
+        fixture.sendHeartbeat(&new) { $0.epoch = -1 }
         #expect(new.error == .none)
-        #expect(play.shard.describeConsumer("g") == nil)
-        #expect(play.shard.describeClassic("g")?.state == "PreparingRebalance")
-        let codes = old.map { play.heartbeat("g", $0.id, $0.generation) }
+        #expect(fixture.shard.describeConsumer("g") == nil)
+        #expect(fixture.shard.describeClassic("g")?.state == "PreparingRebalance")
+        let codes = old.map { fixture.heartbeat("g", $0.id, $0.generation) }
         #expect(codes == [.rebalanceInProgress, .rebalanceInProgress])
-        let tickets = old.map { play.join("g", $0.id) }
-        #expect(play.joined(tickets[0])?.generation == old[0].generation + 1)
-        #expect(tickets.compactMap { play.joined($0)?.members.count }.max() == 2)
-        #expect(play.shard.listing.map(\.type) == ["classic"])
+        let tickets = old.map { fixture.join("g", $0.id) }
+        #expect(fixture.joined(tickets[0])?.generation == old[0].generation + 1)
+        #expect(tickets.compactMap { fixture.joined($0)?.members.count }.max() == 2)
+        #expect(fixture.shard.listing.map(\.type) == ["classic"])
         // Committed offsets are kept across protocol changes.
-        _ = play.successor()
+        _ = fixture.failOver()
     }
 
     @Test func `a classic member can join a consumer group after MEMBER_ID_REQUIRED (KIP-394)`()
         throws
     {
-        let play = try play()
-        var new = Consumer(id: "new")
-        play.beat(&new)
-        var late = ClassicConsumer()
-        play.join(&late)
+        let fixture = try fixture()
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
+        var late = FakeClassicConsumer()
+        fixture.join(&late)
         #expect(late.error == .none)
         #expect(late.id.hasPrefix("c-"))
         #expect(late.count == 0)
-        play.beat(&new)
-        play.beat(&new)
-        play.beat(&late)
+        fixture.sendHeartbeat(&new)
+        fixture.sendHeartbeat(&new)
+        fixture.sendHeartbeat(&late)
         #expect(late.count == 3)
         #expect(new.owned.count == 3)
         #expect(
-            play.commit("g", MemberClaim(late.id, generation: late.generation)) == .offsets([.none])
+            fixture.commit("g", MemberIdentity(late.id, generation: late.generation)) == .offsets([.none])
         )
         #expect(
-            play.commit("g", MemberClaim(late.id, generation: late.generation - 1))
+            fixture.commit("g", MemberIdentity(late.id, generation: late.generation - 1))
                 == .error(.illegalGeneration))
-        let other = play.join("g") { $0.protocolType = "connect" }
-        #expect(play.joined(other)?.error == .inconsistentGroupProtocol)
-        let left = play.ask {
+        let other = fixture.join("g") { $0.protocolType = "connect" }
+        #expect(fixture.joined(other)?.error == .inconsistentGroupProtocol)
+        let left = fixture.submit {
             $0.leave(
                 "g",
                 [
@@ -187,17 +187,17 @@ struct MixedGroupTests {
                     LeaveRequest(memberID: "nobody", instanceID: nil, reason: nil),
                 ], $1, now: $2, time: $3)
         }
-        #expect(play.replies[left] == .left([.none, .unknownMemberId]))
-        play.beat(&new)
+        #expect(fixture.replies[left] == .left([.none, .unknownMemberId]))
+        fixture.sendHeartbeat(&new)
         #expect(new.owned.count == 6)
     }
 
     @Test func `an admin LeaveGroup removes KIP-848 consumers by member ID or instance ID`() throws
     {
-        let play = try play()
-        var members = [Consumer(id: "1"), Consumer(id: "2", instance: "i"), Consumer(id: "3")]
-        for index in members.indices { play.beat(&members[index]) }
-        let left = play.ask {
+        let fixture = try fixture()
+        var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2", instance: "i"), FakeConsumer(id: "3")]
+        for index in members.indices { fixture.sendHeartbeat(&members[index]) }
+        let left = fixture.submit {
             $0.leave(
                 "g",
                 [
@@ -206,67 +206,67 @@ struct MixedGroupTests {
                     LeaveRequest(memberID: "", instanceID: "j", reason: "r"),
                 ], $1, now: $2, time: $3)
         }
-        #expect(play.replies[left] == .left([.none, .none, .unknownMemberId]))
-        for index in members.indices { play.beat(&members[index]) }
+        #expect(fixture.replies[left] == .left([.none, .none, .unknownMemberId]))
+        for index in members.indices { fixture.sendHeartbeat(&members[index]) }
         #expect(members.map(\.error) == [.unknownMemberId, .unknownMemberId, .none])
         #expect(members[2].owned.count == 6)
         // Only classic members may send classic heartbeats.
-        #expect(play.heartbeat("g", "3", members[2].epoch) == .unknownMemberId)
+        #expect(fixture.heartbeat("g", "3", members[2].epoch) == .unknownMemberId)
     }
 
     @Test func `a classic static member can be replaced by a KIP-848 one with its instance ID`()
         throws
     {
-        let play = try play()
-        let tickets = ["a", "b"].map { play.join("g", instance: $0) }
-        play.pass(.seconds(10))
-        var old = zip(["a", "b"], tickets.compactMap { play.joined($0) }).map {
-            ClassicConsumer(id: $1.memberID, generation: $1.generation, instance: $0)
+        let fixture = try fixture()
+        let tickets = ["a", "b"].map { fixture.join("g", instance: $0) }
+        fixture.advanceTime(.seconds(10))
+        var old = zip(["a", "b"], tickets.compactMap { fixture.joined($0) }).map {
+            FakeClassicConsumer(id: $1.memberID, generation: $1.generation, instance: $0)
         }
         // The leader assigns all partitions to one member.
         var request = SyncRequest("g")
-        request.member = MemberClaim(old[0].id, generation: 1)
+        request.member = MemberIdentity(old[0].id, generation: 1)
         request.assignments = [(old[0].id, Self.assignment(["t": [0, 1, 2, 3, 4, 5]]))]
-        let asked = request
-        play.ask { $0.sync(asked, $1, now: $2, time: $3) }
-        play.sync(&old[0])
+        let submitted = request
+        fixture.submit { $0.sync(submitted, $1, now: $2, time: $3) }
+        fixture.sync(&old[0])
         // Instance `b` restarts without LeaveGroup, as static members of the classic protocol do.
-        var new = Consumer(id: "new", instance: "b")
+        var new = FakeConsumer(id: "new", instance: "b")
         for _ in 0..<3 {
-            play.beat(&new)
+            fixture.sendHeartbeat(&new)
             #expect(new.error == .none)
-            play.beat(&old[0])
+            fixture.sendHeartbeat(&old[0])
         }
         #expect([new.owned.count, old[0].count] == [3, 3])
-        #expect(play.shard.describeConsumer("g")?.members.count == 2)
+        #expect(fixture.shard.describeConsumer("g")?.members.count == 2)
         // The instance now uses the consumer protocol, so it must leave before it can be replaced.
-        var another = Consumer(id: "another", instance: "b")
-        play.beat(&another)
+        var another = FakeConsumer(id: "another", instance: "b")
+        fixture.sendHeartbeat(&another)
         #expect(another.error == .unreleasedInstanceId)
     }
 
     @Test func `a rejected upgrade does not disturb the classic group's waiting members`() throws {
-        let play = try play()
-        let old = classicGroup(play, 2)
-        let waiting = play.join("g", old[0].id)
-        play.shard.settings.consumer.sizeMax = 2
-        var new = Consumer(id: "new")
-        play.beat(&new)
+        let fixture = try fixture()
+        let old = classicGroup(fixture, 2)
+        let waiting = fixture.join("g", old[0].id)
+        fixture.shard.settings.consumer.maxSize = 2
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
         #expect(new.error == .groupMaxSizeReached)
-        #expect(play.replies[waiting] == nil)
-        let other = play.join("g", old[1].id)
-        #expect([waiting, other].compactMap { play.joined($0)?.error } == [.none, .none])
+        #expect(fixture.replies[waiting] == nil)
+        let other = fixture.join("g", old[1].id)
+        #expect([waiting, other].compactMap { fixture.joined($0)?.error } == [.none, .none])
     }
 
     @Test func `an offset fetch with a wrong epoch gets the error of the member's own protocol`()
         throws
     {
-        let play = try play()
-        var (new, late) = (Consumer(id: "new"), ClassicConsumer())
-        play.beat(&new)
-        play.join(&late)
+        let fixture = try fixture()
+        var (new, late) = (FakeConsumer(id: "new"), FakeClassicConsumer())
+        fixture.sendHeartbeat(&new)
+        fixture.join(&late)
         let codes = ["new", late.id].map {
-            play.shard.fault(ofFetch: MemberClaim($0, generation: 7), in: "g")
+            fixture.shard.validationError(ofFetch: MemberIdentity($0, generation: 7), in: "g")
         }
         #expect(codes == [.staleMemberEpoch, .illegalGeneration])
     }
@@ -274,95 +274,95 @@ struct MixedGroupTests {
     @Test func `a classic member of a consumer group is removed if it does not rejoin in time`()
         throws
     {
-        let play = try play()
-        var old = classicGroup(play, 1)
-        var new = Consumer(id: "new")
-        play.beat(&new)
+        let fixture = try fixture()
+        var old = classicGroup(fixture, 1)
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
         for _ in 0..<14 {
             // The member keeps sending heartbeats but never rejoins.
-            _ = play.heartbeat("g", old[0].id, old[0].generation)
-            play.beat(&new)
-            play.pass(.seconds(5))
+            _ = fixture.heartbeat("g", old[0].id, old[0].generation)
+            fixture.sendHeartbeat(&new)
+            fixture.advanceTime(.seconds(5))
         }
-        play.beat(&new)
+        fixture.sendHeartbeat(&new)
         #expect(new.owned.count == 6)
-        play.beat(&old[0])
+        fixture.sendHeartbeat(&old[0])
         #expect(old[0].error == .unknownMemberId)
     }
 
     @Test func `a restarted classic static member keeps its assignment in a consumer group`() throws
     {
-        let play = try play()
-        var new = Consumer(id: "new")
-        play.beat(&new)
-        var fixed = ClassicConsumer(instance: "i")
-        play.join(&fixed)
-        play.beat(&new)
-        play.beat(&new)
-        play.beat(&fixed)
+        let fixture = try fixture()
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
+        var fixed = FakeClassicConsumer(instance: "i")
+        fixture.join(&fixed)
+        fixture.sendHeartbeat(&new)
+        fixture.sendHeartbeat(&new)
+        fixture.sendHeartbeat(&fixed)
         #expect(fixed.count == 3)
-        let epoch = play.shard.describeConsumer("g")?.epoch
-        var again = ClassicConsumer(instance: "i")
-        play.join(&again)
+        let epoch = fixture.shard.describeConsumer("g")?.epoch
+        var again = FakeClassicConsumer(instance: "i")
+        fixture.join(&again)
         #expect(again.id != fixed.id)
         #expect(again.owned == fixed.owned)
-        #expect(play.shard.describeConsumer("g")?.epoch == epoch)
-        play.beat(&fixed)
+        #expect(fixture.shard.describeConsumer("g")?.epoch == epoch)
+        fixture.sendHeartbeat(&fixed)
         #expect(fixed.error == .fencedInstanceId)
     }
 
     @Test func `an upgrade is rejected if the policy forbids it or an assignment has user data`()
         throws
     {
-        let play = try play()
-        _ = classicGroup(play, 1)
-        play.shard.settings.consumer.migration = .downgrade
-        var new = Consumer(id: "new")
-        play.beat(&new)
+        let fixture = try fixture()
+        _ = classicGroup(fixture, 1)
+        fixture.shard.settings.consumer.migration = .downgrade
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
         #expect(new.error == .groupIdNotFound)
-        #expect(play.shard.describeClassic("g")?.state == "Stable")
-        let own = try self.play()
-        let id = own.stable()[0]
+        #expect(fixture.shard.describeClassic("g")?.state == "Stable")
+        let own = try self.fixture()
+        let id = own.makeStableGroup()[0]
         var request = SyncRequest("g")
-        request.member = MemberClaim(id, generation: 2)
+        request.member = MemberIdentity(id, generation: 2)
         request.assignments = [(id, Self.assignment(["t": [0]], userData: "mine"))]
         let ticket = own.join("g", id)
         #expect(own.joined(ticket)?.generation == 2)
-        let asked = request
-        own.ask { $0.sync(asked, $1, now: $2, time: $3) }
-        own.beat(&new)
+        let submitted = request
+        own.submit { $0.sync(submitted, $1, now: $2, time: $3) }
+        own.sendHeartbeat(&new)
         #expect(new.error == .groupIdNotFound)
         #expect(own.shard.describeClassic("g")?.state == "Stable")
     }
 
     @Test func `a protocol migration survives coordinator failovers`() throws {
-        let play = try play()
-        var old = classicGroup(play, 2)
-        var new = Consumer(id: "new")
-        play.beat(&new)
-        let next = play.successor()
+        let fixture = try fixture()
+        var old = classicGroup(fixture, 2)
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
+        let next = fixture.failOver()
         for _ in 0..<3 {
-            for index in old.indices { next.beat(&old[index]) }
-            next.beat(&new)
+            for index in old.indices { next.sendHeartbeat(&old[index]) }
+            next.sendHeartbeat(&new)
         }
         #expect(new.owned.count == 2)
-        next.beat(&new) { $0.epoch = -1 }
+        next.sendHeartbeat(&new) { $0.epoch = -1 }
         // The new coordinator loads a record without a leader, so it starts a rebalance.
-        let last = next.successor()
+        let last = next.failOver()
         #expect(last.shard.describeClassic("g")?.state == "PreparingRebalance")
         #expect(last.shard.describeConsumer("g") == nil)
     }
 
     @Test func `an empty group changes its protocol and keeps its offsets`() throws {
-        let play = try play()
-        _ = play.commit()
-        var new = Consumer(id: "new")
-        play.beat(&new)
-        play.beat(&new) { $0.epoch = -1 }
-        #expect(play.shard.listing.map(\.type) == ["consumer"])
-        let members = classicGroup(play, 1)
+        let fixture = try fixture()
+        _ = fixture.commit()
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
+        fixture.sendHeartbeat(&new) { $0.epoch = -1 }
+        #expect(fixture.shard.listing.map(\.type) == ["consumer"])
+        let members = classicGroup(fixture, 1)
         #expect(members[0].count == 6)
-        #expect(play.shard.listing.map(\.type) == ["classic"])
-        #expect(play.shard.offset(of: "g", "t", nil, 0)?.offset == Offset(5))
+        #expect(fixture.shard.listing.map(\.type) == ["classic"])
+        #expect(fixture.shard.offset(of: "g", "t", nil, 0)?.offset == Offset(5))
     }
 }

@@ -5,125 +5,125 @@ import Testing
 
 @Suite("Committed offsets")
 struct OffsetTests {
-    private func offset(_ play: Play, _ group: Identifier = "g") -> Int64? {
-        play.shard.offset(of: group, "t", nil, 0)?.offset.rawValue
+    private func offset(_ fixture: GroupCoordinatorFixture, _ group: Identifier = "g") -> Int64? {
+        fixture.shard.offset(of: group, "t", nil, 0)?.offset.rawValue
     }
 
     @Test func `a committed offset can be fetched and survives a coordinator failover`() {
-        let play = Play()
-        #expect(play.commit() == .offsets([.none]))
-        #expect(offset(play) == 5)
-        #expect(offset(play.successor()) == 5)
-        #expect(play.successor().shard.offset(of: "g", "t", nil, 0)?.metadata == "m")
-        #expect(offset(play, "other") == nil)
+        let fixture = GroupCoordinatorFixture()
+        #expect(fixture.commit() == .offsets([.none]))
+        #expect(offset(fixture) == 5)
+        #expect(offset(fixture.failOver()) == 5)
+        #expect(fixture.failOver().shard.offset(of: "g", "t", nil, 0)?.metadata == "m")
+        #expect(offset(fixture, "other") == nil)
     }
 
     @Test func `an offset is not stored when the log append fails`() {
-        let play = Play()
-        play.failure = .coordinatorNotAvailable
-        #expect(play.commit() == .error(.coordinatorNotAvailable))
-        #expect(offset(play) == nil)
+        let fixture = GroupCoordinatorFixture()
+        fixture.failure = .coordinatorNotAvailable
+        #expect(fixture.commit() == .error(.coordinatorNotAvailable))
+        #expect(offset(fixture) == nil)
     }
 
     @Test
     func `a classic group accepts offset commits only from members of the current generation`() {
-        let play = Play()
-        let ids = play.stable()
-        #expect(play.commit("g", MemberClaim(ids[0], generation: 1)) == .offsets([.none]))
-        #expect(play.commit("g", MemberClaim(ids[0], generation: 0)) == .error(.illegalGeneration))
-        #expect(play.commit("g", MemberClaim("nobody", generation: 1)) == .error(.unknownMemberId))
-        #expect(play.commit("g") == .error(.unknownMemberId))
-        #expect(play.commit("new", MemberClaim("m", generation: 3)) == .error(.groupIdNotFound))
+        let fixture = GroupCoordinatorFixture()
+        let ids = fixture.makeStableGroup()
+        #expect(fixture.commit("g", MemberIdentity(ids[0], generation: 1)) == .offsets([.none]))
+        #expect(fixture.commit("g", MemberIdentity(ids[0], generation: 0)) == .error(.illegalGeneration))
+        #expect(fixture.commit("g", MemberIdentity("nobody", generation: 1)) == .error(.unknownMemberId))
+        #expect(fixture.commit("g") == .error(.unknownMemberId))
+        #expect(fixture.commit("new", MemberIdentity("m", generation: 3)) == .error(.groupIdNotFound))
     }
 
     @Test func `offsets can be committed to the empty group ID and are deleted with that group`() {
-        let play = Play()
-        #expect(play.commit("") == .offsets([.none]))
-        #expect(offset(play, "") == 5)
-        let refused = play.ask {
+        let fixture = GroupCoordinatorFixture()
+        #expect(fixture.commit("") == .offsets([.none]))
+        #expect(offset(fixture, "") == 5)
+        let rejected = fixture.submit {
             $0.deleteOffsets(of: "", [TopicPartition("t", 0)], $1, now: $2, time: $3)
         }
-        #expect(play.replies[refused] == .error(.invalidGroupId))
-        let ticket = play.ask { $0.delete("", $1, now: $2, time: $3) }
-        #expect(play.replies[ticket] == .error(.none))
-        #expect(offset(play, "") == nil)
-        let again = play.ask { $0.delete("", $1, now: $2, time: $3) }
-        #expect(play.replies[again] == .error(.groupIdNotFound))
+        #expect(fixture.replies[rejected] == .error(.invalidGroupId))
+        let ticket = fixture.submit { $0.delete("", $1, now: $2, time: $3) }
+        #expect(fixture.replies[ticket] == .error(.none))
+        #expect(offset(fixture, "") == nil)
+        let again = fixture.submit { $0.delete("", $1, now: $2, time: $3) }
+        #expect(fixture.replies[again] == .error(.groupIdNotFound))
     }
 
     @Test func `an offset commit's own retention time is honoured, even if it is Int64.max`() {
-        let play = Play()
-        #expect(play.commit("g", retention: .milliseconds(Int64.max)) == .offsets([.none]))
-        #expect(play.commit("h", retention: .hours(1)) == .offsets([.none]))
-        play.pass(.hours(24 * 30))
-        #expect(offset(play) == 5)
-        #expect(offset(play, "h") == nil)
+        let fixture = GroupCoordinatorFixture()
+        #expect(fixture.commit("g", retention: .milliseconds(Int64.max)) == .offsets([.none]))
+        #expect(fixture.commit("h", retention: .hours(1)) == .offsets([.none]))
+        fixture.advanceTime(.hours(24 * 30))
+        #expect(offset(fixture) == 5)
+        #expect(offset(fixture, "h") == nil)
     }
 
     @Test func `an offset fetch with a member ID is not rejected when the group does not exist`() {
-        let play = Play()
-        #expect(play.shard.fault(ofFetch: MemberClaim("m", generation: 5), in: "g") == nil)
+        let fixture = GroupCoordinatorFixture()
+        #expect(fixture.shard.validationError(ofFetch: MemberIdentity("m", generation: 5), in: "g") == nil)
     }
 
     @Test func `an offset commit is rejected while a classic group waits for its assignment`() {
-        let play = Play()
-        let ticket = play.join(takesMemberID: false)
-        play.pass(.seconds(10))
-        let id = play.joined(ticket)?.memberID ?? ""
-        #expect(play.commit("g", MemberClaim(id, generation: 1)) == .error(.rebalanceInProgress))
+        let fixture = GroupCoordinatorFixture()
+        let ticket = fixture.join(requiresKnownMemberID: false)
+        fixture.advanceTime(.seconds(10))
+        let id = fixture.joined(ticket)?.memberID ?? ""
+        #expect(fixture.commit("g", MemberIdentity(id, generation: 1)) == .error(.rebalanceInProgress))
     }
 
     @Test func `offset metadata longer than offset.metadata.max.bytes is rejected`() {
-        let play = Play()
+        let fixture = GroupCoordinatorFixture()
         let long = String(repeating: "x", count: 4097)
-        #expect(play.commit(metadata: long) == .offsets([.offsetMetadataTooLarge]))
-        #expect(offset(play) == nil)
-        #expect(play.commit(metadata: String(long.dropLast())) == .offsets([.none]))
+        #expect(fixture.commit(metadata: long) == .offsets([.offsetMetadataTooLarge]))
+        #expect(offset(fixture) == nil)
+        #expect(fixture.commit(metadata: String(long.dropLast())) == .offsets([.none]))
         // Kafka measures the length in UTF-16 code units, as Java strings do.
         let wide = String(repeating: "€", count: 4096)
-        #expect(play.commit(metadata: wide) == .offsets([.none]))
-        #expect(play.commit(metadata: wide + "€") == .offsets([.offsetMetadataTooLarge]))
+        #expect(fixture.commit(metadata: wide) == .offsets([.none]))
+        #expect(fixture.commit(metadata: wide + "€") == .offsets([.offsetMetadataTooLarge]))
     }
 
     @Test func `a group with offsets can be deleted only once it is empty`() {
-        let play = Play()
-        let ids = play.stable()
-        _ = play.commit("g", MemberClaim(ids[0], generation: 1))
-        let refused = play.ask { $0.delete("g", $1, now: $2, time: $3) }
-        #expect(play.replies[refused] == .error(.nonEmptyGroup))
-        play.pass(.seconds(20))
-        let done = play.ask { $0.delete("g", $1, now: $2, time: $3) }
-        #expect(play.replies[done] == .error(.none))
-        #expect(!play.shard.exists("g"))
-        #expect(!play.successor().shard.exists("g"))
-        let again = play.ask { $0.delete("g", $1, now: $2, time: $3) }
-        #expect(play.replies[again] == .error(.groupIdNotFound))
+        let fixture = GroupCoordinatorFixture()
+        let ids = fixture.makeStableGroup()
+        _ = fixture.commit("g", MemberIdentity(ids[0], generation: 1))
+        let rejected = fixture.submit { $0.delete("g", $1, now: $2, time: $3) }
+        #expect(fixture.replies[rejected] == .error(.nonEmptyGroup))
+        fixture.advanceTime(.seconds(20))
+        let done = fixture.submit { $0.delete("g", $1, now: $2, time: $3) }
+        #expect(fixture.replies[done] == .error(.none))
+        #expect(!fixture.shard.exists("g"))
+        #expect(!fixture.failOver().shard.exists("g"))
+        let again = fixture.submit { $0.delete("g", $1, now: $2, time: $3) }
+        #expect(fixture.replies[again] == .error(.groupIdNotFound))
     }
 
     @Test func `an empty group can be deleted while it has a pending member`() {
-        let play = Play()
-        _ = play.commit()
-        let asked = play.join()
-        let id = play.joined(asked)?.memberID ?? ""
-        #expect(play.joined(asked)?.error == .memberIdRequired)
-        let ticket = play.ask { $0.delete("g", $1, now: $2, time: $3) }
-        #expect(play.replies[ticket] == .error(.none))
-        #expect(!play.shard.exists("g"))
+        let fixture = GroupCoordinatorFixture()
+        _ = fixture.commit()
+        let submitted = fixture.join()
+        let id = fixture.joined(submitted)?.memberID ?? ""
+        #expect(fixture.joined(submitted)?.error == .memberIdRequired)
+        let ticket = fixture.submit { $0.delete("g", $1, now: $2, time: $3) }
+        #expect(fixture.replies[ticket] == .error(.none))
+        #expect(!fixture.shard.exists("g"))
         // The pending member's ID is now unknown, so the client must join again without it.
-        #expect(play.joined(play.join("g", id))?.error == .unknownMemberId)
+        #expect(fixture.joined(fixture.join("g", id))?.error == .unknownMemberId)
     }
 
     @Test func `OffsetDelete removes only offsets of topics that no member subscribes to`() {
-        let play = Play()
-        let ids = play.stable()
-        let claim = MemberClaim(ids[0], generation: 1)
-        _ = play.commit("g", claim)
-        _ = play.commit("g", claim, 9, topic: "left")
-        let asked = [TopicPartition("t", 0), TopicPartition("left", 0)]
-        let ticket = play.ask { $0.deleteOffsets(of: "g", asked, $1, now: $2, time: $3) }
-        #expect(play.replies[ticket] == .offsets([.groupSubscribedToTopic, .none]))
-        #expect(offset(play) == 5)
-        #expect(play.shard.offset(of: "g", "left", nil, 0) == nil)
+        let fixture = GroupCoordinatorFixture()
+        let ids = fixture.makeStableGroup()
+        let claim = MemberIdentity(ids[0], generation: 1)
+        _ = fixture.commit("g", claim)
+        _ = fixture.commit("g", claim, 9, topic: "left")
+        let submitted = [TopicPartition("t", 0), TopicPartition("left", 0)]
+        let ticket = fixture.submit { $0.deleteOffsets(of: "g", submitted, $1, now: $2, time: $3) }
+        #expect(fixture.replies[ticket] == .offsets([.groupSubscribedToTopic, .none]))
+        #expect(offset(fixture) == 5)
+        #expect(fixture.shard.offset(of: "g", "left", nil, 0) == nil)
     }
 
     @Test
@@ -133,30 +133,30 @@ struct OffsetTests {
         var settings = GroupSettings()
         settings.offsetRetention = .hours(1)
         settings.expiryInterval = .minutes(1)
-        let play = Play(settings)
-        let ids = play.stable()
-        let claim = MemberClaim(ids[0], generation: 1)
-        _ = play.commit("g", claim)
-        _ = play.commit("g", claim, 9, topic: "left")
+        let fixture = GroupCoordinatorFixture(settings)
+        let ids = fixture.makeStableGroup()
+        let claim = MemberIdentity(ids[0], generation: 1)
+        _ = fixture.commit("g", claim)
+        _ = fixture.commit("g", claim, 9, topic: "left")
         for _ in 0..<(2 * 450) {
-            play.pass(.seconds(8))
-            _ = play.heartbeat("g", ids[0], 1)
+            fixture.advanceTime(.seconds(8))
+            _ = fixture.heartbeat("g", ids[0], 1)
         }
-        #expect(offset(play) == 5)
-        #expect(play.shard.offset(of: "g", "left", nil, 0) == nil)
-        play.pass(.minutes(50))
-        #expect(offset(play) == 5)
-        play.pass(.minutes(20))
-        #expect(!play.shard.exists("g"))
-        #expect(!play.successor().shard.exists("g"))
+        #expect(offset(fixture) == 5)
+        #expect(fixture.shard.offset(of: "g", "left", nil, 0) == nil)
+        fixture.advanceTime(.minutes(50))
+        #expect(offset(fixture) == 5)
+        fixture.advanceTime(.minutes(20))
+        #expect(!fixture.shard.exists("g"))
+        #expect(!fixture.failOver().shard.exists("g"))
     }
 
     @Test func `deleting a topic deletes its committed offsets`() {
-        let play = Play()
-        _ = play.commit()
-        _ = play.commit("g", topic: "u")
-        play.perform(play.shard.topicsDeleted([.zero: "t"], now: play.now, time: play.time))
-        #expect(offset(play) == nil)
-        #expect(play.shard.offset(of: "g", "u", nil, 0) != nil)
+        let fixture = GroupCoordinatorFixture()
+        _ = fixture.commit()
+        _ = fixture.commit("g", topic: "u")
+        fixture.perform(fixture.shard.topicsDeleted([.zero: "t"], now: fixture.now, time: fixture.time))
+        #expect(offset(fixture) == nil)
+        #expect(fixture.shard.offset(of: "g", "u", nil, 0) != nil)
     }
 }

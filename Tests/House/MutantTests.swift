@@ -11,9 +11,9 @@ struct MutantTests {
         #expect(patches.count >= 12)
         for patch in patches {
             for hunk in Hunk.all(in: patch) {
-                let isThere = tree.text(hunk.path)?.contains(hunk.before) == true
+                let exists = tree.text(hunk.path)?.contains(hunk.before) == true
                 #expect(
-                    isThere,
+                    exists,
                     """
                     \(patch.path) changes lines that \(hunk.path) no longer has. Update the patch to break \
                     the same rule in the new code. Tests/Mutants checks that the simulator detects it.

@@ -18,10 +18,10 @@ enum ProtocolPage {
                 + "negotiate.", "",
             "| key | API | versions | available to |", "|---|---|---|---|",
         ]
-        for entry in APITable.served.entries {
-            let shown = "\(entry.shownFrom) to \(entry.versions.upperBound)"
+        for entry in APITable.supported.entries {
+            let shown = "\(entry.advertisedMinVersion) to \(entry.versions.upperBound)"
             let lower =
-                entry.shownFrom == entry.versions.lowerBound
+                entry.advertisedMinVersion == entry.versions.lowerBound
                 ? "" : ", accepted from \(entry.versions.lowerBound)"
             let listeners = entry.listeners.map {
                 $0 == .broker ? "clients and brokers" : "controller listeners"
@@ -30,7 +30,7 @@ enum ProtocolPage {
                 "| \(entry.key.rawValue) | \(entry.key) | \(shown)\(lower) | "
                     + "\(listeners.joined(separator: ", ")) |")
         }
-        let served = Set(APITable.served.entries.map(\.key))
+        let served = Set(APITable.supported.entries.map(\.key))
         let others = ApiKey.all.map(\.key).filter { !served.contains($0) }.sorted()
         lines += [
             "",
@@ -39,12 +39,12 @@ enum ProtocolPage {
             "", "## Errors", "", "| code | name | client action |", "|---|---|---|",
         ]
         for (code, entry) in ErrorCode.table.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            lines.append("| \(code.rawValue) | `\(entry.name)` | \(advice(code, entry.advice)) |")
+            lines.append("| \(code.rawValue) | `\(entry.name)` | \(advice(code, entry.retryPolicy)) |")
         }
         return lines.joined(separator: "\n") + "\n"
     }
 
-    private static func advice(_ code: ErrorCode, _ advice: ErrorCode.Advice) -> String {
+    private static func advice(_ code: ErrorCode, _ advice: ErrorCode.RetryPolicy) -> String {
         guard code != .none else { return "" }
         switch advice {
         case .fail: return "reports the error to the application"

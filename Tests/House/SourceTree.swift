@@ -11,7 +11,7 @@ struct SourceTree: Sendable {
         var name: String { path.split(separator: "/").last.map(String.init) ?? path }
         var folders: [String] { path.split(separator: "/").dropLast().map(String.init) }
         /// The module name, which is the second path component: `Raft` in `Sources/Raft/Quorum.swift`.
-        var room: String { folders.count > 1 ? folders[1] : "" }
+        var module: String { folders.count > 1 ? folders[1] : "" }
         var isSwift: Bool { path.hasSuffix(".swift") }
 
         /// Returns the lines that contain `word`, numbered from 1. It searches the whole text first, because most files
@@ -38,7 +38,7 @@ struct SourceTree: Sendable {
     }
 
     /// All Swift files except the architecture tests, which must contain the banned patterns that they search for.
-    var swift: [File] { files.filter { $0.isSwift && $0.room != "House" } }
+    var swift: [File] { files.filter { $0.isSwift && $0.module != "House" } }
     var sources: [File] { swift.filter { $0.path.hasPrefix("Sources/") } }
     var tests: [File] { swift.filter(\.isTest) }
 

@@ -25,13 +25,13 @@ enum ToolsPage {
                 + "to start Kafka's own program against this cluster.", "", "| program | how to start it |",
             "|---|---|",
         ]
-        for program in JavaProgram.all {
+        for program in JavaOnlyProgram.all {
             lines.append("| `\(program.script)` | `\(program.command)` |")
         }
         return lines.joined(separator: "\n") + "\n"
     }
 
-    private static func section(_ page: ToolPage) -> [String] {
+    private static func section(_ page: ToolDescription) -> [String] {
         var lines = ["", "## \(page.name)", "", page.summary, ""]
         let call = "martlet \(page.name)" + (page.synopsis.isEmpty ? "" : " \(page.synopsis)")
         let scripts = page.scripts.map { "`\($0)`" }.joined(separator: ", ")
@@ -44,9 +44,9 @@ enum ToolsPage {
         }
         for flag in page.flags {
             switch flag.kind {
-            case .gone(let instead):
+            case .removed(let instead):
                 lines.append("| `--\(flag.name)` | Removed: use \(cell(instead)). |")
-            case .notYet(let missing):
+            case .unimplemented(let missing):
                 lines.append("| `--\(flag.name)` | Not supported yet: needs \(cell(missing)). |")
             default: break
             }

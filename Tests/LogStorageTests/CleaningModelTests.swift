@@ -13,7 +13,7 @@ import Testing
 /// record may reappear, and offsets must not change.
 @Suite("Log compaction model")
 struct CleaningModelTests {
-    struct World {
+    struct ModelState {
         var test: TestLog
         var random: PRNG
         /// All records that were written and not lost in a crash, in offset order.
@@ -53,16 +53,16 @@ struct CleaningModelTests {
 
         /// Runs a compaction, which may be abandoned midway.
         private mutating func clean() throws {
-            var rules = CleaningRules()
-            rules.ratioMin = 0
-            guard !test.log.isCleaning, let need = try test.need(rules, at: 2000) else { return }
-            let job = try test.log.beginCleaning(need, rules, means(), now: 2000)
+            var rules = CleanerConfig()
+            rules.minCleanableRatio = 0
+            guard !test.log.isCleaning, let logToClean = try test.logToClean(rules, at: 2000) else { return }
+            let job = try test.log.beginCleaning(logToClean, rules, cleanerResources(), now: 2000)
             for _ in 0..<random.below(20) {
                 switch try job.step() {
-                case .more, .closed, .wants: continue
+                case .inProgress, .closed, .needsBatches: continue
                 case .ready(let group, _):
                     if random.below(5) == 0 { return }
-                    let removal = try test.log.adopt(group, of: job, now: 2000)
+                    let removal = try test.log.replaceSegments(group, of: job, now: 2000)
                     if random.below(2) == 0 { try removal?.perform(on: test.system) }
                 case .done(let outcome):
                     test.log.cleaningEnded(job, outcome)
@@ -101,10 +101,10 @@ struct CleaningModelTests {
         var configuration = LogConfiguration()
         configuration.segmentBytes = 600
         configuration.indexIntervalBytes = 100
-        var world = World(
+        var world = ModelState(
             test: try TestLog(seed: UInt64(seed), configuration),
             random: PRNG(seed: UInt64(seed) + 77))
-        world.test.system.nameOrder = .kept
+        world.test.system.entryChangeOrder = .kept
         for _ in 0..<120 { try world.step() }
     }
 }
@@ -129,12 +129,12 @@ struct CleaningCrashTests {
 
     /// Builds a log with three segments that compaction merges into one, with transactions from two producers.
     private func written(
-        seed: UInt64, _ order: MemoryFileSystem.NameOrder = .kept
+        seed: UInt64, _ order: MemoryFileSystem.EntryChangeOrder = .kept
     ) throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.indexIntervalBytes = 100
         var test = try TestLog(seed: seed, configuration)
-        test.system.nameOrder = order
+        test.system.entryChangeOrder = order
         for turn in 0..<3 as Range<Int32> {
             let value = "\(turn)"
             for part in 0..<4 {
@@ -153,18 +153,18 @@ struct CleaningCrashTests {
     }
 
     /// Runs a compaction that crashes after `steps` disk operations. Returns true if it finished before the crash.
-    private func isCleaned(_ test: inout TestLog, dyingAfter steps: Int) throws -> Bool {
-        test.system.stepsUntilDeath = steps
+    private func isCleaned(_ test: inout TestLog, crashingAfter steps: Int) throws -> Bool {
+        test.system.stepsUntilCrash = steps
         do {
             try test.clean()
-            return test.system.stepsUntilDeath > 0
+            return test.system.stepsUntilCrash > 0
         } catch {
-            guard Self.isDeath(error) else { throw error }
+            guard Self.isInjectedCrash(error) else { throw error }
             return false
         }
     }
 
-    private static func isDeath(_ error: any Error) -> Bool {
+    private static func isInjectedCrash(_ error: any Error) -> Bool {
         if case LogError.file = error { return true }
         return error is FileError
     }
@@ -184,7 +184,7 @@ struct CleaningCrashTests {
         var isDone = false
         while !isDone {
             var test = try written(seed: UInt64(seed * 1000 + steps))
-            isDone = try isCleaned(&test, dyingAfter: steps)
+            isDone = try isCleaned(&test, crashingAfter: steps)
             for _ in 0..<2 {
                 try test.crashAndStart(keepEverything: seed == 0)
                 #expect(try newest(test) == expected, "after \(steps) steps")
@@ -208,13 +208,13 @@ struct CleaningCrashTests {
             for again in 0..<12 {
                 let number = UInt64(seed * 10_000 + steps * 100 + again)
                 var test = try written(seed: number)
-                _ = try isCleaned(&test, dyingAfter: steps)
+                _ = try isCleaned(&test, crashingAfter: steps)
                 test.system.crash(keepEverything: number % 2 == 0)
-                test.system.stepsUntilDeath = again
+                test.system.stepsUntilCrash = again
                 do {
                     _ = try TestLog.open(test.system, test.configuration, test.saved)
                 } catch {
-                    guard Self.isDeath(error) else { throw error }
+                    guard Self.isInjectedCrash(error) else { throw error }
                 }
                 try test.crashAndStart()
                 #expect(try newest(test) == expected, "after \(steps) and \(again) steps")
@@ -232,16 +232,16 @@ struct CleaningCrashTests {
         let expected = try newest(written(seed: 1))
         for steps in 0..<40 {
             var test = try written(seed: UInt64(seed * 100 + steps), .any)
-            let need = try #require(try test.need(at: 2000))
-            let job = try test.log.beginCleaning(need, CleaningRules(), means(), now: 2000)
-            test.system.stepsUntilDeath = steps
+            let logToClean = try #require(try test.logToClean(at: 2000))
+            let job = try test.log.beginCleaning(logToClean, CleanerConfig(), cleanerResources(), now: 2000)
+            test.system.stepsUntilCrash = steps
             do {
                 while true {
                     if case .ready = try job.step() { break }
                 }
                 try test.log.cleaningFailed(job)
             } catch {
-                guard Self.isDeath(error) else { throw error }
+                guard Self.isInjectedCrash(error) else { throw error }
             }
             try test.crashAndStart()
             #expect(try newest(test) == expected, "after \(steps) steps")
@@ -254,12 +254,12 @@ struct CleaningCrashTests {
     {
         for steps in 0..<24 {
             var test = try written(seed: UInt64(seed * 100 + steps), .any)
-            let need = try #require(try test.need(at: 2000))
-            let job = try test.log.beginCleaning(need, CleaningRules(), means(), now: 2000)
+            let logToClean = try #require(try test.logToClean(at: 2000))
+            let job = try test.log.beginCleaning(logToClean, CleanerConfig(), cleanerResources(), now: 2000)
             while true {
                 if case .ready = try job.step() { break }
             }
-            test.system.stepsUntilDeath = steps
+            test.system.stepsUntilCrash = steps
             let cut = Offset(5)
             do {
                 try test.log.truncate(to: cut, now: 2000)
@@ -267,9 +267,9 @@ struct CleaningCrashTests {
                 try test.append([("new", "1")])
                 try test.checkpoint()
             } catch {
-                guard Self.isDeath(error) else { throw error }
+                guard Self.isInjectedCrash(error) else { throw error }
             }
-            let isCut = test.log.logEndOffset < 8 && test.system.stepsUntilDeath > 0
+            let isCut = test.log.logEndOffset < 8 && test.system.stepsUntilCrash > 0
             try test.crashAndStart(keepEverything: steps % 2 == 0)
             let offsets = try test.contents().map(\.offset)
             #expect(zip(offsets, offsets.dropFirst()).allSatisfy { $0 < $1 })

@@ -9,8 +9,8 @@ import Testing
 @testable import LogStorage
 
 /// Returns the compaction resources that these tests use.
-func means(bytes: Int = 1 << 20) -> CleaningMeans {
-    CleaningMeans(mapBytes: bytes, loadFactor: 0.9, secret: (1, 2))
+func cleanerResources(bytes: Int = 1 << 20) -> CleanerResources {
+    CleanerResources(mapBytes: bytes, loadFactor: 0.9, secret: (1, 2))
 }
 
 /// A record of a compacted topic. A nil value is a tombstone.
@@ -62,10 +62,10 @@ extension TestLog {
         log.recoveryPointWritten(log.recoveryPoint)
     }
 
-    func need(_ rules: CleaningRules = CleaningRules(), at now: Int64) throws
-        -> Dirtiness?
+    func logToClean(_ rules: CleanerConfig = CleanerConfig(), at now: Int64) throws
+        -> LogToClean?
     {
-        try log.dirtiness(
+        try log.logToClean(
             rules, lastStableOffset: log.lastStableOffset(highWatermark: log.logEndOffset),
             now: Timestamp(now))
     }
@@ -73,12 +73,12 @@ extension TestLog {
     /// Runs a compaction to completion. Returns nil if there is nothing to compact.
     @discardableResult
     mutating func clean(
-        _ rules: CleaningRules = CleaningRules(), at now: Int64 = 2000, bytes: Int = 1 << 20
-    ) throws -> CleaningOutcome? {
-        guard let need = try need(rules, at: now) else { return nil }
-        let job = try log.beginCleaning(need, rules, means(bytes: bytes), now: Timestamp(now))
+        _ rules: CleanerConfig = CleanerConfig(), at now: Int64 = 2000, bytes: Int = 1 << 20
+    ) throws -> CleanerStats? {
+        guard let logToClean = try logToClean(rules, at: now) else { return nil }
+        let job = try log.beginCleaning(logToClean, rules, cleanerResources(bytes: bytes), now: Timestamp(now))
         while true {
-            let progress: CleaningJob.Progress
+            let progress: SegmentRewriteJob.Progress
             do {
                 progress = try job.step()
             } catch {
@@ -87,9 +87,9 @@ extension TestLog {
                 throw error
             }
             switch progress {
-            case .more, .wants: continue
+            case .inProgress, .needsBatches: continue
             case .ready(let group, _):
-                try log.adopt(group, of: job, now: Timestamp(now))?.perform(on: system)
+                try log.replaceSegments(group, of: job, now: Timestamp(now))?.perform(on: system)
             case .done(let outcome):
                 log.cleaningEnded(job, outcome)
                 saved.cleanedUpTo = log.cleanedUpTo
@@ -162,9 +162,9 @@ struct CleaningTests {
     @Test func `compaction keeps a tombstone until the delete horizon set by its first compaction`()
         throws
     {
-        var rules = CleaningRules()
+        var rules = CleanerConfig()
         rules.deleteRetention = .milliseconds(500)
-        rules.ratioMin = 0
+        rules.minCleanableRatio = 0
         var test = try TestLog()
         try test.append([("a", "1"), ("b", "1")])
         try test.append([("a", nil)])
@@ -185,7 +185,7 @@ struct CleaningTests {
     @Test func `compaction removes aborted records first and their markers in a later round`()
         throws
     {
-        var rules = CleaningRules()
+        var rules = CleanerConfig()
         rules.deleteRetention = .milliseconds(500)
         var test = try TestLog()
         try test.append([("a", "kept")], producer: 1, sequence: 0, transactional: true)
@@ -263,10 +263,10 @@ struct CleaningTests {
         try test.log.roll(now: 0)
         try test.append([("a", "3")])
         try test.close()
-        #expect(try test.need(at: 2000)?.end == 1)
+        #expect(try test.logToClean(at: 2000)?.end == 1)
         try test.end(1, isCommit: true)
         test.log.highWatermarkAdvanced(to: test.log.logEndOffset)
-        #expect(try test.need(at: 2000)?.end == 3)
+        #expect(try test.logToClean(at: 2000)?.end == 3)
     }
 
     @Test func `compaction keeps the last batch of an idempotent producer as an empty batch`()
@@ -326,18 +326,18 @@ struct CleaningTests {
     }
 
     @Test func `compaction honours the minimum and maximum compaction lag`() throws {
-        var rules = CleaningRules()
-        rules.lagMin = .milliseconds(500)
+        var rules = CleanerConfig()
+        rules.minCompactionLag = .milliseconds(500)
         var test = try TestLog()
         try test.append([("a", "1")], time: 1000)
         try test.close()
-        #expect(try test.need(rules, at: 1400) == nil)
-        #expect(try test.need(rules, at: 1500)?.end == 1)
-        rules.lagMin = .zero
-        rules.ratioMin = 1
-        #expect(try test.need(rules, at: 1500)?.isDue(rules) == false)
-        rules.lagMax = .milliseconds(400)
-        #expect(try test.need(rules, at: 1500)?.isDue(rules) == true)
+        #expect(try test.logToClean(rules, at: 1400) == nil)
+        #expect(try test.logToClean(rules, at: 1500)?.end == 1)
+        rules.minCompactionLag = .zero
+        rules.minCleanableRatio = 1
+        #expect(try test.logToClean(rules, at: 1500)?.isDue(rules) == false)
+        rules.maxCompactionLag = .milliseconds(400)
+        #expect(try test.logToClean(rules, at: 1500)?.isDue(rules) == true)
     }
 
     @Test func `compaction takes several rounds when the offset map is too small for all keys`()
@@ -354,8 +354,8 @@ struct CleaningTests {
         let first = try #require(try test.clean(bytes: 0))
         #expect(first.keys == 921)
         #expect(first.cleanedUpTo == 921)
-        var rules = CleaningRules()
-        rules.ratioMin = 0
+        var rules = CleanerConfig()
+        rules.minCleanableRatio = 0
         var rounds = 1
         while try test.clean(rules, bytes: 0) != nil { rounds += 1 }
         #expect(rounds < 12)
@@ -381,8 +381,8 @@ struct CleaningTests {
         let expected = try test.contents()
         #expect(expected.map(\.offset) == [0, 5, 6, 7])
         test.system.crash()
-        var history = LogHistory()
-        history.areGapsBelieved = true
+        var history = LogCheckpointState()
+        history.allowsOffsetGaps = true
         test.log = try TestLog.open(test.system, test.configuration, history)
         #expect(try test.contents() == expected)
     }
@@ -390,14 +390,14 @@ struct CleaningTests {
     @Test func `the minimum compaction lag uses the file time when records have no timestamp`()
         throws
     {
-        var rules = CleaningRules()
-        rules.lagMin = .milliseconds(500)
+        var rules = CleanerConfig()
+        rules.minCompactionLag = .milliseconds(500)
         var test = try TestLog()
         test.system.now = 5000
         try test.append([("a", "1")], time: -1)
         try test.close()
-        #expect(try test.need(rules, at: 5499) == nil)
-        #expect(try test.need(rules, at: 5500)?.end == 1)
+        #expect(try test.logToClean(rules, at: 5499) == nil)
+        #expect(try test.logToClean(rules, at: 5500)?.end == 1)
     }
 
     @Test func `key fingerprints match the SipHash reference vectors`() {

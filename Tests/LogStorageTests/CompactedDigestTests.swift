@@ -33,8 +33,8 @@ struct CompactedDigestTests {
     }
 
     /// Builds digest marks after the batches at `ends`, as a scan would.
-    private func marks(_ batches: [RecordBatchHeader], after ends: Set<Int64>) -> [DigestMark] {
-        var (marks, digest, isWhole, next): ([DigestMark], _, _, _) = (
+    private func marks(_ batches: [RecordBatchHeader], after ends: Set<Int64>) -> [RangeDigest] {
+        var (marks, digest, isWhole, next): ([RangeDigest], _, _, _) = (
             [], BatchDigest(), true, Offset.zero
         )
         for batch in batches {
@@ -44,7 +44,7 @@ struct CompactedDigestTests {
             guard ends.contains(batch.baseOffset.rawValue) || batch == batches.last else {
                 continue
             }
-            marks.append(DigestMark(end: next, digest: digest, hasAllRecords: isWhole))
+            marks.append(RangeDigest(end: next, digest: digest, hasAllRecords: isWhole))
             (digest, isWhole) = (BatchDigest(), true)
         }
         return marks
@@ -60,8 +60,8 @@ struct CompactedDigestTests {
         ]
         for one in compacted + [whole] {
             for other in compacted + [whole] {
-                var walk = DigestWalk(from: 0, marks: marks(one, after: [2, 6]))
-                #expect(other.allSatisfy { walk.take($0) == nil })
+                var walk = DigestComparison(from: 0, marks: marks(one, after: [2, 6]))
+                #expect(other.allSatisfy { walk.compare($0) == nil })
             }
         }
     }
@@ -73,7 +73,7 @@ struct CompactedDigestTests {
         let one = marks(try headers(at: [0, 4, 6, 8, 10]), after: [4, 8])
         var other = try headers(at: [2, 4, 6, 8, 10])
         other[3].crc ^= 1
-        var walk = DigestWalk(from: 0, marks: one)
-        #expect(other.compactMap { walk.take($0) } == [6..<10])
+        var walk = DigestComparison(from: 0, marks: one)
+        #expect(other.compactMap { walk.compare($0) } == [6..<10])
     }
 }

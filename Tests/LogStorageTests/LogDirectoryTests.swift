@@ -88,8 +88,8 @@ struct LogDirectoryTests {
         #expect(text(system, "replication-offset-checkpoint") == "0\n0\n")
         let contents = try directory.takeContents()
         #expect(contents.recoveryPoints == offsets)
-        #expect(contents.history(of: TopicPartition("a", 10)).recoveryPoint == 7)
-        #expect(contents.history(of: TopicPartition("c", 0)).recoveryPoint == 0)
+        #expect(contents.checkpointState(of: TopicPartition("a", 10)).recoveryPoint == 7)
+        #expect(contents.checkpointState(of: TopicPartition("c", 0)).recoveryPoint == 0)
         #expect(contents.faults.isEmpty)
     }
 
@@ -134,16 +134,16 @@ struct LogDirectoryTests {
     @Test func `a checkpoint without a checksum shows that Kafka last used the directory`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
-        #expect(try !directory.takeContents().wasKafkas)
+        #expect(try !directory.takeContents().wasWrittenByKafka)
         let path = "/data/recovery-point-offset-checkpoint"
         system.write(Array("0\n1\norders 0 7\n".utf8), to: path)
         let orders = TopicPartition("orders", 0)
         let contents = try directory.takeContents()
-        #expect(contents.wasKafkas && contents.history(of: orders).areGapsBelieved)
+        #expect(contents.wasWrittenByKafka && contents.checkpointState(of: orders).allowsOffsetGaps)
         try directory.write(.recoveryPoint, [orders: 7])
-        #expect(try !directory.takeContents().wasKafkas)
+        #expect(try !directory.takeContents().wasWrittenByKafka)
         try directory.write(.recoveryPoint, [:])
-        #expect(try !directory.takeContents().wasKafkas)
+        #expect(try !directory.takeContents().wasWrittenByKafka)
     }
 
     @Test func `a checkpointed log that is absent and was not deleted is reported as missing`()

@@ -25,7 +25,7 @@ struct PartitionLogAppendingTests {
         #expect(batch.isCRCValid())
         #expect(test.log.latestEpoch == 7)
         var stale = makeBatch([1])
-        #expect(throws: LogError.epochGoesBack(last: 7, found: 6)) {
+        #expect(throws: LogError.staleLeaderEpoch(last: 7, found: 6)) {
             try test.log.append(&stale, epoch: 6, now: 99)
         }
     }
@@ -75,7 +75,7 @@ struct PartitionLogAppendingTests {
         #expect(test.log.latestEpoch == 3, "startup cannot distinguish an empty epoch from a lost one")
         try test.log.beginEpoch(5)
         let older = makeBatch([2], at: 1, epoch: 4)
-        #expect(throws: LogError.epochGoesBack(last: 5, found: 4)) {
+        #expect(throws: LogError.staleLeaderEpoch(last: 5, found: 4)) {
             try test.log.append(replicated: older.bytes, now: 0)
         }
         #expect(try !test.log.truncate(to: 1, now: 0))
@@ -92,7 +92,7 @@ struct PartitionLogAppendingTests {
         test.system.writesUntilFull = .max
         #expect(try test.append([3]).firstOffset == 1)
         try test.crashAndStart(keepEverything: true)
-        #expect(test.log.opening.bytesCutOff == 0)
+        #expect(test.log.recoveryReport.truncatedBytes == 0)
         #expect(try test.readAll().count == 2)
     }
 

@@ -225,7 +225,7 @@ struct PartitionLogFilesTests {
         try removal.perform(on: test.system)
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".deleted") })
         #expect(try slice.load().count == slice.count)
-        #expect(throws: LogError.offsetOutOfRange(asked: 0, start: 1, end: 2)) {
+        #expect(throws: LogError.offsetOutOfRange(requested: 0, start: 1, end: 2)) {
             try test.log.read(from: 0, upTo: 2, maxBytes: 1000, minOneBatch: true)
         }
     }
@@ -247,7 +247,7 @@ struct PartitionLogFilesTests {
         let (test, removal) = try removeFirst()
         let old = "00000000000000000000"
         #expect(test.system.names(TestLog.directory).contains { $0.hasPrefix(old) })
-        test.system.hasNoRoomForNames = true
+        test.system.failsRenamesWithNoSpace = true
         try removal.rename(on: test.system)
         #expect(!test.system.names(TestLog.directory).contains { $0.hasPrefix(old) })
         try removal.perform(on: test.system)
@@ -271,13 +271,13 @@ struct PartitionLogFilesTests {
     @Test func `isRenamed does not block while a segment removal is syncing`() throws {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
-        var asked = 0
-        test.system.whenSyncing = {
-            asked += 1
+        var pollCount = 0
+        test.system.onSync = {
+            pollCount += 1
             #expect(!removal.isRenamed)
         }
         try removal.rename(on: test.system)
-        #expect(asked > 0 && test.system.syncs == syncs + asked)
+        #expect(pollCount > 0 && test.system.syncs == syncs + pollCount)
         #expect(removal.isRenamed)
     }
 

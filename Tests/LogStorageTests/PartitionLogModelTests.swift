@@ -9,7 +9,7 @@ import Testing
 /// Model test that compares a log with an array of batches under random operations, crashes and full disks.
 @Suite("PartitionLog model")
 struct PartitionLogModelTests {
-    struct World {
+    struct ModelState {
         var test: TestLog
         var random: PRNG
         /// The batches that the log is expected to contain.
@@ -17,7 +17,7 @@ struct PartitionLogModelTests {
         /// The log's contents before each truncation that may not be durable yet.
         var earlier: [[RecordBatchHeader]] = []
         var epoch: LeaderEpoch = 0
-        var tickets: [FlushTicket] = []
+        var tickets: [FlushRequest] = []
         var value = 0
 
         var end: Offset { batches.last?.nextOffset ?? 0 }
@@ -77,7 +77,7 @@ struct PartitionLogModelTests {
             var found: [RecordBatchHeader] = []
             var sequence = RecordBatchSequence(try slice.load())
             while let batch = try sequence.next() { found.append(batch.header) }
-            #expect(sequence.cutOffTail == 0)
+            #expect(sequence.partialTailBytes == 0)
             let readable = batches.filter { $0.lastOffset >= from && $0.lastOffset < bound }
             #expect(found == Array(readable.prefix(found.count)))
             let first = readable.first?.sizeInBytes ?? 0
@@ -126,7 +126,7 @@ struct PartitionLogModelTests {
 
         mutating func restart() throws {
             try test.stopAndStart()
-            #expect(!test.log.opening.wasRecovered)
+            #expect(!test.log.recoveryReport.wasRecovered)
             #expect(test.log.durableOffset == end)
             try settle(atLeast: end)
             earlier = []
@@ -176,7 +176,7 @@ struct PartitionLogModelTests {
         configuration.segmentBytes = 3000
         configuration.indexIntervalBytes = 200
         if seed % 3 == 0 { configuration.segmentIndexBytes = 64 }
-        var world = World(
+        var world = ModelState(
             test: try TestLog(seed: UInt64(seed), configuration),
             random: PRNG(seed: UInt64(seed) + 1000))
         for _ in 0..<300 { try world.step() }

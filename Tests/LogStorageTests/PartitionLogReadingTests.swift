@@ -92,9 +92,9 @@ struct PartitionLogReadingTests {
             let batch = makeBatch([1], at: Offset(base), epoch: 0)
             _ = try test.log.append(replicated: batch.bytes, now: 0)
         }
-        for (asked, found) in [(0, 3), (4, 10), (10, 10), (11, 20)] as [(Int64, Int64)] {
+        for (pollCount, found) in [(0, 3), (4, 10), (10, 10), (11, 20)] as [(Int64, Int64)] {
             let slice = try test.log.read(
-                from: Offset(asked), upTo: 21, maxBytes: 1, minOneBatch: true)
+                from: Offset(pollCount), upTo: 21, maxBytes: 1, minOneBatch: true)
             var batches = RecordBatchSequence(try slice.load())
             #expect(try batches.next()?.baseOffset == Offset(found))
         }

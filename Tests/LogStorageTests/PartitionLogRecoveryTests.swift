@@ -27,8 +27,8 @@ struct PartitionLogRecoveryTests {
     @Test func `recovery after a process crash keeps all written batches`() throws {
         var test = try makeTest()
         try test.crashAndStart(keepEverything: true)
-        #expect(test.log.opening.wasRecovered)
-        #expect(test.log.opening.bytesCutOff == 0)
+        #expect(test.log.recoveryReport.wasRecovered)
+        #expect(test.log.recoveryReport.truncatedBytes == 0)
         #expect(test.log.logEndOffset == 10)
         #expect(test.log.durableOffset == 0, "data in the page cache is not durable")
         #expect(test.log.latestEpoch == 2)
@@ -46,9 +46,9 @@ struct PartitionLogRecoveryTests {
         test.system.write(bytes, to: path(Self.log))
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 2)
-        #expect(test.log.opening.segmentsRemoved == 1)
-        #expect(test.log.opening.bytesCutOff == size / 5 * 3)
-        #expect(test.log.opening.fault != nil)
+        #expect(test.log.recoveryReport.segmentsRemoved == 1)
+        #expect(test.log.recoveryReport.truncatedBytes == size / 5 * 3)
+        #expect(test.log.recoveryReport.fault != nil)
         #expect(test.log.latestEpoch == 0)
         #expect(test.system.contents(path(Self.log))!.count == size / 5 * 2)
         try test.append([1], epoch: 3)
@@ -73,8 +73,8 @@ struct PartitionLogRecoveryTests {
             try test.crashAndStart(keepEverything: true)
             let damaged = Offset(Int64(batch))
             #expect(test.log.logEndOffset == (isSynced ? 10 : damaged))
-            #expect(test.log.opening.damageKept == (isSynced ? damaged : nil))
-            #expect(!test.log.opening.hasLostSynced)
+            #expect(test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? damaged : nil))
+            #expect(!test.log.recoveryReport.hasLostSyncedData)
         }
     }
 
@@ -95,8 +95,8 @@ struct PartitionLogRecoveryTests {
             try test.crashAndStart(keepEverything: true)
             let corrupt = Offset(Int64(batch))
             #expect(test.log.logEndOffset == (isSynced ? 5 : corrupt))
-            #expect(test.log.opening.damageKept == (isSynced ? corrupt : nil))
-            #expect(!test.log.opening.hasLostSynced)
+            #expect(test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? corrupt : nil))
+            #expect(!test.log.recoveryReport.hasLostSyncedData)
             try test.append([5])
             #expect(test.log.logEndOffset == (isSynced ? 6 : corrupt.next))
         }
@@ -152,7 +152,7 @@ struct PartitionLogRecoveryTests {
         let log = try TestLog.open(test.system, configuration, test.saved)
         #expect(test.system.contents(path(Self.log)) == bytes)
         var scan = try #require(log.scan(at: 0, below: 6))
-        guard case .damaged = try scan.step() else {
+        guard case .corrupt = try scan.step() else {
             Issue.record("the scan found no corruption")
             return
         }
@@ -205,7 +205,7 @@ struct PartitionLogRecoveryTests {
             test.system.contents(name)! + [UInt8](repeating: 0, count: 10_000), to: name)
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 10)
-        #expect(test.log.opening.bytesCutOff == 10_000)
+        #expect(test.log.recoveryReport.truncatedBytes == 10_000)
     }
 
     @Test func `recovery does not verify segments below the recovery point`() throws {
@@ -278,7 +278,7 @@ struct PartitionLogRecoveryTests {
             "leader-epoch-checkpoint.tmp", "00000000000000000007.index",
         ] { test.system.write([1, 2, 3], to: path("/" + name)) }
         try test.stopAndStart()
-        #expect(test.log.opening.filesMended.count == 4)
+        #expect(test.log.recoveryReport.repairedFiles.count == 4)
         let names = test.system.names(TestLog.directory)
         #expect(!names.contains { $0.contains(".deleted") || $0.contains(".tmp") })
         #expect(!names.contains { $0.contains("0007") || $0.contains(".cleaned") })
@@ -303,7 +303,7 @@ struct PartitionLogRecoveryTests {
     {
         var test = try makeTest()
         try test.log.close()
-        test.saved = LogHistory(recoveryPoint: 10, logStartOffset: 7)
+        test.saved = LogCheckpointState(recoveryPoint: 10, logStartOffset: 7)
         test.log = try TestLog.open(test.system, test.configuration, test.saved)
         #expect(test.log.logStartOffset == 7)
         #expect(test.log.endOffset(of: 0) == OffsetAndEpoch(offset: 7, epoch: 0))
@@ -326,7 +326,7 @@ struct PartitionLogRecoveryTests {
         var test = try TestLog(seed: UInt64(steps), configuration)
         for sequence in 0..<3 { #expect(try send(Int32(sequence), to: test.log)) }
         try test.log.flush()
-        test.system.stepsUntilDeath = steps
+        test.system.stepsUntilCrash = steps
         do {
             try test.log.deleteOldSegments(highWatermark: 3, now: 2000)?.perform(on: test.system)
             if steps > 30 { #expect(test.log.size == 0) }
@@ -334,7 +334,7 @@ struct PartitionLogRecoveryTests {
         } catch is FileError {}
         try test.crashAndStart(keepEverything: !isPowerLost)
         #expect(test.log.logEndOffset == 3)
-        #expect(!test.log.opening.hasLostSynced)
+        #expect(!test.log.recoveryReport.hasLostSyncedData)
         #expect(test.log.producers?.entry(42)?.epoch == 0)
         try test.stopAndStart()
         #expect(test.log.logEndOffset == 3)
@@ -346,14 +346,14 @@ struct PartitionLogRecoveryTests {
     @Test func `an empty log keeps its non-zero start offset across crashes and restarts`() throws {
         var test = try TestLog()
         try test.log.truncateFully(andStartAt: 10, now: 0)
-        #expect(test.log.keptEnd == 0, "a power failure could lose the directory")
+        #expect(test.log.durableEndOffset == 0, "a power failure could lose the directory")
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 10)
-        #expect(test.log.keptEnd == 0)
+        #expect(test.log.durableEndOffset == 0)
         let ticket = try #require(test.log.prepareFlush())
         try ticket.sync(on: test.system)
         #expect(test.log.flushCompleted(ticket))
-        #expect(test.log.keptEnd == 10)
+        #expect(test.log.durableEndOffset == 10)
         try test.crashAndStart()
         #expect(test.log.logEndOffset == 10)
         try test.stopAndStart()
@@ -368,8 +368,8 @@ struct PartitionLogRecoveryTests {
     {
         var test = try makeTest()
         try test.checkpoint()
-        test.system.nameOrder = .kept
-        test.system.stepsUntilDeath = steps
+        test.system.entryChangeOrder = .kept
+        test.system.stepsUntilCrash = steps
         _ = try? test.log.truncateFully(andStartAt: 50, now: 0)
         try test.crashAndStart(keepEverything: !isPowerLost)
         #expect([5, 10, 50].contains(test.log.logEndOffset))
@@ -416,7 +416,7 @@ struct PartitionLogRecoveryTests {
         // An old message after v2 batches is detected too.
         test.system.write(young + oldMessage(magic), to: path(Self.log))
         #expect(throws: LogError.oldFormat(path: TestLog.directory)) {
-            try TestLog.open(test.system, test.configuration, LogHistory())
+            try TestLog.open(test.system, test.configuration, LogCheckpointState())
         }
         #expect(test.system.contents(path(Self.log)) == young + oldMessage(magic))
     }
@@ -429,16 +429,16 @@ struct PartitionLogRecoveryTests {
         try test.log.close()
         test.system.write(
             makeBatch([2], at: 10, epoch: 0).bytes.array, to: path("/00000000000000000010.log"))
-        #expect(try TestLog.open(test.system, test.configuration, LogHistory()).logEndOffset == 1)
+        #expect(try TestLog.open(test.system, test.configuration, LogCheckpointState()).logEndOffset == 1)
         test.system.write(
             makeBatch([2], at: 10, epoch: 0).bytes.array, to: path("/00000000000000000010.log"))
-        test.saved = LogHistory()
-        test.saved.areGapsBelieved = true
+        test.saved = LogCheckpointState()
+        test.saved.allowsOffsetGaps = true
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 11)
         #expect(test.log.cleanedUpTo == 0, "records before the gap may be uncompacted")
         test.save()
-        test.saved.areGapsBelieved = false
+        test.saved.allowsOffsetGaps = false
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 11)
     }
@@ -464,7 +464,7 @@ struct PartitionLogRecoveryTests {
             }
             test.system.write(bytes, to: name)
         }
-        test.saved = LogHistory(
+        test.saved = LogCheckpointState(
             wasCleanShutdown: seed % 2 == 0, recoveryPoint: seed % 3 == 0 ? 10 : 0)
         do {
             test.log = try TestLog.open(test.system, test.configuration, test.saved)

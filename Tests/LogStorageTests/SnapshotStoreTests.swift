@@ -54,7 +54,7 @@ struct SnapshotStoreTests {
         try given.discard()
         _ = try store.create(id(400, 1))
         system.write([], to: "/data/__cluster_metadata-0/0-1.checkpoint")
-        try store.sweep()
+        try store.removeLeftoverFiles()
         #expect(try store.list() == [id(5, 1), id(20, 1), id(100, 1)])
         #expect(try store.removeAll(before: id(100, 1)) == [id(5, 1), id(20, 1)])
         #expect(try store.list() == [id(100, 1)])

@@ -38,18 +38,18 @@ struct TestLog {
     var log: PartitionLog
     var configuration: LogConfiguration
     /// The simulated contents of the checkpoint files.
-    var saved = LogHistory()
+    var saved = LogCheckpointState()
 
     init(seed: UInt64 = 1, _ configuration: LogConfiguration = LogConfiguration()) throws {
         system = MemoryFileSystem(seed: seed)
         try system.createDirectory("/data", withParents: true)
         try system.syncDirectory("/")
         self.configuration = configuration
-        log = try Self.open(system, configuration, LogHistory())
+        log = try Self.open(system, configuration, LogCheckpointState())
     }
 
     static func open(
-        _ system: MemoryFileSystem, _ configuration: LogConfiguration, _ history: LogHistory
+        _ system: MemoryFileSystem, _ configuration: LogConfiguration, _ history: LogCheckpointState
     ) throws -> PartitionLog {
         try PartitionLog.open(
             partition, topicID: topicID, in: directory, configuration: configuration,

@@ -10,8 +10,8 @@ struct MetadataImageTests {
     func `a snapshot plus the rest of the log gives the same image as the whole log`(seed: UInt64)
         throws
     {
-        var maker = RecordMaker(seed: seed)
-        let log = try maker.log(600)
+        var generator = MetadataRecordGenerator(seed: seed)
+        let log = try generator.log(600)
         var cuts = PRNG(seed: seed ^ 1)
         for _ in 0..<4 {
             let cut = cuts.below(log.count)
@@ -20,18 +20,18 @@ struct MetadataImageTests {
             #expect(rebuilt == head)
             #expect(rebuilt.snapshot() == head.snapshot())
             for record in log[cut...] { try rebuilt.apply(record) }
-            #expect(rebuilt == maker.image)
+            #expect(rebuilt == generator.image)
         }
     }
 
     @Test func `a copy of an image is unaffected by later changes to the original`() throws {
-        var maker = RecordMaker(seed: 3)
-        _ = try maker.log(500)
-        let kept = maker.image
-        let shown = kept.snapshot()
-        _ = try maker.log(500)
-        #expect(kept.snapshot() == shown)
-        #expect(maker.image != kept)
+        var generator = MetadataRecordGenerator(seed: 3)
+        _ = try generator.log(500)
+        let retained = generator.image
+        let shown = retained.snapshot()
+        _ = try generator.log(500)
+        #expect(retained.snapshot() == shown)
+        #expect(generator.image != retained)
     }
 
     @Test func `an ISR change increments the partition epoch and a leader change the leader epoch`()
@@ -81,7 +81,7 @@ struct MetadataImageTests {
         throws
     {
         let image = try withOnePartition()
-        func refused(_ record: MetadataRecord) -> ReplayError? {
+        func replayError(_ record: MetadataRecord) -> MetadataReplayError? {
             var copy = image
             do {
                 try copy.apply(record)
@@ -94,32 +94,32 @@ struct MetadataImageTests {
         var topic = TopicRecord()
         topic.name = "orders"
         topic.topicID = UUID(high: 5, low: 5)
-        let sameName = ReplayError.topicExists(name: "orders", id: TopicID(topic.topicID))
-        #expect(refused(.topic(topic)) == sameName)
+        let sameName = MetadataReplayError.topicExists(name: "orders", id: TopicID(topic.topicID))
+        #expect(replayError(.topic(topic)) == sameName)
 
         var change = PartitionChangeRecord()
         change.topicID = key.topicID.uuid
         change.partitionID = 7
         let missing = PartitionKey(key.topicID, 7)
-        #expect(refused(.partitionChange(change)) == .unknownPartition(missing))
+        #expect(replayError(.partitionChange(change)) == .unknownPartition(missing))
         change.partitionID = 0
         change.leaderRecoveryState = 5
-        #expect(refused(.partitionChange(change)) == .invalidRecoveryState(key, 5))
+        #expect(replayError(.partitionChange(change)) == .invalidRecoveryState(key, 5))
         change.leaderRecoveryState = 0
         change.directories = [.zero]
-        let mismatch = ReplayError.directoriesDoNotMatch(key, replicas: 3, directories: 1)
-        #expect(refused(.partitionChange(change)) == mismatch)
+        let mismatch = MetadataReplayError.directoriesDoNotMatch(key, replicas: 3, directories: 1)
+        #expect(replayError(.partitionChange(change)) == mismatch)
         change.topicID = .zero
-        #expect(refused(.partitionChange(change)) == .unknownTopic(.zero))
+        #expect(replayError(.partitionChange(change)) == .unknownTopic(.zero))
 
         var fence = FenceBrokerRecord()
         fence.id = 9
-        #expect(refused(.fenceBroker(fence)) == .unknownBroker(BrokerID(9)))
+        #expect(replayError(.fenceBroker(fence)) == .unknownBroker(BrokerID(9)))
         var broker = RegisterBrokerRecord()
         var point = RegisterBrokerRecord.BrokerEndpoint()
         point.securityProtocol = 77
         broker.endPoints = [point]
-        #expect(refused(.registerBroker(broker)) == .invalidSecurityProtocol(77))
+        #expect(replayError(.registerBroker(broker)) == .invalidSecurityProtocol(77))
     }
 
     @Test func `clients see only unfenced brokers unless all brokers are fenced`() throws {
@@ -131,13 +131,13 @@ struct MetadataImageTests {
             broker.fenced = true
             try image.apply(.registerBroker(broker))
         }
-        #expect(image.shownBrokers.map(\.id) == [BrokerID(1), BrokerID(2)])
+        #expect(image.advertisedBrokers.map(\.id) == [BrokerID(1), BrokerID(2)])
         var change = BrokerRegistrationChangeRecord()
         change.brokerID = 2
         change.brokerEpoch = 2
         change.fenced = -1
         try image.apply(.brokerRegistrationChange(change))
-        #expect(image.shownBrokers.map(\.id) == [BrokerID(2)])
+        #expect(image.advertisedBrokers.map(\.id) == [BrokerID(2)])
     }
 
     @Test func `an image stores a topic with a thousand partitions and visits them in order`()

@@ -7,14 +7,14 @@ import Testing
 struct PersistentMapTests {
     @Test func `a persistent map matches a dictionary and stays sorted after random changes`() {
         for seed in 0..<20 as Range<UInt64> {
-            var chance = PRNG(seed: seed)
+            var random = PRNG(seed: seed)
             var map = PersistentMap<Int32, Int>()
             var model: [Int32: Int] = [:]
             let range = [10, 100, 3_000][Int(seed % 3)]
             for step in 0..<6_000 {
-                let key = Int32(chance.below(range))
+                let key = Int32(random.below(range))
                 // The second half removes more than it adds, so the tree also shrinks.
-                if chance.below(10) < (step < 3_000 ? 7 : 2) {
+                if random.below(10) < (step < 3_000 ? 7 : 2) {
                     #expect(map.set(step, for: key) == model.updateValue(step, forKey: key))
                 } else {
                     #expect(map.remove(key) == model.removeValue(forKey: key))
@@ -39,22 +39,22 @@ struct PersistentMapTests {
     }
 
     @Test func `copies of a persistent map are unaffected by later changes`() {
-        var chance = PRNG(seed: 5)
+        var random = PRNG(seed: 5)
         var map = PersistentMap<String, Int>()
         var model: [String: Int] = [:]
-        var kept: [(PersistentMap<String, Int>, [String: Int])] = []
+        var retained: [(PersistentMap<String, Int>, [String: Int])] = []
         for step in 0..<2_000 {
-            let key = "key-\(chance.below(400))"
-            if chance.below(3) == 0 {
+            let key = "key-\(random.below(400))"
+            if random.below(3) == 0 {
                 map.remove(key)
                 model[key] = nil
             } else {
                 map[key] = step
                 model[key] = step
             }
-            if step % 100 == 0 { kept.append((map, model)) }
+            if step % 100 == 0 { retained.append((map, model)) }
         }
-        for (copy, copied) in kept {
+        for (copy, copied) in retained {
             #expect(copy.count == copied.count)
             for (key, value) in copied { #expect(copy[key] == value) }
         }

@@ -8,34 +8,34 @@ struct RecordVersionTests {
     private func records() throws -> [MetadataRecord] {
         var records: [MetadataRecord] = []
         for seed in 1...5 {
-            var maker = RecordMaker(seed: UInt64(seed))
-            records += try maker.log(200)
+            var generator = MetadataRecordGenerator(seed: UInt64(seed))
+            records += try generator.log(200)
         }
         return records
     }
 
     @Test func `the newest metadata version uses the highest version of every record`() throws {
         for record in try records() {
-            #expect(RecordVersions.newest.version(of: record) == record.defaultVersion)
-            #expect(RecordVersions.newest.told(record) == record)
+            #expect(MetadataRecordVersions.newest.version(of: record) == record.defaultVersion)
+            #expect(MetadataRecordVersions.newest.strippingUnsupportedFields(record) == record)
         }
     }
 
     @Test(arguments: MetadataVersion.lowest.level...MetadataVersion.newest.level)
     func `records survive encoding and decoding at every metadata version`(level: Int16) throws {
-        let versions = RecordVersions(metadata: MetadataVersion(level))
+        let versions = MetadataRecordVersions(metadata: MetadataVersion(level))
         for record in try records() {
-            let told = versions.told(record)
+            let stripped = versions.strippingUnsupportedFields(record)
             // Encoding would throw if a field that this version lacks had not been stripped.
-            let bytes = try told.framed(version: versions.version(of: told))
-            #expect(try MetadataRecord(framed: bytes) == told)
+            let bytes = try stripped.framed(version: versions.version(of: stripped))
+            #expect(try MetadataRecord(framed: bytes) == stripped)
         }
     }
 
     @Test func `a record's version increases at the metadata version that introduced the change`() {
         func versions(_ record: MetadataRecord) -> [Int16] {
             ([7, 8, 16, 17, 22, 23, 29, 30] as [Int16]).map {
-                RecordVersions(metadata: MetadataVersion($0)).version(of: record)
+                MetadataRecordVersions(metadata: MetadataVersion($0)).version(of: record)
             }
         }
         #expect(versions(.registerBroker(RegisterBrokerRecord())) == [1, 2, 2, 3, 3, 3, 3, 4])

@@ -6,9 +6,9 @@ import Testing
 struct ModelTests {
     @Test func `a UUID round-trips through its text form, and invalid text is rejected`() throws {
         #expect(TopicID.metadata.description == "AAAAAAAAAAAAAAAAAAAAAQ")
-        var chance = PRNG(seed: 7)
+        var random = PRNG(seed: 7)
         for _ in 0..<200 {
-            let id = UUID.random { chance.next() }
+            let id = UUID.random { random.next() }
             #expect(UUID(id.description) == id)
             #expect(!id.description.hasPrefix("-"))
         }
@@ -21,10 +21,10 @@ struct ModelTests {
 
     @Test func `only canonical numeric IP addresses are recognized as numeric`() {
         for address in ["10.0.0.1", "::1", "fe80::a:1", "::ffff:10.0.0.1"] {
-            #expect(InternetAddress.isInDigits(address), "\(address)")
+            #expect(InternetAddress.isNumericAddress(address), "\(address)")
         }
         for other in ["", "host", "10.0.0", "10.0.0.256", "10.0.0.01", "10.0.0.+1", "FE80::1"] {
-            #expect(!InternetAddress.isInDigits(other), "\(other)")
+            #expect(!InternetAddress.isNumericAddress(other), "\(other)")
         }
     }
 
@@ -32,7 +32,7 @@ struct ModelTests {
         #expect(ErrorCode.table.count == 138)
         #expect(Set(ErrorCode.table.values.map(\.name)).count == 138)
         #expect(ErrorCode.notLeaderOrFollower.name == "NOT_LEADER_OR_FOLLOWER")
-        #expect(ErrorCode.notLeaderOrFollower.advice == .refreshAndRetry)
+        #expect(ErrorCode.notLeaderOrFollower.retryPolicy == .refreshAndRetry)
         #expect(ErrorCode(rawValue: 999).name == "UNKNOWN(999)")
     }
 
@@ -78,6 +78,6 @@ struct ModelTests {
         "10.0.0.0/8/8", "10.0.0.256/8", "::/129", ":::/8", "1:2:3/8", "x/8", "*/8",
     ])
     func `an address range without a valid address and prefix length is rejected`(text: String) {
-        #expect(AddressRange(text) == nil)
+        #expect(CIDRRange(text) == nil)
     }
 }

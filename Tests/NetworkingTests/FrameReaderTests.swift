@@ -9,9 +9,9 @@ import Testing
 @Suite("FrameReader")
 struct FrameReaderTests {
     /// Feeds a stream to a reader in reads of the given sizes, as a socket would.
-    private struct Feed {
+    private struct ReaderHarness {
         var reader: FrameReader
-        var arena = ReadArena()
+        var arena = SharedReadBuffer()
         var frames: [SharedBytes] = []
 
         init(_ framing: Framing) { reader = FrameReader(framing) }
@@ -51,7 +51,7 @@ struct FrameReaderTests {
             expected.append((0..<size).map { UInt8(truncatingIfNeeded: $0) ^ fill })
             stream += SharedBytes(expected[expected.count - 1]).framed.array
         }
-        var feed = Feed(.lengthPrefixed(limit: 2_000_000))
+        var feed = ReaderHarness(.lengthPrefixed(limit: 2_000_000))
         var at = 0
         let readMax = [1, 7, 1_000, 65_536, 1 << 20][Int(seed % 5)]
         if readMax == 1 { stream = Array(stream.prefix(20_000)) }
@@ -69,7 +69,7 @@ struct FrameReaderTests {
     func `an invalid frame length is rejected after the preceding frames are delivered`(
         length: Int32
     ) throws {
-        var feed = Feed(.lengthPrefixed(limit: 1000))
+        var feed = ReaderHarness(.lengthPrefixed(limit: 1000))
         var writer = ByteWriter()
         writer.bytes(SharedBytes([1, 2, 3]).framed)
         writer.int32(length)
@@ -84,7 +84,7 @@ struct FrameReaderTests {
     }
 
     @Test func `a new frame size limit applies to subsequent frames`() throws {
-        var feed = Feed(.lengthPrefixed(limit: 1000))
+        var feed = ReaderHarness(.lengthPrefixed(limit: 1000))
         feed.reader.setLimit(3)
         _ = try feed.read(SharedBytes([1, 2, 3]).framed.array[...], limit: .max)
         #expect(throws: FrameReader.InvalidLength.self) {
@@ -96,17 +96,17 @@ struct FrameReaderTests {
     @Test func `a frame's buffer grows with the bytes received, not with the declared length`()
         throws
     {
-        var feed = Feed(.lengthPrefixed(limit: 8 << 20))
+        var feed = ReaderHarness(.lengthPrefixed(limit: 8 << 20))
         var writer = ByteWriter()
         writer.int32(8 << 20)
         writer.zeros(10)
         _ = try feed.read(writer.finish().array[...], limit: .max)
         #expect(feed.reader.heldByteCount <= FrameReader.firstBlockMax)
-        var came = 10
+        var receivedCount = 10
         let chunk = [UInt8](repeating: 1, count: 1 << 20)
-        while came < 8 << 20 {
-            came += try feed.read(chunk[...], limit: (8 << 20) - came)
-            let allowed = max(FrameReader.firstBlockMax, came * FrameReader.growth)
+        while receivedCount < 8 << 20 {
+            receivedCount += try feed.read(chunk[...], limit: (8 << 20) - receivedCount)
+            let allowed = max(FrameReader.firstBlockMax, receivedCount * FrameReader.growth)
             #expect(feed.reader.heldByteCount <= allowed)
         }
         #expect(feed.frames.map(\.count) == [8 << 20])
@@ -116,7 +116,7 @@ struct FrameReaderTests {
     @Test func `a frame's initial buffer is capped at a multiple of the longest complete frame`()
         throws
     {
-        var feed = Feed(.lengthPrefixed(limit: 100 << 20))
+        var feed = ReaderHarness(.lengthPrefixed(limit: 100 << 20))
         var stream = SharedBytes([UInt8](repeating: 1, count: 2 << 20)).framed.array[...]
         while !stream.isEmpty { stream = stream.dropFirst(try feed.read(stream, limit: .max)) }
         var writer = ByteWriter()
@@ -126,7 +126,7 @@ struct FrameReaderTests {
     }
 
     @Test func `recycling the shared read buffer does not overwrite a retained frame`() throws {
-        var feed = Feed(.lengthPrefixed(limit: 1000))
+        var feed = ReaderHarness(.lengthPrefixed(limit: 1000))
         let stream = SharedBytes([1, 2, 3]).framed.array
         _ = try feed.read(stream[...], limit: .max)
         let kept = feed.frames
@@ -144,7 +144,7 @@ struct FrameReaderTests {
     }
 
     @Test func `without framing, each read is delivered unchanged`() throws {
-        var feed = Feed(.none)
+        var feed = ReaderHarness(.none)
         _ = try feed.read([71, 69, 84, 32], limit: 3)
         _ = try feed.read([32, 47], limit: .max)
         #expect(feed.frames == [[71, 69, 84], [32, 47]])

@@ -24,16 +24,16 @@ struct SendingTests {
 
     @Test func `buffers and file regions are sent in order`() throws {
         defer { cleanUp() }
-        let server = try Server()
-        let peer = try RawPeer(port: server.port)
-        let (carried, _) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port)
+        let (handle, _) = try server.accepted.take()
         let (file, content) = try makeFile("a", count: 1_000_000)
         server.loop.post {
-            carried.connection.send([
+            handle.connection.send([
                 .bytes([1, 2]), .file(file, offset: 10, count: 600_000), .bytes([]), .bytes([3]),
                 .file(file, offset: 0, count: 1), .file(file, offset: 999_999, count: 1),
             ])
-            carried.connection.send([.bytes([4])])
+            handle.connection.send([.bytes([4])])
         }
         let expected = [1, 2] + content[10..<600_010] + [3, content[0], content[999_999], 4]
         #expect((peer.receive(expected.count) == Array(expected)) as Bool)
@@ -41,15 +41,15 @@ struct SendingTests {
 
     @Test func `uncached file regions and other File implementations are sent in order`() throws {
         defer { cleanUp() }
-        let server = try Server()
-        let peer = try RawPeer(port: server.port)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port)
+        let (handle, recorder) = try server.accepted.take()
         let (file, content) = try makeFile("cold", count: 900_000)
         try file.sync()
-        #expect(Kernel.forgetPages(file.path))
-        let other = Foreign([UInt8](content.reversed()))
+        #expect(TestSystemCalls.evictFromPageCache(file.path))
+        let other = InMemoryFile([UInt8](content.reversed()))
         server.loop.post {
-            carried.connection.send([
+            handle.connection.send([
                 .bytes([1]), .file(file, offset: 0, count: 900_000), .bytes([2]),
                 .file(other, offset: 5, count: 700_000), .bytes([3]),
             ])
@@ -57,16 +57,16 @@ struct SendingTests {
         let expected = [1] + content + [2] + content.reversed()[5..<700_005] + [3]
         #expect((peer.receive(expected.count) == Array(expected)) as Bool)
         #expect(try recorder.events.take() == .drained)
-        #expect(try server.loops[0].run { carried.connection.unsentByteCount } == 0)
+        #expect(try server.loops[0].run { handle.connection.unsentByteCount } == 0)
     }
 
-    /// Returns a check for units of `size` bytes that each start with their index. It reports unit `damaged` as
+    /// Returns a check for units of `size` bytes that each start with their index. It reports unit `corruptUnit` as
     /// corrupt.
-    private func check(_ size: Int, damaged: Int = -1) -> PieceCheck {
-        PieceCheck { bytes in
+    private func check(_ size: Int, corruptUnit: Int = -1) -> FileRegionVerifier {
+        FileRegionVerifier { bytes in
             var whole = 0
             while bytes.count - whole >= size {
-                if Int(bytes[whole]) == damaged { return nil }
+                if Int(bytes[whole]) == corruptUnit { return nil }
                 whole += size
             }
             return whole
@@ -75,18 +75,18 @@ struct SendingTests {
 
     @Test func `data read from disk is verified and corrupt data is never sent`() throws {
         defer { cleanUp() }
-        let server = try Server()
-        let peer = try RawPeer(port: server.port)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port)
+        let (handle, recorder) = try server.accepted.take()
         try files.createDirectory(path, withParents: true)
         let file = try files.open("\(path)/units", .create)
         let content = (0..<3_000_000).map { UInt8($0 / 30_000) }
         try file.write([SharedBytes(content)], at: 0)
         try file.sync()
-        #expect(Kernel.forgetPages(file.path))
+        #expect(TestSystemCalls.evictFromPageCache(file.path))
         // Both the 1 MiB read steps and the region itself end in the middle of a unit.
         server.loop.post {
-            carried.connection.send([
+            handle.connection.send([
                 .file(file, offset: 0, count: 2_100_007, check: check(30_000)), .bytes([200]),
             ])
         }
@@ -94,10 +94,10 @@ struct SendingTests {
         #expect((peer.receive(expected.count) == Array(expected)) as Bool)
         #expect(try recorder.events.take() == .drained)
         // Use a file that always takes the disk read path, because pages of the first file may still be cached.
-        let other = Foreign(content)
+        let other = InMemoryFile(content)
         server.loop.post {
-            carried.connection.send([
-                .file(other, offset: 0, count: 3_000_000, check: check(30_000, damaged: 90))
+            handle.connection.send([
+                .file(other, offset: 0, count: 3_000_000, check: check(30_000, corruptUnit: 90))
             ])
         }
         // The step that contains the corrupt unit is not sent, and the connection closes.
@@ -114,7 +114,7 @@ struct SendingTests {
     {
         let content = (0..<100).map { UInt8($0 / 10) }
         var checked: [Range<Int64>] = []
-        func load(_ range: FileRange, about step: Int) throws(FileError) -> [UInt8] {
+        func load(_ range: PendingFileRegion, about step: Int) throws(FileError) -> [UInt8] {
             let bytes = try range.load(
                 about: step, path: "/f", checked: { checked.append($0) }
             ) { offset, count throws(FileError) in
@@ -122,10 +122,10 @@ struct SendingTests {
             }
             return (0..<bytes.count).map { bytes[$0] }
         }
-        func range(_ offset: Int64, _ count: Int, _ check: PieceCheck?, unit: Int64 = 0)
-            -> FileRange
+        func range(_ offset: Int64, _ count: Int, _ check: FileRegionVerifier?, unit: Int64 = 0)
+            -> PendingFileRegion
         {
-            FileRange(offset: offset, count: count, check: check, unit: unit)
+            PendingFileRegion(offset: offset, count: count, check: check, unit: unit)
         }
         let tens = check(10)
         #expect(try load(range(0, 100, nil), about: 33) == Array(content[0..<33]))
@@ -135,14 +135,14 @@ struct SendingTests {
         #expect(try load(range(7, 20, tens), about: 20) == Array(content[7..<27]))
         #expect(try load(range(90, 20, tens, unit: 90), about: 20) == [])
         #expect(throws: FileError.self) {
-            try load(range(7, 93, check(10, damaged: 0)), about: 10)
+            try load(range(7, 93, check(10, corruptUnit: 0)), about: 10)
         }
         #expect(checked == [0..<30, 0..<0, 0..<0, 0..<10, 0..<10, 0..<20])
-        let left = range(0, 100, tens).without(30, true)
+        let left = range(0, 100, tens).advanced(30, true)
         #expect(left?.offset == 30)
         #expect(left?.unit == 30)
-        #expect(left?.without(5, false)?.unit == 30)
-        #expect(left?.without(70, true) == nil)
+        #expect(left?.advanced(5, false)?.unit == 30)
+        #expect(left?.advanced(70, true) == nil)
     }
 
     @Test func `verification catches up in bounded reads when the last unit boundary is far back`()
@@ -150,7 +150,7 @@ struct SendingTests {
     {
         let size = 100_000
         let content = SharedBytes((0..<5_000_000).map { UInt8($0 / size) })
-        let range = FileRange(offset: 4_000_050, count: 500_000, check: check(size), unit: 0)
+        let range = PendingFileRegion(offset: 4_000_050, count: 500_000, check: check(size), unit: 0)
         var mostAtOnce = 0
         var checked: [Range<Int64>] = []
         let bytes = try range.load(
@@ -163,11 +163,11 @@ struct SendingTests {
         #expect(bytes.array.allSatisfy { $0 >= 40 })
         #expect(checked.first?.lowerBound == 0)
         #expect(checked.last.map { Int($0.upperBound) } == 4_000_050 + bytes.count)
-        #expect(mostAtOnce <= FileRange.leadMax + 300_000)
+        #expect(mostAtOnce <= PendingFileRegion.leadMax + 300_000)
     }
 
     /// A read-only, in-memory `File` that is not a `LinuxFile`.
-    final class Foreign: File {
+    final class InMemoryFile: File {
         let path = "/foreign"
         private let content: [UInt8]
         init(_ content: [UInt8]) { self.content = content }
@@ -185,13 +185,13 @@ struct SendingTests {
 
     @Test func `a queued file region is sent even if the file is closed and deleted`() throws {
         defer { cleanUp() }
-        let server = try Server()
-        let peer = try RawPeer(port: server.port)
-        let (carried, _) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port)
+        let (handle, _) = try server.accepted.take()
         let (file, content) = try makeFile("gone", count: 8_000_000)
         let (files, filePath) = (files, file.path)
         _ = try server.loops[0].run {
-            carried.connection.send([.file(file, offset: 0, count: 8_000_000)])
+            handle.connection.send([.file(file, offset: 0, count: 8_000_000)])
             file.close()
             try? files.remove(filePath)
             return 0
@@ -203,10 +203,10 @@ struct SendingTests {
         throws
     {
         defer { cleanUp() }
-        let server = try Server()
-        let slow = try RawPeer(port: server.port, receiveBuffer: 4_096)
+        let server = try LoopbackTestServer()
+        let slow = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)
         let (toSlow, _) = try server.accepted.take()
-        let quick = try RawPeer(port: server.port)
+        let quick = try BlockingSocketClient(port: server.port)
         let (toQuick, _) = try server.accepted.take()
         let (first, content) = try makeFile("first", count: 8_000_000)
         let (second, other) = try makeFile("second", count: 300_000)
@@ -224,13 +224,13 @@ struct SendingTests {
         throws
     {
         defer { cleanUp() }
-        let server = try Server()
-        let peer = try RawPeer(port: server.port)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port)
+        let (handle, recorder) = try server.accepted.take()
         let (file, content) = try makeFile("short", count: 1_000)
         if isClosed { file.close() }
         server.loop.post {
-            carried.connection.send([.bytes([1]), .file(file, offset: 0, count: 2_000)])
+            handle.connection.send([.bytes([1]), .file(file, offset: 0, count: 2_000)])
         }
         let expected = isClosed ? [1] : [1] + content
         #expect((peer.receive(3_000) == expected) as Bool)
@@ -244,62 +244,62 @@ struct SendingTests {
 
     @Test func `data for a slow peer is queued and the handler is notified when it drains`() throws
     {
-        let server = try Server()
-        let peer = try RawPeer(port: server.port, receiveBuffer: 4_096)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)
+        let (handle, recorder) = try server.accepted.take()
         let piece = SharedBytes([UInt8](repeating: 7, count: 100_000))
         let total = 20_000_000
         let unsent = try server.loops[0].run {
-            for _ in 0..<(total / 100_000) { carried.connection.send([.bytes(piece)]) }
-            return carried.connection.unsentByteCount
+            for _ in 0..<(total / 100_000) { handle.connection.send([.bytes(piece)]) }
+            return handle.connection.unsentByteCount
         }
         #expect(unsent == total)
         // One iteration later, the socket buffer is full because the peer is not reading.
-        let left = try server.loops[0].run { carried.connection.unsentByteCount }
+        let left = try server.loops[0].run { handle.connection.unsentByteCount }
         #expect(left > total / 4)
         #expect(left < total)
         #expect(peer.receive(total)?.count == total)
         #expect(try recorder.events.take() == .drained)
-        #expect(try server.loops[0].run { carried.connection.unsentByteCount } == 0)
+        #expect(try server.loops[0].run { handle.connection.unsentByteCount } == 0)
     }
 
     @Test func `a graceful close sends the queued data first`() throws {
-        let server = try Server()
-        let peer = try RawPeer(port: server.port, receiveBuffer: 65_536)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 65_536)
+        let (handle, recorder) = try server.accepted.take()
         let piece = SharedBytes([UInt8](repeating: 7, count: 8_000_000))
         server.loop.post {
-            carried.connection.send([.bytes(piece)])
-            carried.connection.close(discarding: false)
-            carried.connection.send([.bytes([1])])
-            carried.connection.close(discarding: false)
+            handle.connection.send([.bytes(piece)])
+            handle.connection.close(discarding: false)
+            handle.connection.send([.bytes([1])])
+            handle.connection.close(discarding: false)
         }
         #expect(peer.receive(9_000_000)?.count == 8_000_000)
         #expect(try recorder.events.take() == .closed(.closedLocally))
     }
 
     @Test func `a discarding close drops the queued data and closes immediately`() throws {
-        let server = try Server()
-        let peer = try RawPeer(port: server.port, receiveBuffer: 4_096)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)
+        let (handle, recorder) = try server.accepted.take()
         let piece = SharedBytes([UInt8](repeating: 7, count: 50_000_000))
         server.loop.post {
-            carried.connection.send([.bytes(piece)])
-            carried.connection.close(discarding: true)
-            carried.connection.close(discarding: true)
+            handle.connection.send([.bytes(piece)])
+            handle.connection.close(discarding: true)
+            handle.connection.close(discarding: true)
         }
         #expect(try recorder.events.take() == .closed(.closedLocally))
         #expect((peer.receive(50_000_000)?.count ?? 0) < 50_000_000)
-        #expect(try server.loops[0].run { carried.connection.unsentByteCount } == 0)
+        #expect(try server.loops[0].run { handle.connection.unsentByteCount } == 0)
     }
 
     @Test func `many small responses to pipelined requests arrive complete and in order`() throws {
-        let server = try Server(prepare: { recorder, _ in
+        let server = try LoopbackTestServer(prepare: { recorder, _ in
             recorder.onFrames = { frames, connection in
                 for frame in frames { connection.send([.bytes(frame.framed)]) }
             }
         })
-        let peer = try RawPeer(port: server.port)
+        let peer = try BlockingSocketClient(port: server.port)
         var stream: [UInt8] = []
         for index in 0..<5_000 { stream += SharedBytes(utf8: "request \(index)").framed.array }
         peer.send(stream)
@@ -307,11 +307,11 @@ struct SendingTests {
     }
 
     @Test func `a peer reset with a large send queue closes the connection with an error`() throws {
-        let server = try Server()
-        let peer = try RawPeer(port: server.port, receiveBuffer: 4_096)
-        let (carried, recorder) = try server.accepted.take()
+        let server = try LoopbackTestServer()
+        let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)
+        let (handle, recorder) = try server.accepted.take()
         let piece = SharedBytes([UInt8](repeating: 7, count: 20_000_000))
-        _ = try server.loops[0].run { carried.connection.send([.bytes(piece)]) }
+        _ = try server.loops[0].run { handle.connection.send([.bytes(piece)]) }
         peer.reset()
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
             Issue.record("the connection must fail")

@@ -8,15 +8,15 @@ import Testing
 
 @Suite("TLS key stores and trust stores")
 struct TLSContextTests {
-    let certificates: Certificates
+    let certificates: TestCertificateAuthority
 
-    init() throws { certificates = try Certificates() }
+    init() throws { certificates = try TestCertificateAuthority() }
 
     private func context(_ settings: TLSSettings) throws -> any TLSContext {
         try LinuxTransport().makeTLSContext(settings)
     }
 
-    private func fault(_ settings: TLSSettings) -> String {
+    private func loadError(_ settings: TLSSettings) -> String {
         do { _ = try LinuxTransport().makeTLSContext(settings) } catch { return error.description }
         return "none"
     }
@@ -42,10 +42,10 @@ struct TLSContextTests {
             .pemText(line, password: nil),
         ] {
             var settings = certificates.settings(keys)
-            settings.believesItself = true
-            #expect(fault(settings) == "none")
-            settings.trusted = .pkcs12File("\(path)/trust.p12", password: "secret")
-            #expect(fault(settings) == "none")
+            settings.verifiesOwnCertificate = true
+            #expect(loadError(settings) == "none")
+            settings.trustStore = .pkcs12File("\(path)/trust.p12", password: "secret")
+            #expect(loadError(settings) == "none")
         }
         for keys: TLSSettings.Store in [
             .pkcs12File("\(path)/node.p12", password: "wrong"),
@@ -55,27 +55,27 @@ struct TLSContextTests {
             .pemFile("\(path)/none", password: nil),
             .pemText("", password: nil), .pkcs12File("\(path)/node.pem", password: "secret"),
         ] {
-            #expect(fault(certificates.settings(keys)) != "none")
+            #expect(loadError(certificates.settings(keys)) != "none")
         }
     }
 
     @Test func `a JKS store or a wrong store type is rejected with a remedy in the error`() throws {
         try certificates.run("printf '\\376\\355\\376\\355\\000\\000' > old.jks")
-        let words = fault(
+        let message = loadError(
             certificates.settings(.pkcs12File("\(certificates.path)/old.jks", password: "x")))
-        #expect(words.contains("keytool -importkeystore"))
+        #expect(message.contains("keytool -importkeystore"))
         let text = certificates.settings(.pkcs12File("\(certificates.path)/ca.pem", password: "x"))
-        #expect(fault(text).contains("is PEM"))
+        #expect(loadError(text).contains("is PEM"))
     }
 
     @Test func `an inter-node certificate is rejected if the node's own trust store rejects it`()
         throws
     {
-        let stranger = try Certificates()
+        let stranger = try TestCertificateAuthority()
         var settings = stranger.settings(try certificates.make("node"))
-        #expect(fault(settings) == "none")
-        settings.believesItself = true
-        #expect(fault(settings).contains("ssl.truststore"))
+        #expect(loadError(settings) == "none")
+        settings.verifiesOwnCertificate = true
+        #expect(loadError(settings).contains("ssl.truststore"))
     }
 
     @Test func `unknown cipher suites and suites for disabled TLS versions are rejected`() throws {
@@ -83,12 +83,12 @@ struct TLSContextTests {
         settings.cipherSuites = [
             "TLS_AES_256_GCM_SHA384", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
         ]
-        #expect(fault(settings) == "none")
+        #expect(loadError(settings) == "none")
         settings.versions = [.tls13]
         settings.cipherSuites.removeFirst()
-        #expect(fault(settings).contains("ssl.enabled.protocols"))
+        #expect(loadError(settings).contains("ssl.enabled.protocols"))
         settings.cipherSuites = ["TLS_NOTHING"]
-        #expect(fault(settings).contains("TLS_NOTHING"))
+        #expect(loadError(settings).contains("TLS_NOTHING"))
     }
 
     @Test func `unsupported cipher suites are ignored with a warning`() throws {
@@ -108,13 +108,13 @@ struct TLSContextTests {
         let settings = certificates.settings(try certificates.make("node", names: names))
         let context = try context(settings)
         func renew(_ settings: TLSSettings, isTrial: Bool = false) throws -> String {
-            let answers = Inbox<String>()
-            context.renew(settings, isTrial: isTrial) { answers.put("\($0)") }
-            return try answers.take()
+            let results = BlockingTestQueue<String>()
+            context.reload(settings, validateOnly: isTrial) { results.put("\($0)") }
+            return try results.take()
         }
-        let server = try Server(SocketOptions(framing: Server.framing, tls: context))
+        let server = try LoopbackTestServer(SocketOptions(framing: LoopbackTestServer.framing, tls: context))
         let (_, first) = try server.connect(
-            SocketOptions(framing: Server.framing, tls: context), host: "localhost")
+            SocketOptions(framing: LoopbackTestServer.framing, tls: context), host: "localhost")
         #expect(try first.events.take() == .connected)
 
         // Replace the certificate in the same file without changing the settings.
@@ -127,14 +127,14 @@ struct TLSContextTests {
         #expect(
             try renew(settings).contains("from CN=node,O=Example to CN=other"))
         var free = settings
-        free.allowsOtherSubject = true
+        free.allowsDNChanges = true
         #expect(try renew(free, isTrial: true) == "renewed")
         #expect(try renew(settings).contains("ssl.allow.dn.changes"))
         try certificates.run("rm node.pem")
         #expect(try renew(free).contains("cannot be read"))
 
         let (later, recorder) = try server.connect(
-            SocketOptions(framing: Server.framing, tls: context), host: "localhost")
+            SocketOptions(framing: LoopbackTestServer.framing, tls: context), host: "localhost")
         #expect(try recorder.events.take() == .connected)
         #expect(try server.loops[0].run { later.connection.peerSubject } == "CN=node,O=Example")
     }

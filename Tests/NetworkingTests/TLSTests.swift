@@ -8,11 +8,11 @@ import Testing
 
 @Suite("TLS connections")
 struct TLSTests {
-    let certificates: Certificates
+    let certificates: TestCertificateAuthority
     let node: TLSSettings
 
     init() throws {
-        certificates = try Certificates()
+        certificates = try TestCertificateAuthority()
         node = certificates.settings(try certificates.make("node"))
     }
 
@@ -20,51 +20,51 @@ struct TLSTests {
         _ settings: TLSSettings, connectTimeout: Duration = .seconds(10)
     ) throws -> SocketOptions {
         SocketOptions(
-            framing: Server.framing, tls: try LinuxTransport().makeTLSContext(settings),
+            framing: LoopbackTestServer.framing, tls: try LinuxTransport().makeTLSContext(settings),
             connectTimeout: connectTimeout)
     }
 
-    private static func echo(_ recorder: Recorder, _ connection: any Connection) {
+    private static func echo(_ recorder: RecordingHandler, _ connection: any Connection) {
         recorder.onFrames = { frames, connection in
             connection.send(frames.map { .bytes($0.framed) })
         }
     }
 
     /// Connects with the given client and server settings, and returns the error with which each side closed.
-    private func refusal(
+    private func handshakeErrors(
         _ client: TLSSettings, by server: TLSSettings, host: String = "localhost"
     ) throws -> (client: NetworkError?, server: NetworkError?) {
-        let server = try Server(try options(server), host: "127.0.0.1")
+        let server = try LoopbackTestServer(try options(server), host: "127.0.0.1")
         let (_, recorder) = try server.connect(try options(client), host: host)
         return (try failure(of: recorder), try failure(of: try server.accepted.take().recorder))
     }
 
-    private func end(of recorder: Recorder) throws -> CloseReason {
+    private func end(of recorder: RecordingHandler) throws -> CloseReason {
         while true {
             if case .closed(let reason) = try recorder.events.take() { return reason }
         }
     }
 
-    private func failure(of recorder: Recorder) throws -> NetworkError? {
+    private func failure(of recorder: RecordingHandler) throws -> NetworkError? {
         guard case .failed(let error) = try end(of: recorder) else { return nil }
         return error
     }
 
     /// Returns the next `count` frames, skipping `connected` and `drained` events.
-    private func frames(_ count: Int, of recorder: Recorder) throws -> [SharedBytes] {
+    private func frames(_ count: Int, of recorder: RecordingHandler) throws -> [SharedBytes] {
         var all: [SharedBytes] = []
         while all.count < count {
             switch try recorder.events.take() {
             case .received(let frames): all += frames
             case .connected, .drained: continue
-            case .closed(let reason): throw Recorder.Unexpected(event: .closed(reason))
+            case .closed(let reason): throw RecordingHandler.Unexpected(event: .closed(reason))
             }
         }
         return all
     }
 
     @Test func `a TLS connection carries small and large frames in both directions`() throws {
-        let server = try Server(try options(node), prepare: Self.echo)
+        let server = try LoopbackTestServer(try options(node), prepare: Self.echo)
         let (client, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
         let large = SharedBytes((0..<1_000_000).map { UInt8(truncatingIfNeeded: $0 ^ $0 >> 9) })
@@ -81,7 +81,7 @@ struct TLSTests {
     }
 
     @Test func `cached and uncached file regions are sent in order over TLS`() throws {
-        let server = try Server(try options(node))
+        let server = try LoopbackTestServer(try options(node))
         let (_, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
         let (accepted, _) = try server.accepted.take()
@@ -90,7 +90,7 @@ struct TLSTests {
         try file.write([content], at: 0)
         try file.sync()
         for isCold in [false, true] {
-            if isCold { #expect(Kernel.forgetPages(file.path)) }
+            if isCold { #expect(TestSystemCalls.evictFromPageCache(file.path)) }
             var length = ByteWriter()
             length.int32(600_002)
             let prefix = length.finish()
@@ -108,8 +108,8 @@ struct TLSTests {
     @Test func `a TLS listener rejects a plaintext client with an error naming security.protocol`()
         throws
     {
-        let server = try Server(try options(node))
-        let peer = try RawPeer(port: server.port)
+        let server = try LoopbackTestServer(try options(node))
+        let peer = try BlockingSocketClient(port: server.port)
         peer.send([0, 0, 0, 20, 0, 18, 0, 4] + [UInt8](repeating: 0, count: 16))
         #expect(peer.receive(1) ?? [] == [])
         let error = try failure(of: try server.accepted.take().recorder)
@@ -119,7 +119,7 @@ struct TLSTests {
 
     @Test func `a TLS client fails against a plaintext server with a hint about plaintext`() throws
     {
-        let server = try Server(SocketOptions(framing: .lengthPrefixed(limit: 1 << 20)))
+        let server = try LoopbackTestServer(SocketOptions(framing: .lengthPrefixed(limit: 1 << 20)))
         let (_, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
         let error = try failure(of: recorder)
@@ -131,15 +131,15 @@ struct TLSTests {
         throws
     {
         let other = certificates.settings(try certificates.make("other", names: "DNS:elsewhere"))
-        let refused = try refusal(certificates.settings(), by: other)
-        #expect(refused.client?.reason.contains("hostname mismatch") == true)
-        #expect(refused.server?.kind == .insecure)
-        let address = try refusal(certificates.settings(), by: other, host: "127.0.0.1")
+        let errors = try handshakeErrors(certificates.settings(), by: other)
+        #expect(errors.client?.reason.contains("hostname mismatch") == true)
+        #expect(errors.server?.kind == .insecure)
+        let address = try handshakeErrors(certificates.settings(), by: other, host: "127.0.0.1")
         #expect(address.client?.reason.contains("IP address mismatch") == true)
 
         var careless = certificates.settings()
         careless.checksHostNames = false
-        let server = try Server(try options(other))
+        let server = try LoopbackTestServer(try options(other))
         let (_, recorder) = try server.connect(try options(careless), host: "localhost")
         #expect(try recorder.events.take() == .connected)
     }
@@ -147,12 +147,12 @@ struct TLSTests {
     @Test func `an expired certificate or an unknown CA fails the TLS handshake`() throws {
         let old = certificates.settings(try certificates.make("old", days: -1))
         #expect(
-            try refusal(certificates.settings(), by: old).client?.reason.contains("expired") == true
+            try handshakeErrors(certificates.settings(), by: old).client?.reason.contains("expired") == true
         )
-        let stranger = try Certificates()
-        let refused = try refusal(stranger.settings(), by: node)
-        #expect(refused.client?.reason.contains("ssl.truststore") == true)
-        #expect(refused.server?.reason.contains("unknown ca") == true)
+        let stranger = try TestCertificateAuthority()
+        let errors = try handshakeErrors(stranger.settings(), by: node)
+        #expect(errors.client?.reason.contains("ssl.truststore") == true)
+        #expect(errors.server?.reason.contains("unknown ca") == true)
     }
 
     @Test(arguments: TLSSettings.Version.allCases)
@@ -164,7 +164,7 @@ struct TLSTests {
         var strict = node
         strict.clientCertificate = .required
         strict.versions = [version]
-        let server = try Server(try options(strict), prepare: Self.echo)
+        let server = try LoopbackTestServer(try options(strict), prepare: Self.echo)
         let ann = certificates.settings(
             try certificates.make("ann", subject: "/C=DE/O=A, B/CN=ann/emailAddress=a@b.c"))
         let (client, recorder) = try server.connect(try options(ann), host: "localhost")
@@ -176,38 +176,38 @@ struct TLSTests {
             try server.loops[0].run { accepted.connection.peerSubject }
                 == "1.2.840.113549.1.9.1=#16056140622e63,CN=ann,O=A\\, B,C=DE")
 
-        let refused = try refusal(certificates.settings(), by: strict)
-        #expect(refused.client?.kind == .insecure)
-        #expect(refused.server?.reason.contains("did not return a certificate") == true)
+        let errors = try handshakeErrors(certificates.settings(), by: strict)
+        #expect(errors.client?.kind == .insecure)
+        #expect(errors.server?.reason.contains("did not return a certificate") == true)
     }
 
     @Test func `an incomplete TLS handshake times out`() throws {
-        let server = try Server(try options(node, connectTimeout: .milliseconds(50)))
-        let peer = try RawPeer(port: server.port)
+        let server = try LoopbackTestServer(try options(node, connectTimeout: .milliseconds(50)))
+        let peer = try BlockingSocketClient(port: server.port)
         peer.send([0x16, 3, 1])
         #expect(try failure(of: try server.accepted.take().recorder)?.kind == .timedOut)
         #expect(peer.receive(1) ?? [] == [])
     }
 
     @Test func `a TLS connection keeps working after it moves to another loop`() throws {
-        let server = try Server(try options(node), loops: 2)
+        let server = try LoopbackTestServer(try options(node), loops: 2)
         let (client, _) = try server.connect(
             try options(certificates.settings()), host: "localhost")
         let (accepted, former) = try server.accepted.take()
         server.loop.post { client.connection.send([.bytes(SharedBytes([1]).framed)]) }
         let first = try frames(1, of: former)
-        let next = Recorder()
+        let next = RecordingHandler()
         let target = server.loops[1].loop
         let hasMoved = try server.loops[0].run {
             client.connection.send([.bytes(SharedBytes([2]).framed)])
-            return accepted.connection.move(to: target, hearing: first) { _ in next }
+            return accepted.connection.move(to: target, replaying: first) { _ in next }
         }
         #expect(hasMoved)
         #expect(try frames(2, of: next) == [[1], [2]])
     }
 
     @Test func `no TLS data is lost when the peer reads slowly`() throws {
-        let server = try Server(try options(node))
+        let server = try LoopbackTestServer(try options(node))
         let (client, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
         #expect(try recorder.events.take() == .connected)

@@ -33,7 +33,7 @@ struct TopicPatternTests {
             _ = try found("((a{100}){100}){100}", ["x"])
         }
         let many = Array(repeating: String(repeating: "a", count: 249), count: 20_000)
-        #expect(throws: PatternError.tooCostly) {
+        #expect(throws: PatternError.tooExpensive) {
             _ = try found("(a{0,100}){0,10}", many)
         }
         #expect(try found("a*", many).count == 20_000)

@@ -14,7 +14,7 @@ struct EpollLoopTests {
         let threads = 8
         let posts = 5_000
         let seen = Mutex([[Int]](repeating: [], count: threads))
-        let done = Inbox<Void>()
+        let done = BlockingTestQueue<Void>()
         for thread in 0..<threads {
             try SystemThread(name: "poster") {
                 for index in 0..<posts {
@@ -50,17 +50,17 @@ struct EpollLoopTests {
         let (sender, receiver) = (try RunningLoop(), try RunningLoop())
         let loop = receiver.loop
         for round in 0..<500 {
-            let came = Inbox<Int>()
+            let received = BlockingTestQueue<Int>()
             sender.loop.post {
                 for index in 0..<10 {
                     if index == round % 20 {
-                        loop.post { came.put(index) }
+                        loop.post { received.put(index) }
                     } else {
-                        loop.postGathered { came.put(index) }
+                        loop.postCoalesced { received.put(index) }
                     }
                 }
             }
-            #expect(try came.take(10) == Array(0..<10))
+            #expect(try received.take(10) == Array(0..<10))
         }
     }
 
@@ -69,7 +69,7 @@ struct EpollLoopTests {
         throws
     {
         let running = try RunningLoop()
-        let (loop, came) = (running.loop, Inbox<Int>())
+        let (loop, received) = (running.loop, BlockingTestQueue<Int>())
         let descriptor = try OwnedDescriptor(opening: martlet_eventfd())
         let raw = descriptor.raw
         final class Source: EventSource {
@@ -80,15 +80,15 @@ struct EpollLoopTests {
         }
         loop.post {
             let source = Source {
-                loop.post { came.put(1) }
-                loop.postGathered { came.put(2) }
-                loop.atEndOfTurn { loop.post { came.put(3) } }
+                loop.post { received.put(1) }
+                loop.postCoalesced { received.put(2) }
+                loop.atEndOfTurn { loop.post { received.put(3) } }
             }
-            do { _ = try loop.watch(raw, source) } catch { came.put(-1) }
+            do { _ = try loop.watch(raw, source) } catch { received.put(-1) }
         }
         for _ in 0..<200 {
             _ = martlet_eventfd_signal(raw)
-            #expect(try came.take(3) == [1, 2, 3])
+            #expect(try received.take(3) == [1, 2, 3])
         }
         withExtendedLifetime(descriptor) {}
     }
@@ -98,17 +98,17 @@ struct EpollLoopTests {
     {
         let receiver = try RunningLoop()
         let loop = receiver.loop
-        let came = Inbox<Int>()
-        loop.postGathered { came.put(1) }
-        #expect(try came.take() == 1)
+        let received = BlockingTestQueue<Int>()
+        loop.postCoalesced { received.put(1) }
+        #expect(try received.take() == 1)
         let sender = try EpollLoop(name: "leaving")
         sender.post {
             sender.stop()
-            loop.postGathered { came.put(2) }
+            loop.postCoalesced { received.put(2) }
         }
         try sender.start()
         sender.join()
-        #expect(try came.take() == 2)
+        #expect(try received.take() == 2)
     }
 
     @Test func `isCurrent is true only on the thread that runs the event loop`() throws {
@@ -120,7 +120,7 @@ struct EpollLoopTests {
 
     @Test func `tasks posted before the event loop starts run after it starts`() throws {
         let loop = try EpollLoop(name: "late")
-        let done = Inbox<Int>()
+        let done = BlockingTestQueue<Int>()
         loop.post { done.put(1) }
         try loop.start()
         #expect(try done.take() == 1)
@@ -133,17 +133,17 @@ struct EpollLoopTests {
     {
         let running = try RunningLoop()
         let loop = running.loop
-        let fired = Inbox<Int>()
+        let fired = BlockingTestQueue<Int>()
         loop.post {
             let now = loop.now
-            loop.arm(at: now + .milliseconds(30)) { fired.put(4) }
-            loop.arm(at: now + .milliseconds(10)) { fired.put(2) }
-            loop.arm(at: now + .milliseconds(10)) { fired.put(3) }
-            let lost = loop.arm(at: now + .milliseconds(5)) { fired.put(-1) }
-            loop.arm(at: now) { fired.put(1) }
-            loop.arm(at: .distantFuture) { fired.put(-2) }
-            loop.disarm(lost)
-            loop.disarm(lost)
+            loop.scheduleTimer(at: now + .milliseconds(30)) { fired.put(4) }
+            loop.scheduleTimer(at: now + .milliseconds(10)) { fired.put(2) }
+            loop.scheduleTimer(at: now + .milliseconds(10)) { fired.put(3) }
+            let lost = loop.scheduleTimer(at: now + .milliseconds(5)) { fired.put(-1) }
+            loop.scheduleTimer(at: now) { fired.put(1) }
+            loop.scheduleTimer(at: .distantFuture) { fired.put(-2) }
+            loop.cancelTimer(lost)
+            loop.cancelTimer(lost)
         }
         #expect(try fired.take(4) == [1, 2, 3, 4])
     }
@@ -151,11 +151,11 @@ struct EpollLoopTests {
     @Test func `a timer never fires before its deadline`() throws {
         let running = try RunningLoop()
         let loop = running.loop
-        let fired = Inbox<Duration>()
+        let fired = BlockingTestQueue<Duration>()
         for length in [1, 300, 1_000, 2_500] {
             loop.post {
                 let deadline = SystemClock.monotonic() + .microseconds(length)
-                loop.arm(at: deadline) { fired.put(loop.now - deadline) }
+                loop.scheduleTimer(at: deadline) { fired.put(loop.now - deadline) }
             }
         }
         for late in try fired.take(4) { #expect(late >= .zero) }
@@ -165,7 +165,7 @@ struct EpollLoopTests {
     {
         let running = try RunningLoop()
         let loop = running.loop
-        let order = Inbox<String>()
+        let order = BlockingTestQueue<String>()
         try running.run {
             // Both tasks are queued before the next iteration starts.
             loop.post {
@@ -185,7 +185,7 @@ struct EpollLoopTests {
     {
         let running = try RunningLoop()
         let loop = running.loop
-        let rounds = Tally()
+        let rounds = AtomicCounter()
         @Sendable func again() {
             rounds.add()
             loop.atEndOfTurn { again() }
@@ -208,18 +208,18 @@ struct EpollLoopTests {
     }
 
     @Test func `stopping the event loop releases the closures of pending timers`() throws {
-        final class Held: Sendable {
-            let gone: Inbox<Int>
+        final class DeinitProbe: Sendable {
+            let gone: BlockingTestQueue<Int>
             let number: Int
-            init(_ gone: Inbox<Int>, _ number: Int) { (self.gone, self.number) = (gone, number) }
+            init(_ gone: BlockingTestQueue<Int>, _ number: Int) { (self.gone, self.number) = (gone, number) }
             deinit { gone.put(number) }
         }
-        let gone = Inbox<Int>()
+        let gone = BlockingTestQueue<Int>()
         let loop = try EpollLoop(name: "short")
         try loop.start()
         loop.post {
-            let timed = Held(gone, 1)
-            loop.arm(at: .distantFuture) { _ = timed.number }
+            let timed = DeinitProbe(gone, 1)
+            loop.scheduleTimer(at: .distantFuture) { _ = timed.number }
         }
         loop.stop()
         loop.join()
@@ -230,7 +230,7 @@ struct EpollLoopTests {
         await #expect(processExitsWith: .failure) {
             let loop = try EpollLoop(name: "strict")
             try loop.start()
-            loop.arm(at: .zero) {}
+            loop.scheduleTimer(at: .zero) {}
         }
     }
 }

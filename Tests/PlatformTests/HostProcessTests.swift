@@ -6,12 +6,12 @@ import Testing
 @Suite("HostProcess")
 struct HostProcessTests {
     @Test func `the process reports its resource usage, host name and executable path`() throws {
-        let facts = try HostProcess.facts()
-        #expect(facts.residentBytes > 1 << 20)
-        #expect(facts.cpuTime > .zero)
-        #expect(facts.openDescriptors >= 3)
-        #expect(facts.descriptorsMax > facts.openDescriptors)
-        #expect(try HostProcess.raiseDescriptorLimit() >= facts.descriptorsMax)
+        let usage = try HostProcess.resourceUsage()
+        #expect(usage.residentBytes > 1 << 20)
+        #expect(usage.cpuTime > .zero)
+        #expect(usage.openDescriptors >= 3)
+        #expect(usage.descriptorsMax > usage.openDescriptors)
+        #expect(try HostProcess.raiseDescriptorLimit() >= usage.descriptorsMax)
         #expect(HostProcess.processorCount >= 1)
         #expect(!HostProcess.hostName.isEmpty)
         #expect(try HostProcess.executablePath().hasPrefix("/"))
@@ -35,12 +35,12 @@ struct HostProcessTests {
 
     @Test func `watched signals reach the handler and SIGPIPE can be ignored`() async {
         await #expect(processExitsWith: .exitCode(42)) {
-            let heard = Inbox<Signal>()
-            try Signals.watch([.terminate, .hangUp]) { heard.put($0) }
+            let received = BlockingTestQueue<Signal>()
+            try Signals.watch([.terminate, .hangUp]) { received.put($0) }
             kill(getpid(), SIGTERM)
-            let first = try heard.take()
+            let first = try received.take()
             kill(getpid(), SIGHUP)
-            let second = try heard.take()
+            let second = try received.take()
             Signals.ignoreBrokenPipes()
             kill(getpid(), SIGPIPE)
             HostProcess.exit(first == .terminate && second == .hangUp ? 42 : 1)
@@ -51,11 +51,11 @@ struct HostProcessTests {
     @Test func `SIGHUP stays ignored if it was ignored at startup`() async {
         await #expect(processExitsWith: .exitCode(42)) {
             _ = signal(SIGHUP, SIG_IGN)
-            let heard = Inbox<Signal>()
-            try Signals.watch([.terminate, .hangUp]) { heard.put($0) }
+            let received = BlockingTestQueue<Signal>()
+            try Signals.watch([.terminate, .hangUp]) { received.put($0) }
             kill(getpid(), SIGHUP)
             kill(getpid(), SIGTERM)
-            let first = try heard.take()
+            let first = try received.take()
             let child = try ChildProcess(
                 path: "/bin/sh", arguments: ["sh", "-c", "kill -HUP $$; exit 7"])
             HostProcess.exit(try first == .terminate && child.wait() == 7 ? 42 : 1)

@@ -21,8 +21,8 @@ struct LinuxFileSystemTests {
     {
         try files.createDirectory(directory.path("b/c/d"), withParents: true)
         _ = try files.open(directory.path("a"), .create)
-        #expect(Kernel.link(directory.path("z"), to: directory.path("b")))
-        #expect(Kernel.link(directory.path("y"), to: directory.path("nowhere")))
+        #expect(TestSystemCalls.link(directory.path("z"), to: directory.path("b")))
+        #expect(TestSystemCalls.link(directory.path("y"), to: directory.path("nowhere")))
         #expect(
             try files.list(directory.path) == [
                 DirectoryEntry(name: "a", isDirectory: false),
@@ -49,13 +49,13 @@ struct LinuxFileSystemTests {
         let path = directory.path("text")
         try files.open(path, .create).write([SharedBytes(utf8: "a=größe")], at: 0)
         #expect(try files.text(of: path) == "a=größe")
-        #expect(files.isPlainFile(path))
+        #expect(files.isRegularFile(path))
         try files.open(path, .replace).write([[0x66, 0xFC, 0x72]], at: 0)
         #expect(try files.text(of: path) == "für")
 
         let pipe = directory.path("pipe")
-        #expect(Kernel.makePipe(pipe))
-        #expect(!files.isPlainFile(pipe))
+        #expect(TestSystemCalls.makePipe(pipe))
+        #expect(!files.isRegularFile(pipe))
         let writer = try ChildProcess(
             path: "/bin/sh",
             arguments: ["sh", "-c", "{ echo a=1; sleep 0.01; echo b=2; } >\"$0\"", pipe])
@@ -70,7 +70,7 @@ struct LinuxFileSystemTests {
         _ = try files.open(directory.path("keep/file"), .create)
         try files.createDirectory(directory.path("tree/deep"), withParents: true)
         _ = try files.open(directory.path("tree/deep/file"), .create)
-        #expect(Kernel.link(directory.path("tree/link"), to: directory.path("keep")))
+        #expect(TestSystemCalls.link(directory.path("tree/link"), to: directory.path("keep")))
         try files.removeTree(directory.path("tree"))
         try files.removeTree(directory.path("tree"))
         #expect(!files.exists(directory.path("tree")))
@@ -103,7 +103,7 @@ struct LinuxFileSystemTests {
         try file.write([SharedBytes(program + padding)], at: 0)
         file.close()
         #expect(unsafe chmod(path, 0o755) == 0)
-        #expect(Kernel.makePipe(pipe))
+        #expect(TestSystemCalls.makePipe(pipe))
         let process = try ChildProcess(path: path, arguments: ["cat", pipe])
         let removal = Result { try files.removeTree(path) }
         try process.kill()
@@ -116,9 +116,9 @@ struct LinuxFileSystemTests {
         let before = Timestamp(Int64(time(nil)) * 1_000 - 2_000)
         let path = directory.path + "/a"
         try files.open(path, .create).write([SharedBytes([1])], at: 0)
-        let written = try files.lastWritten(path)
+        let written = try files.modificationTime(path)
         #expect(written > before && written < Timestamp(before.rawValue + 60_000))
-        #expect(kind { _ = try files.lastWritten(path + "b") } == .notFound)
+        #expect(kind { _ = try files.modificationTime(path + "b") } == .notFound)
     }
 
     @Test func `renaming a file replaces an existing destination`() throws {
@@ -172,8 +172,8 @@ struct LinuxFileSystemTests {
     func `writes fail with noSpace on a full disk and succeed once space is freed`() throws {
         let mount = directory.path("small")
         try files.createDirectory(mount, withParents: true)
-        guard Kernel.mountMemory(mount, bytes: 64 << 10) else { return }
-        defer { Kernel.unmount(mount) }
+        guard TestSystemCalls.mountMemory(mount, bytes: 64 << 10) else { return }
+        defer { TestSystemCalls.unmount(mount) }
         let file = try files.open("\(mount)/log", .create)
         let page = SharedBytes([UInt8](repeating: 1, count: 4096))
         let full = kind {

@@ -58,7 +58,7 @@ struct LinuxFileTests {
         try file.preallocate(upTo: 1 << 20)
         try file.sync()
         #expect(try file.size() == 1)
-        #expect(Kernel.allocatedBytes(file.path) >= 1 << 20)
+        #expect(TestSystemCalls.allocatedBytes(file.path) >= 1 << 20)
     }
 
     @Test func `a range is resident after a write and not after page cache eviction`() throws {
@@ -68,7 +68,7 @@ struct LinuxFileTests {
         try file.sync()
         #expect(file.isResident(at: 0, count: 1 << 20))
         #expect(file.isResident(at: 0, count: 5 << 20), "bytes past the end need no disk I/O")
-        #expect(Kernel.forgetPages(file.path))
+        #expect(TestSystemCalls.evictFromPageCache(file.path))
         #expect(!file.isResident(at: 0, count: 1 << 20))
         _ = try file.read(at: 0, count: 1 << 20)
         #expect(file.isResident(at: 0, count: 1 << 20))
@@ -93,21 +93,21 @@ struct LinuxFileTests {
         #expect(martlet_is_mapped(raw, 1, (5 << 20) - 1) == 1)
     }
 
-    /// Creates a 1 MiB file with `watchDisk` enabled and evicts it from the page cache.
+    /// Creates a 1 MiB file with `trackUnverifiedReads` enabled and evicts it from the page cache.
     private func makeCold() throws -> any File {
         let file = try make()
-        file.watchDisk()
+        file.trackUnverifiedReads()
         try file.write([SharedBytes([UInt8](repeating: 5, count: 1 << 20))], at: 0)
         try file.sync()
         #expect(file.isResident(at: 0, count: 1 << 20), "written data needs no verification")
-        #expect(Kernel.forgetPages(file.path))
+        #expect(TestSystemCalls.evictFromPageCache(file.path))
         return file
     }
 
     @Test func `disk read tracking disables read-ahead, so only the requested pages are cached`() throws {
         let file = try makeCold()
         #expect(try file.read(at: 4096, count: 4096).count == 4096)
-        file.noteChecked(4096..<8192)
+        file.markVerified(4096..<8192)
         #expect(file.isResident(at: 4096, count: 4096))
         #expect(!file.isResident(at: 0, count: 4096))
         #expect(!file.isResident(at: 8192, count: 4096))
@@ -118,13 +118,13 @@ struct LinuxFileTests {
         #expect(try file.read(at: 100, count: 10_000).count == 10_000)
         #expect(!file.isResident(at: 100, count: 10_000))
         // Bytes that only share a page with a verified range remain unverified.
-        file.noteChecked(100..<10_100)
+        file.markVerified(100..<10_100)
         #expect(file.isResident(at: 100, count: 10_000))
         #expect(!file.isResident(at: 0, count: 100))
         #expect(!file.isResident(at: 10_100, count: 1))
         // Read the next bytes, which are now cached, and mark them as verified.
         #expect(try file.read(at: 10_100, count: 2_000).count == 2_000)
-        file.noteChecked(10_100..<12_100)
+        file.markVerified(10_100..<12_100)
         #expect(file.isResident(at: 10_100, count: 2_000))
         #expect(file.isResident(at: 100, count: 12_000))
     }
@@ -132,7 +132,7 @@ struct LinuxFileTests {
     @Test func `closing a file evicts its unverified pages from the page cache`() throws {
         let file = try makeCold()
         _ = try file.read(at: 0, count: 1 << 20)
-        file.noteChecked(0..<(1 << 19))
+        file.markVerified(0..<(1 << 19))
         file.close()
         let again = try LinuxFileSystem().open(file.path, .read)
         #expect(again.isResident(at: 0, count: 1 << 19))
@@ -155,11 +155,11 @@ struct LinuxFileTests {
         var use = file.use()
         file.close()
         #expect(file.use() == nil)
-        let pair = Kernel.socketPair()
+        let pair = TestSystemCalls.socketPair()
         defer { for raw in [pair.0, pair.1] { close(raw) } }
         #expect(try use?.read(at: 1, count: 1) == [2])
         #expect(use?.isResident(at: 0, count: 2) == true)
-        var pages = PagePipe()
+        var pages = SplicePipe()
         #expect(try use?.send(to: pair.0, at: 0, count: 2, through: &pages) == 2)
         use = nil
         #expect(throws: Errno(EBADF)) {
@@ -169,9 +169,9 @@ struct LinuxFileTests {
 
     @Test func `a resource is released exactly once when many threads use and close it`() throws {
         for _ in 0..<200 {
-            let count = Tally()
-            let uses = SharedUseCount()
-            let done = Inbox<Void>()
+            let count = AtomicCounter()
+            let uses = SharedReferenceCount()
+            let done = BlockingTestQueue<Void>()
             for _ in 0..<4 {
                 try SystemThread(name: "user") {
                     for _ in 0..<50 {

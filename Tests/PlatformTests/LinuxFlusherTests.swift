@@ -13,19 +13,19 @@ struct LinuxFlusherTests {
         try (0..<count).map { try directory.files.open(directory.path("f\($0)"), .create) }
     }
 
-    /// A fake file that counts its syncs. Each sync blocks until the test puts its result in `leave`.
+    /// A fake file that counts its syncs. Each sync blocks until the test puts its result in `release`.
     final class SlowFile: File {
         let path = "/slow"
-        let begun = Inbox<Void>()
-        let leave = Inbox<FileError?>()
-        let syncs = Tally()
+        let begun = BlockingTestQueue<Void>()
+        let release = BlockingTestQueue<FileError?>()
+        let syncs = AtomicCounter()
 
         func sync() throws(FileError) {
             syncs.add()
             begun.put(())
-            var answer: FileError?
-            do { answer = try leave.take() } catch { preconditionFailure("the sync was never released") }
-            if let answer { throw answer }
+            var result: FileError?
+            do { result = try release.take() } catch { preconditionFailure("the sync was never released") }
+            if let result { throw result }
         }
         func size() throws(FileError) -> Int64 { 0 }
         func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes { .empty }
@@ -42,7 +42,7 @@ struct LinuxFlusherTests {
         let flusher = LinuxFlusher(for: directory.path)
         let files = try make(count)
         for file in files { try file.write([[1]], at: 0) }
-        let done = Inbox<(FileError?, Bool)>()
+        let done = BlockingTestQueue<(FileError?, Bool)>()
         flusher.sync(files, on: loop.loop) { failure in done.put((failure, loop.loop.isCurrent)) }
         let (failure, isOnLoop) = try done.take()
         #expect(failure == nil)
@@ -62,22 +62,22 @@ struct LinuxFlusherTests {
         try slow.begun.take()
         // The blocking task makes both requests wait for the running sync, so they form one group.
         flusher.perform {}
-        let done = Inbox<FileError?>()
+        let done = BlockingTestQueue<FileError?>()
         flusher.sync(good, on: loop.loop) { done.put($0) }
         flusher.sync(good + [bad], on: loop.loop) { done.put($0) }
-        slow.leave.put(nil)
+        slow.release.put(nil)
         #expect(try done.take() == nil)
         #expect(try done.take()?.kind == .failed)
     }
 
     @Test func `syncfs is used for more than 16 files unless there is too much dirty data`() {
-        #expect(!SyncGroup.syncsAll(count: 16) { 0 })
-        #expect(SyncGroup.syncsAll(count: 17) { 0 })
-        #expect(SyncGroup.syncsAll(count: 17) { -5 }, "the dirty byte count is unknown")
-        #expect(SyncGroup.syncsAll(count: 17) { 49 << 20 })
-        #expect(!SyncGroup.syncsAll(count: 17) { 50 << 20 })
-        #expect(SyncGroup.syncsAll(count: 2000) { 2000 << 20 })
-        #expect(!SyncGroup.syncsAll(count: 2000) { 2100 << 20 })
+        #expect(!FileGroupSyncer.shouldUseSyncfs(count: 16) { 0 })
+        #expect(FileGroupSyncer.shouldUseSyncfs(count: 17) { 0 })
+        #expect(FileGroupSyncer.shouldUseSyncfs(count: 17) { -5 }, "the dirty byte count is unknown")
+        #expect(FileGroupSyncer.shouldUseSyncfs(count: 17) { 49 << 20 })
+        #expect(!FileGroupSyncer.shouldUseSyncfs(count: 17) { 50 << 20 })
+        #expect(FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2000 << 20 })
+        #expect(!FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2100 << 20 })
     }
 
     @Test(arguments: [1, 100]) func `new files sync along with their directories`(count: Int)
@@ -92,7 +92,7 @@ struct LinuxFlusherTests {
             try directory.files.createDirectory(made[index], withParents: true)
             files.append(try directory.files.open(made[index] + "/f", .create))
         }
-        let done = Inbox<FileError?>()
+        let done = BlockingTestQueue<FileError?>()
         let paths = made.flatMap { [SyncPath.file($0 + "/f"), .directory($0)] }
         flusher.sync(files, paths: paths, on: loop.loop) { done.put($0) }
         #expect(try done.take() == nil)
@@ -106,14 +106,14 @@ struct LinuxFlusherTests {
         try slow.begun.take()
         flusher.perform {}
         let files = try make(2)
-        let done = Inbox<FileError?>()
+        let done = BlockingTestQueue<FileError?>()
         flusher.sync(
             [files[0]], paths: [.directory(directory.path("nowhere"))], on: loop.loop
         ) { done.put($0) }
         flusher.sync([files[1]], paths: [.directory(directory.path)], on: loop.loop) {
             done.put($0)
         }
-        slow.leave.put(nil)
+        slow.release.put(nil)
         #expect(try done.take()?.kind == .notFound)
         #expect(try done.take() == nil)
     }
@@ -122,15 +122,15 @@ struct LinuxFlusherTests {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
-        let done = Inbox<Int>()
+        let done = BlockingTestQueue<Int>()
         flusher.sync([slow], on: loop.loop) { _ in done.put(0) }
         try slow.begun.take()
         #expect(flusher.busySince != nil)
         for request in 1...50 {
             flusher.sync([slow, slow], on: loop.loop) { _ in done.put(request) }
         }
-        slow.leave.put(nil)
-        slow.leave.put(nil)
+        slow.release.put(nil)
+        slow.release.put(nil)
         #expect(try done.take(51) == Array(0...50))
         #expect(slow.syncs.value == 2)
         flusher.perform { done.put(-1) }
@@ -141,12 +141,12 @@ struct LinuxFlusherTests {
     @Test func `the files of one request are synced concurrently`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
-        let files = (0..<FlushQueue.width).map { _ in SlowFile() }
-        let done = Inbox<FileError?>()
+        let files = (0..<FlushQueue.maxConcurrentSyncs).map { _ in SlowFile() }
+        let done = BlockingTestQueue<FileError?>()
         flusher.sync(files, on: loop.loop) { done.put($0) }
         for file in files { try file.begun.take() }
         let failure = FileError(.failed, operation: "fdatasync", path: "/slow", reason: "I/O error")
-        for file in files { file.leave.put(file === files[7] ? failure : nil) }
+        for file in files { file.release.put(file === files[7] ? failure : nil) }
         #expect(try done.take() == failure)
     }
 
@@ -154,8 +154,8 @@ struct LinuxFlusherTests {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path("no file system to sync"))
         let files = (0..<100).map { _ in SlowFile() }
-        for file in files { file.leave.put(nil) }
-        let done = Inbox<FileError?>()
+        for file in files { file.release.put(nil) }
+        let done = BlockingTestQueue<FileError?>()
         flusher.sync(files, on: loop.loop) { done.put($0) }
         #expect(try done.take() == nil)
         #expect(files.allSatisfy { $0.syncs.value == 1 })
@@ -165,14 +165,14 @@ struct LinuxFlusherTests {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
-        let done = Inbox<String>()
+        let done = BlockingTestQueue<String>()
         flusher.sync([slow], on: loop.loop) { _ in done.put("slow") }
         try slow.begun.take()
         let since = flusher.busySince
         flusher.sync(try make(1), on: loop.loop) { _ in done.put("quick") }
         #expect(try done.take() == "quick")
         #expect(since != nil && flusher.busySince == since)
-        slow.leave.put(nil)
+        slow.release.put(nil)
         #expect(try done.take() == "slow")
     }
 
@@ -181,7 +181,7 @@ struct LinuxFlusherTests {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
-        let done = Inbox<String>()
+        let done = BlockingTestQueue<String>()
         flusher.sync([slow], on: loop.loop) { _ in }
         try slow.begun.take()
         flusher.perform { done.put("first, syncs: \(slow.syncs.value)") }
@@ -189,14 +189,14 @@ struct LinuxFlusherTests {
         flusher.sync([slow], on: loop.loop) { _ in }
         flusher.perform { done.put("third, syncs: \(slow.syncs.value)") }
         let failure = FileError(.failed, operation: "fdatasync", path: "/slow", reason: "I/O error")
-        slow.leave.put(failure)
-        slow.leave.put(nil)
+        slow.release.put(failure)
+        slow.release.put(nil)
         #expect(try done.take(3) == ["first, syncs: 2", "second", "third, syncs: 2"])
     }
 
     @Test func `a deallocated flusher still finishes its queued tasks`() throws {
         let loop = try RunningLoop()
-        let done = Inbox<Int>()
+        let done = BlockingTestQueue<Int>()
         do {
             let flusher = LinuxFlusher(for: directory.path)
             for index in 0..<10 { flusher.perform { done.put(index) } }

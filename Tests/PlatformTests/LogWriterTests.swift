@@ -5,9 +5,9 @@ import Testing
 @Suite("LogWriter")
 struct LogWriterTests {
     @Test func `the log writer drops and counts the oldest lines while output blocks`() throws {
-        let written = Inbox<String>()
-        let permits = Inbox<Void>()
-        let dropped = Inbox<Void>()
+        let written = BlockingTestQueue<String>()
+        let permits = BlockingTestQueue<Void>()
+        let dropped = BlockingTestQueue<Void>()
         let writer = try LogWriter(
             bytesMax: 4,
             output: { line in

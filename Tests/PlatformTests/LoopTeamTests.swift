@@ -14,30 +14,30 @@ struct LoopTeamTests {
     }
 
     /// Posts `body` from the first loop to the second. Returns its result and whether the first loop's thread ran it.
-    private func ask<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> (
+    private func runOnSecondLoop<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> (
         R, wasHelped: Bool
     ) {
-        let (loop, came) = (second.loop, Inbox<(R, Bool)>())
+        let (loop, received) = (second.loop, BlockingTestQueue<(R, Bool)>())
         first.loop.post {
             let thread = SystemThread.currentID
-            loop.postGathered { came.put((body(), SystemThread.currentID == thread)) }
+            loop.postCoalesced { received.put((body(), SystemThread.currentID == thread)) }
         }
-        return try came.take()
+        return try received.take()
     }
 
-    /// Repeats `ask` until the first loop's thread runs `body`, which happens once the second loop is asleep.
-    private func askSleeping<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> R {
+    /// Repeats `runOnSecondLoop` until the first loop's thread runs `body`, which happens once the second loop is asleep.
+    private func runOnSleepingLoop<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> R {
         for _ in 0..<10_000 {
-            let (answer, wasHelped) = try ask(body)
-            if wasHelped { return answer }
+            let (result, wasHelped) = try runOnSecondLoop(body)
+            if wasHelped { return result }
         }
-        throw Inbox<R>.NothingCame()
+        throw BlockingTestQueue<R>.TimedOut()
     }
 
     @Test func `a task for a sleeping loop runs on the sender's thread as the target loop`() throws
     {
         let (helper, helped) = (first.loop, second.loop)
-        #expect(try askSleeping { helped.isCurrent && !helper.isCurrent })
+        #expect(try runOnSleepingLoop { helped.isCurrent && !helper.isCurrent })
         #expect(try first.run { helper.isCurrent && !helped.isCurrent })
         #expect(try second.run { helped.isCurrent && !helper.isCurrent })
     }
@@ -45,11 +45,11 @@ struct LoopTeamTests {
     @Test func `a timer scheduled from another loop's thread wakes the owning loop's thread`()
         throws
     {
-        let (loop, fired) = (second.loop, Inbox<Duration>())
+        let (loop, fired) = (second.loop, BlockingTestQueue<Duration>())
         for _ in 0..<20 {
-            try askSleeping {
+            try runOnSleepingLoop {
                 let deadline = loop.now + .milliseconds(2)
-                loop.arm(at: deadline) { fired.put(loop.now - deadline) }
+                loop.scheduleTimer(at: deadline) { fired.put(loop.now - deadline) }
             }
             #expect(try fired.take() >= .zero)
         }
@@ -57,28 +57,28 @@ struct LoopTeamTests {
 
     @Test func `a loop exits when its stop request runs on another loop's thread`() throws {
         let loop = second.loop
-        try askSleeping {}
-        _ = try ask { loop.stop() }
+        try runOnSleepingLoop {}
+        _ = try runOnSecondLoop { loop.stop() }
         loop.join()
         // No other loop runs tasks for the stopped loop.
-        let came = Inbox<Int>()
+        let received = BlockingTestQueue<Int>()
         first.loop.post {
-            loop.postGathered { came.put(1) }
-            first.loop.post { came.put(2) }
+            loop.postCoalesced { received.put(1) }
+            first.loop.post { received.put(2) }
         }
-        #expect(try came.take() == 2)
+        #expect(try received.take() == 2)
     }
 
     @Test func `an event loop without thread sharing never runs on another loop's thread`() throws {
         let loner = try RunningLoop()
-        for (asking, asked) in [(first.loop, loner.loop), (loner.loop, first.loop)] {
-            let came = Inbox<Bool>()
+        for (sender, target) in [(first.loop, loner.loop), (loner.loop, first.loop)] {
+            let received = BlockingTestQueue<Bool>()
             for _ in 0..<500 {
-                asking.post {
+                sender.post {
                     let thread = SystemThread.currentID
-                    asked.postGathered { came.put(SystemThread.currentID == thread) }
+                    target.postCoalesced { received.put(SystemThread.currentID == thread) }
                 }
-                #expect(try !came.take())
+                #expect(try !received.take())
             }
         }
     }
@@ -88,18 +88,18 @@ struct LoopTeamTests {
         final class Count: @unchecked Sendable { var value = 0 }
         let loops = try [first, second, RunningLoop(isInTeam: true), RunningLoop(isInTeam: true)]
         let counts = loops.map { _ in Count() }
-        let done = Inbox<Int>()
+        let done = BlockingTestQueue<Int>()
         let (chains, steps) = (32, 2_000)
-        @Sendable func step(_ chain: Int, _ left: Int, _ chance: PRNG) {
-            var chance = chance
-            let next = chance.below(loops.count)
-            let isUrgent = chance.below(4) == 0
-            let work: @Sendable () -> Void = { [chance] in
+        @Sendable func step(_ chain: Int, _ left: Int, _ random: PRNG) {
+            var random = random
+            let next = random.below(loops.count)
+            let isUrgent = random.below(4) == 0
+            let work: @Sendable () -> Void = { [random] in
                 counts[next].value += 1
-                if left == 0 { done.put(chain) } else { step(chain, left - 1, chance) }
+                if left == 0 { done.put(chain) } else { step(chain, left - 1, random) }
             }
             let loop = loops[next].loop
-            if isUrgent { loop.post(work) } else { loop.postGathered(work) }
+            if isUrgent { loop.post(work) } else { loop.postCoalesced(work) }
         }
         for chain in 0..<chains { step(chain, steps - 1, PRNG(seed: UInt64(chain))) }
         #expect(try done.take(chains).sorted() == Array(0..<chains))

@@ -17,8 +17,8 @@ final class RunningLoop: Sendable {
 
     /// Runs `body` on the loop and waits for its result.
     func run<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> R {
-        let answer = Inbox<R>()
-        loop.post { answer.put(body()) }
-        return try answer.take()
+        let result = BlockingTestQueue<R>()
+        loop.post { result.put(body()) }
+        return try result.take()
     }
 }

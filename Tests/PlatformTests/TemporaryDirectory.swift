@@ -8,7 +8,7 @@ final class TemporaryDirectory {
     let files = LinuxFileSystem()
 
     init() {
-        path = Kernel.makeTemporaryDirectory()
+        path = TestSystemCalls.makeTemporaryDirectory()
     }
 
     deinit { try? files.removeTree(path) }

@@ -12,7 +12,7 @@ struct TimerHeapTests {
         var heap = TimerHeap()
         var model: [(deadline: Int64, order: Int)] = []
         var ids: [Int: TimerID] = [:]
-        let fired = Fired()
+        let fired = LastFiredTimer()
         for order in 0..<600 {
             switch random.below(4) {
             case 0, 1:
@@ -63,5 +63,5 @@ struct TimerHeapTests {
         #expect(heap.count == 1)
     }
 
-    final class Fired { var last = -1 }
+    final class LastFiredTimer { var last = -1 }
 }

@@ -27,8 +27,8 @@ struct ProducerSnapshotTests {
 
     func load(
         _ bytes: SharedBytes, at offset: Offset = 141, now: Timestamp = 1_700_000_000_006
-    ) throws(ProducerSnapshotError) -> ProducerTable {
-        try ProducerTable(snapshot: bytes, at: offset, expiration: .seconds(60), now: now)
+    ) throws(ProducerSnapshotError) -> ProducerStateTable {
+        try ProducerStateTable(snapshot: bytes, at: offset, expiration: .seconds(60), now: now)
     }
 
     @Test func `a producer snapshot round-trips in Kafka's format`() throws {
@@ -38,7 +38,7 @@ struct ProducerSnapshotTests {
         #expect(first.epoch == 3 && first.coordinatorEpoch == -1)
         #expect(
             first.batches == [
-                ProducerBatch(
+                ProducerBatchMetadata(
                     lastSequence: 9, lastOffset: 120, offsetDelta: 4, timestamp: 1_700_000_000_005)
             ])
         #expect(table.entry(9000)?.batches == [])
@@ -106,7 +106,7 @@ struct ProducerSnapshotTests {
     }
 
     @Test func `the snapshot of an empty producer table is ten bytes long`() throws {
-        let bytes = ProducerTable(expiration: .seconds(1), at: 5).snapshot()
+        let bytes = ProducerStateTable(expiration: .seconds(1), at: 5).snapshot()
         #expect(bytes.count == 10)
         #expect(try load(bytes, at: 5).count == 0)
     }

@@ -41,7 +41,7 @@ struct ScenarioTests {
     func `a Raft scenario produces its recorded transcript`(name: String) {
         guard let scenario = Self.scenarios.first(where: { $0.name == name }) else { return }
         let text = String(decoding: scenario.text, as: UTF8.self)
-        let played = ToyPlay.run(text)
+        let played = RaftScenarioRunner.run(text)
         #expect(played == text, "\(name) produced a different transcript:\n\(played)")
     }
 }

@@ -9,7 +9,7 @@ import Testing
 @Suite("BatchValidator")
 struct BatchValidatorTests {
     static let now: Timestamp = 1_700_000_000_100
-    var rules = BatchRules()
+    var rules = BatchValidationConfig()
 
     /// Validates a copy of the payload, because validation modifies it in place.
     func validate(_ payload: SharedBytes) throws(BatchRejection) -> ValidatedBatch {
@@ -21,22 +21,22 @@ struct BatchValidatorTests {
         return nil
     }
 
-    @Test(arguments: Goldens.all + Goldens.librdkafka)
+    @Test(arguments: GoldenBatches.all + GoldenBatches.librdkafka)
     func `batches from real clients pass validation unchanged`(payload: SharedBytes) throws {
         let valid = try validate(payload)
         #expect(valid.batch.bytes == payload)
         #expect(valid.maxTimestamp == 1_700_000_000_005)
         #expect(valid.maxTimestampOffsetDelta == 1)
-        #expect(!valid.isRepacked)
-        #expect((valid.unpackedBytes > 0) == (valid.batch.compression != .none))
+        #expect(!valid.isRecompressed)
+        #expect((valid.decompressedBytes > 0) == (valid.batch.compression != .none))
     }
 
-    @Test(arguments: Goldens.all)
+    @Test(arguments: GoldenBatches.all)
     func `validation sets the log append time in place without copying the batch`(
         payload: SharedBytes
     ) throws {
         let frame = payload.detached()
-        var rules = BatchRules()
+        var rules = BatchValidationConfig()
         rules.timestampType = .logAppendTime
         var valid = try BatchValidator.validate(frame, rules: rules, now: Self.now)
         valid.batch.stamp(baseOffset: 9)
@@ -49,22 +49,22 @@ struct BatchValidatorTests {
     }
 
     @Test func `validation corrects a wrong maximum timestamp`() throws {
-        let forgery = forged(Goldens.plain) { $0[42] ^= 0x7f }
+        let forgery = forged(GoldenBatches.plain) { $0[42] ^= 0x7f }
         let valid = try validate(forgery)
-        #expect(valid.batch.bytes == Goldens.plain)
+        #expect(valid.batch.bytes == GoldenBatches.plain)
     }
 
     @Test func `a produce payload must contain exactly one batch`() {
         #expect(rejection(.empty) == .noBatch)
-        let two = SharedBytes(Goldens.plain.array + Goldens.gzip.array)
+        let two = SharedBytes(GoldenBatches.plain.array + GoldenBatches.gzip.array)
         #expect(rejection(two) == .moreThanOneBatch)
-        #expect(rejection(SharedBytes(Goldens.plain.array + [0])) == .moreThanOneBatch)
+        #expect(rejection(SharedBytes(GoldenBatches.plain.array + [0])) == .moreThanOneBatch)
         #expect(rejection(two)?.errorCode == .invalidRecord)
     }
 
     @Test func `a batch with a magic other than 2 is rejected`() {
         for magic in [0, 1, 3] as [UInt8] {
-            let old = forged(Goldens.plain) { $0[16] = magic }
+            let old = forged(GoldenBatches.plain) { $0[16] = magic }
             #expect(rejection(old) == .malformed(.unsupportedMagic(Int8(magic))))
             #expect(rejection(old)?.errorCode == .invalidRecord)
         }
@@ -76,38 +76,38 @@ struct BatchValidatorTests {
     }
 
     @Test func `a bad CRC gives CORRUPT_MESSAGE, and a bad field with a valid CRC does not`() {
-        for index in 17..<Goldens.lz4.count {
-            var bytes = Goldens.lz4.array
+        for index in 17..<GoldenBatches.lz4.count {
+            var bytes = GoldenBatches.lz4.array
             bytes[index] ^= 0x04
             let found = rejection(SharedBytes(bytes))
             #expect(
                 found?.errorCode == .corruptMessage, "byte \(index): \(String(describing: found))")
         }
-        let codec = forged(Goldens.plain) { $0[22] = 7 }
+        let codec = forged(GoldenBatches.plain) { $0[22] = 7 }
         #expect(rejection(codec)?.errorCode == .unsupportedCompressionType)
-        let count = forged(Goldens.plain) { $0[57] = 0xff }
+        let count = forged(GoldenBatches.plain) { $0[57] = 0xff }
         #expect(rejection(count)?.errorCode == .invalidRecord)
     }
 
     @Test func `a batch with a non-zero base offset or an inconsistent record count is rejected`() {
-        let placed = forged(Goldens.plain) { $0[7] = 5 }
+        let placed = forged(GoldenBatches.plain) { $0[7] = 5 }
         #expect(rejection(placed) == .baseOffsetNotZero(5))
-        let gap = forged(Goldens.plain) { $0[26] = 3 }
+        let gap = forged(GoldenBatches.plain) { $0[26] = 3 }
         #expect(rejection(gap) == .inconsistentCount(records: 3, lastOffsetDelta: 3))
-        let none = forged(Goldens.plain) { $0[60] = 0 }
+        let none = forged(GoldenBatches.plain) { $0[60] = 0 }
         #expect(rejection(none) == .inconsistentCount(records: 0, lastOffsetDelta: 2))
     }
 
     @Test func `control batches and broker-only attribute bits are rejected from producers`() {
-        let control = forged(Goldens.plain) { $0[22] |= 0x20 }
+        let control = forged(GoldenBatches.plain) { $0[22] |= 0x20 }
         #expect(rejection(control) == .controlBatch)
     }
 
     @Test func `validation clears the delete horizon bit and unassigned attribute bits`() throws {
-        let horizon = forged(Goldens.plain) { $0[22] |= 0x40 }
-        #expect(try validate(horizon).batch.bytes == Goldens.plain)
-        let future = forged(Goldens.gzip) { $0[21] = 0x01 }
-        #expect(try validate(future).batch.bytes == Goldens.gzip)
+        let horizon = forged(GoldenBatches.plain) { $0[22] |= 0x40 }
+        #expect(try validate(horizon).batch.bytes == GoldenBatches.plain)
+        let future = forged(GoldenBatches.gzip) { $0[21] = 0x01 }
+        #expect(try validate(future).batch.bytes == GoldenBatches.gzip)
     }
 
     @Test(arguments: CompressionCodec.allCases, [0, -7, 100_000] as [Int32])
@@ -135,40 +135,40 @@ struct BatchValidatorTests {
     }
 
     @Test func `a batch with a producer id must have an epoch and a sequence number`() {
-        #expect(rejection(Goldens.transactional) == nil)
-        let sequence = forged(Goldens.transactional) { $0[53] = 0xff }
+        #expect(rejection(GoldenBatches.transactional) == nil)
+        let sequence = forged(GoldenBatches.transactional) { $0[53] = 0xff }
         #expect(rejection(sequence)?.errorCode == .invalidRecord)
-        let epoch = forged(Goldens.transactional) { $0[51] = 0xff }
+        let epoch = forged(GoldenBatches.transactional) { $0[51] = 0xff }
         #expect(
             rejection(epoch) == .incompleteProducer(epoch: -253, sequence: 2_147_483_646))
     }
 
     @Test mutating func `zstd is rejected if the request version does not support it`() {
         rules.isZstdAllowed = false
-        #expect(rejection(Goldens.zstd) == .zstdNotAllowed)
-        #expect(rejection(Goldens.zstd)?.errorCode == .unsupportedCompressionType)
-        #expect(rejection(Goldens.lz4) == nil)
+        #expect(rejection(GoldenBatches.zstd) == .zstdNotAllowed)
+        #expect(rejection(GoldenBatches.zstd)?.errorCode == .unsupportedCompressionType)
+        #expect(rejection(GoldenBatches.lz4) == nil)
     }
 
     @Test mutating func `max.message.bytes applies both before and after recompression`() {
-        rules.sizeMax = Goldens.plain.count
-        #expect(rejection(Goldens.plain) == nil)
+        rules.sizeMax = GoldenBatches.plain.count
+        #expect(rejection(GoldenBatches.plain) == nil)
         rules.sizeMax -= 1
         #expect(
-            rejection(Goldens.plain) == .tooLarge(size: Goldens.plain.count, max: rules.sizeMax))
-        #expect(rejection(Goldens.plain)?.errorCode == .messageTooLarge)
-        #expect(rejection(Goldens.zstd) == nil)
-        rules.packing = .repacked(.none, level: nil)
+            rejection(GoldenBatches.plain) == .tooLarge(size: GoldenBatches.plain.count, max: rules.sizeMax))
+        #expect(rejection(GoldenBatches.plain)?.errorCode == .messageTooLarge)
+        #expect(rejection(GoldenBatches.zstd) == nil)
+        rules.compressionPolicy = .recompressed(.none, level: nil)
         #expect(
-            rejection(Goldens.zstd) == .tooLarge(size: Goldens.plain.count, max: rules.sizeMax),
+            rejection(GoldenBatches.zstd) == .tooLarge(size: GoldenBatches.plain.count, max: rules.sizeMax),
             "the limit applies after recompression")
     }
 
     @Test mutating func `a batch larger than segment.bytes is rejected`() {
-        rules.segmentBytes = Goldens.plain.count
-        #expect(rejection(Goldens.plain) == nil)
+        rules.segmentBytes = GoldenBatches.plain.count
+        #expect(rejection(GoldenBatches.plain) == nil)
         rules.segmentBytes -= 1
-        #expect(rejection(Goldens.plain)?.errorCode == .recordListTooLarge)
+        #expect(rejection(GoldenBatches.plain)?.errorCode == .recordListTooLarge)
     }
 
     @Test mutating func `a batch that exceeds the decompression limit is rejected as too large`()
@@ -182,13 +182,13 @@ struct BatchValidatorTests {
             value: SharedBytes([UInt8](repeating: 0, count: 5_000_000)))
         let bomb = try builder.finish()
         #expect(bomb.count < 10_000)
-        rules.unpackedMax = 1_000_000
+        rules.maxDecompressedBytes = 1_000_000
         #expect(rejection(bomb)?.errorCode == .messageTooLarge)
-        rules.unpackedMax = 6_000_000
+        rules.maxDecompressedBytes = 6_000_000
         #expect(rejection(bomb) == nil)
     }
 
-    @Test(arguments: Goldens.all)
+    @Test(arguments: GoldenBatches.all)
     mutating func `records without a key are reported for a compacted topic`(payload: SharedBytes) {
         rules.isCompacted = true
         let found = rejection(payload)
@@ -197,7 +197,7 @@ struct BatchValidatorTests {
         #expect(found?.recordRejections.count == 1)
     }
 
-    @Test(arguments: Goldens.all)
+    @Test(arguments: GoldenBatches.all)
     mutating func `records with out-of-range timestamps are reported`(payload: SharedBytes) {
         rules.timestampBeforeMax = .milliseconds(96)
         let low: Timestamp = 1_700_000_000_004
@@ -224,7 +224,7 @@ struct BatchValidatorTests {
 
     @Test
     mutating func `a LogAppendTime topic rejects batches that a producer marked LogAppendTime`() {
-        let claimed = forged(Goldens.plain) { $0[22] |= 0x08 }
+        let claimed = forged(GoldenBatches.plain) { $0[22] |= 0x08 }
         #expect(rejection(claimed) == nil, "treated as a create time, as in Kafka")
         rules.timestampType = .logAppendTime
         #expect(rejection(claimed)?.errorCode == .invalidTimestamp)
@@ -239,26 +239,26 @@ struct BatchValidatorTests {
         #expect(found?.recordRejections.count == BatchValidator.rejectionsMax)
     }
 
-    @Test(arguments: Goldens.all, CompressionCodec.allCases)
+    @Test(arguments: GoldenBatches.all, CompressionCodec.allCases)
     mutating func `batches are recompressed to the topic codec`(
         payload: SharedBytes, codec: CompressionCodec
     ) throws {
-        rules.packing = .repacked(codec, level: nil)
+        rules.compressionPolicy = .recompressed(codec, level: nil)
         let before = try RecordBatchView(payload)
         let valid = try validate(payload)
-        #expect(valid.isRepacked == (codec != before.compression))
+        #expect(valid.isRecompressed == (codec != before.compression))
         let after = valid.batch
         #expect(after.compression == codec && after.isCRCValid())
         #expect(after.recordCount == 3 && after.lastOffsetDelta == 2)
         #expect(try records(after) == records(before))
-        if !valid.isRepacked { #expect(after.bytes == payload) }
+        if !valid.isRecompressed { #expect(after.bytes == payload) }
     }
 
     @Test mutating func `recompression preserves the producer id, epoch and sequence`() throws {
-        rules.packing = .repacked(.zstd, level: 5)
+        rules.compressionPolicy = .recompressed(.zstd, level: 5)
         rules.timestampType = .logAppendTime
-        let before = try RecordBatchView(Goldens.transactional).header
-        let after = try validate(Goldens.transactional).batch
+        let before = try RecordBatchView(GoldenBatches.transactional).header
+        let after = try validate(GoldenBatches.transactional).batch
         #expect(after.producerID == before.producerID && after.isTransactional)
         #expect(after.producerEpoch == before.producerEpoch)
         #expect(after.baseSequence == before.baseSequence)
@@ -266,10 +266,10 @@ struct BatchValidatorTests {
         #expect(after.isCRCValid())
     }
 
-    @Test(arguments: Goldens.all)
+    @Test(arguments: GoldenBatches.all)
     func `records inside compressed batches are validated`(payload: SharedBytes) throws {
         let header = try RecordBatchView(payload).header
-        let records = try RecordBatchView(payload).unpacked().array
+        let records = try RecordBatchView(payload).decompressed().array
         func rejection(_ change: (inout [UInt8]) -> Void) throws -> BatchRejection? {
             var array = records
             change(&array)
@@ -286,16 +286,16 @@ struct BatchValidatorTests {
 
     @Test mutating func `validating corrupt batches never traps and accepts only readable ones`() {
         var random = PRNG(seed: 467)
-        let payloads = Goldens.all + [Goldens.transactional]
+        let payloads = GoldenBatches.all + [GoldenBatches.transactional]
         for round in 0..<10_000 {
             let bytes = forged(payloads[random.below(payloads.count)]) { array in
                 for _ in 0..<random.below(5) {
                     array[random.below(array.count)] = UInt8(random.below(256))
                 }
             }
-            rules.packing =
+            rules.compressionPolicy =
                 round % 2 == 0
-                ? .asProduced : .repacked(CompressionCodec.allCases[random.below(5)], level: nil)
+                ? .asProduced : .recompressed(CompressionCodec.allCases[random.below(5)], level: nil)
             rules.timestampAfterMax = .milliseconds(Int64.max)
             rules.isCompacted = random.below(4) == 0
             do throws(BatchRejection) {

@@ -10,19 +10,19 @@ import Testing
 struct RecordBatchBuilderTests {
     static func goldenRecords(_ options: RecordBatchBuilder.Options) throws -> SharedBytes {
         var builder = RecordBatchBuilder(options, capacity: 16)
-        for record in try records(RecordBatchView(Goldens.plain)) { builder.append(record) }
+        for record in try records(RecordBatchView(GoldenBatches.plain)) { builder.append(record) }
         #expect(builder.recordCount == 3)
         return try builder.finish()
     }
 
     @Test func `the batch builder produces the same bytes as kafka-python`() throws {
         var options = RecordBatchBuilder.Options()
-        #expect(try Self.goldenRecords(options).array == stamped(Goldens.plain))
+        #expect(try Self.goldenRecords(options).array == stamped(GoldenBatches.plain))
         options.isTransactional = true
         options.producerID = 4711
         options.producerEpoch = 3
         options.baseSequence = 2_147_483_646
-        #expect(try Self.goldenRecords(options).array == stamped(Goldens.transactional))
+        #expect(try Self.goldenRecords(options).array == stamped(GoldenBatches.transactional))
     }
 
     /// Sets the leader epoch to -1, as other clients do. kafka-python writes 0.
@@ -99,7 +99,7 @@ struct RecordBatchBuilderTests {
         let record = try #require(try records(batch).first)
         #expect(record.key == [0, 0, 0, 1])
         #expect(record.value == [0, 0, 0, 0, 0, 9])
-        #expect(try RecordBatchView(Goldens.transactional).endTransactionMarker() == nil)
+        #expect(try RecordBatchView(GoldenBatches.transactional).endTransactionMarker() == nil)
     }
 
     @Test func `KRaft control records round-trip through a control batch`() throws {

@@ -9,11 +9,11 @@ import Testing
 @Suite("RecordBatchView")
 struct RecordBatchViewTests {
     @Test func `the header fields of a real client's batch are decoded`() throws {
-        let batch = try RecordBatchView(Goldens.transactional)
+        let batch = try RecordBatchView(GoldenBatches.transactional)
         #expect(batch.baseOffset == Offset(0))
         #expect(batch.lastOffset == Offset(2))
         #expect(batch.nextOffset == Offset(3))
-        #expect(batch.sizeInBytes == Goldens.transactional.count)
+        #expect(batch.sizeInBytes == GoldenBatches.transactional.count)
         #expect(batch.isTransactional)
         #expect(!batch.isControl && !batch.hasDeleteHorizon)
         #expect(batch.timestampType == .createTime)
@@ -26,7 +26,7 @@ struct RecordBatchViewTests {
         #expect(batch.recordCount == 3)
     }
 
-    @Test(arguments: zip(Goldens.all, CompressionCodec.allCases))
+    @Test(arguments: zip(GoldenBatches.all, CompressionCodec.allCases))
     func `a batch view reports its codec and verifies its CRC`(
         bytes: SharedBytes, codec: CompressionCodec
     ) throws {
@@ -42,7 +42,7 @@ struct RecordBatchViewTests {
     }
 
     @Test func `setting the base offset and leader epoch keeps the CRC valid`() throws {
-        let copy = Goldens.plain.detached()
+        let copy = GoldenBatches.plain.detached()
         var batch = try RecordBatchView(copy)
         batch.stamp(baseOffset: Offset(1000))
         batch.stamp(partitionLeaderEpoch: LeaderEpoch(7))
@@ -54,7 +54,7 @@ struct RecordBatchViewTests {
     }
 
     @Test func `setting the log append time updates the CRC`() throws {
-        let copy = Goldens.gzip.detached()
+        let copy = GoldenBatches.gzip.detached()
         var batch = try RecordBatchView(copy)
         let before = batch.crc
         batch.stamp(timestampType: .logAppendTime, maxTimestamp: Timestamp(42))
@@ -67,7 +67,7 @@ struct RecordBatchViewTests {
 
     @Test func `a batch with an invalid header or truncated data is rejected`() throws {
         func error(_ change: (inout [UInt8]) -> Void) -> RecordBatchError? {
-            var bytes = Goldens.plain.array
+            var bytes = GoldenBatches.plain.array
             change(&bytes)
             do { _ = try RecordBatchView(SharedBytes(bytes)) } catch { return error }
             return nil
@@ -86,7 +86,7 @@ struct RecordBatchViewTests {
         #expect(
             error { for i in 0..<8 { $0[i] = i == 0 ? 0x7f : 0xff } }
                 == .invalidOffsets(base: .max, lastDelta: 2))
-        let size = Goldens.plain.count
+        let size = GoldenBatches.plain.count
         #expect(
             error { $0.removeLast() } == .truncated(needed: size, available: size - 1))
     }
@@ -94,7 +94,7 @@ struct RecordBatchViewTests {
     @Test func `decoding a randomly corrupted batch header never traps`() {
         var random = PRNG(seed: 61)
         for _ in 0..<20_000 {
-            var bytes = Goldens.plain.array
+            var bytes = GoldenBatches.plain.array
             for _ in 0..<(1 + random.below(4)) {
                 bytes[random.below(RecordBatchHeader.size)] = UInt8(random.below(256))
             }
@@ -113,23 +113,23 @@ struct RecordBatchSequenceTests {
     @Test func `batch iteration returns complete batches and reports a partial one at the end`()
         throws
     {
-        let whole = Goldens.plain.array + Goldens.gzip.array
-        for cut in 0...Goldens.lz4.count {
-            var sequence = RecordBatchSequence(SharedBytes(whole + Goldens.lz4.array.prefix(cut)))
+        let whole = GoldenBatches.plain.array + GoldenBatches.gzip.array
+        for cut in 0...GoldenBatches.lz4.count {
+            var sequence = RecordBatchSequence(SharedBytes(whole + GoldenBatches.lz4.array.prefix(cut)))
             #expect(try sequence.next()?.compression == CompressionCodec.none)
             #expect(try sequence.next()?.compression == .gzip)
             let third = try sequence.next()
-            #expect((third != nil) == (cut == Goldens.lz4.count))
+            #expect((third != nil) == (cut == GoldenBatches.lz4.count))
             let end = try sequence.next()
             #expect(end == nil)
-            #expect(sequence.cutOffTail == (third == nil ? cut : 0))
+            #expect(sequence.partialTailBytes == (third == nil ? cut : 0))
             #expect(sequence.position == whole.count + (third?.sizeInBytes ?? 0))
         }
     }
 
     @Test func `batch iteration throws at bytes that are not a batch`() throws {
         var sequence = RecordBatchSequence(
-            SharedBytes(Goldens.plain.array + [UInt8](repeating: 0, count: 40)))
+            SharedBytes(GoldenBatches.plain.array + [UInt8](repeating: 0, count: 40)))
         #expect(try sequence.next() != nil)
         #expect(throws: RecordBatchError.tooSmall(size: 12)) { try sequence.next() }
     }

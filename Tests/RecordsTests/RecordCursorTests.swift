@@ -25,7 +25,7 @@ func forged(_ batch: SharedBytes, _ change: (inout [UInt8]) -> Void) -> SharedBy
 
 @Suite("RecordCursor")
 struct RecordCursorTests {
-    @Test(arguments: Goldens.all + Goldens.librdkafka)
+    @Test(arguments: GoldenBatches.all + GoldenBatches.librdkafka)
     func `records from real clients are decoded for every codec`(bytes: SharedBytes) throws {
         let found = try records(RecordBatchView(bytes))
         let first = SharedBytes(utf8: String(repeating: "first value ", count: 8))
@@ -43,7 +43,7 @@ struct RecordCursorTests {
     }
 
     @Test func `records take their offsets and log append time from the batch`() throws {
-        var batch = try RecordBatchView(Goldens.zstd.detached())
+        var batch = try RecordBatchView(GoldenBatches.zstd.detached())
         batch.stamp(baseOffset: 500)
         batch.stamp(timestampType: .logAppendTime, maxTimestamp: 77)
         let found = try records(batch)
@@ -52,9 +52,9 @@ struct RecordCursorTests {
     }
 
     @Test func `reading records throws if they exceed the decompression limit`() throws {
-        for bytes in Goldens.all {
+        for bytes in GoldenBatches.all {
             let batch = try RecordBatchView(bytes)
-            let size = try batch.unpacked().count
+            let size = try batch.decompressed().count
             #expect(try records(batch, limit: size).count == 3)
             #expect(
                 throws: RecordBatchError.compression(
@@ -65,24 +65,24 @@ struct RecordCursorTests {
 
     @Test func `reading records throws if they do not match the declared count or lengths`() throws
     {
-        let fewer = forged(Goldens.plain) { $0[60] = 2 }
+        let fewer = forged(GoldenBatches.plain) { $0[60] = 2 }
         #expect(throws: RecordBatchError.self) { try records(RecordBatchView(fewer)) }
-        let more = forged(Goldens.plain) { $0[60] = 4 }
+        let more = forged(GoldenBatches.plain) { $0[60] = 4 }
         #expect(throws: RecordBatchError.malformedRecord(index: 3, .truncated)) {
             try records(RecordBatchView(more))
         }
-        let short = forged(Goldens.plain) { $0[26] = 1 }
+        let short = forged(GoldenBatches.plain) { $0[26] = 1 }
         #expect(throws: RecordBatchError.malformedRecord(index: 2, .offsetOutOfOrder)) {
             try records(RecordBatchView(short))
         }
-        let length = forged(Goldens.plain) { $0[61] -= 2 }
+        let length = forged(GoldenBatches.plain) { $0[61] -= 2 }
         #expect(throws: RecordBatchError.malformedRecord(index: 0, .lengthMismatch)) {
             try records(RecordBatchView(length))
         }
     }
 
     @Test func `a record cursor returns nil after an error`() throws {
-        let bad = forged(Goldens.plain) { $0[61] = 1 }
+        let bad = forged(GoldenBatches.plain) { $0[61] = 1 }
         var cursor = try RecordBatchView(bad).records()
         #expect(throws: RecordBatchError.malformedRecord(index: 0, .invalidLength)) {
             try cursor.next()
@@ -104,7 +104,7 @@ struct RecordCursorTests {
     @Test func `reading records from a corrupt batch never traps`() {
         var random = PRNG(seed: 2)
         for round in 0..<10_000 {
-            let golden = Goldens.all[random.below(5)]
+            let golden = GoldenBatches.all[random.below(5)]
             let bytes = forged(golden) { array in
                 let from = round % 2 == 0 ? 61 : 0
                 for _ in 0..<(1 + random.below(5)) {

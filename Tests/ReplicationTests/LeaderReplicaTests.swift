@@ -9,14 +9,14 @@ func at(_ seconds: Int64) -> Instant { Instant(nanoseconds: seconds * 1_000_000_
 func state(
     leader: BrokerID = 1, epoch: LeaderEpoch = 3, partitionEpoch: PartitionEpoch = 7,
     replicas: [BrokerID] = [1, 2, 3], isr: [BrokerID] = [1, 2, 3], recovering: Bool = false
-) -> AssignedState {
-    AssignedState(
+) -> ReplicaAssignmentState {
+    ReplicaAssignmentState(
         leader: leader, leaderEpoch: epoch, partitionEpoch: partitionEpoch, replicas: replicas,
         inSyncReplicas: isr, isRecovering: recovering)
 }
 
 func leader(
-    _ assigned: AssignedState = state(), end: Offset = 0, highWatermark: Offset = 0,
+    _ assigned: ReplicaAssignmentState = state(), end: Offset = 0, highWatermark: Offset = 0,
     minInSync: Int = 2
 ) -> LeaderReplica {
     LeaderReplica(
@@ -30,14 +30,14 @@ struct LowestLogStartTests {
     func `the lowest log start offset is known once every live follower has reported its own`() {
         var it = leader(end: 9)
         #expect(it.lowestLogStart(own: 5) { _ in true } == .none)
-        it.followerTold(2, logStart: 5)
+        it.followerReported(2, logStart: 5)
         #expect(it.lowestLogStart(own: 5) { _ in true } == .none)
         #expect(it.lowestLogStart(own: 5) { $0 == 2 } == 5)
-        it.followerTold(3, logStart: 3)
+        it.followerReported(3, logStart: 3)
         #expect(it.lowestLogStart(own: 5) { _ in true } == 3)
-        it.followerTold(3, logStart: 6)
+        it.followerReported(3, logStart: 6)
         #expect(it.lowestLogStart(own: 5) { _ in true } == 5)
-        it.followerTold(9, logStart: 1)
+        it.followerReported(9, logStart: 1)
         #expect(it.lowestLogStart(own: 5) { _ in true } == 5)
     }
 
@@ -54,37 +54,37 @@ struct LowestLogStartTests {
 }
 
 @Suite("Preferred read replica")
-struct NearReplicaTests {
+struct PreferredReadReplicaTests {
     /// Builds a leader whose follower 2 is caught up and whose follower 3 lags. Both logs start at offset 4.
-    private func stage() -> LeaderReplica {
+    private func makeLeader() -> LeaderReplica {
         var it = leader(end: 20)
         for (id, end) in [(BrokerID(2), Offset(20)), (3, 12)] {
             _ = it.followerFetched(id, brokerEpoch: 10, from: end, isEligible: true, now: at(1))
-            it.followerTold(id, logStart: 4)
+            it.followerReported(id, logStart: 4)
         }
         return it
     }
 
     @Test func `the preferred read replica is the same-rack follower with the highest end offset`()
     {
-        #expect(stage().nearReplica(holding: 8) { _ in true } == 2)
-        #expect(stage().nearReplica(holding: 8) { $0 == 3 } == 3)
-        #expect(stage().nearReplica(holding: 8) { _ in false } == nil)
+        #expect(makeLeader().preferredReadReplica(holding: 8) { _ in true } == 2)
+        #expect(makeLeader().preferredReadReplica(holding: 8) { $0 == 3 } == 3)
+        #expect(makeLeader().preferredReadReplica(holding: 8) { _ in false } == nil)
     }
 
     @Test func `a follower that lacks the fetch offset is not a preferred read replica`() {
-        #expect(stage().nearReplica(holding: 13) { $0 == 3 } == nil)
-        #expect(stage().nearReplica(holding: 3) { _ in true } == nil)
-        #expect(leader(end: 20).nearReplica(holding: 0) { _ in true } == nil)
+        #expect(makeLeader().preferredReadReplica(holding: 13) { $0 == 3 } == nil)
+        #expect(makeLeader().preferredReadReplica(holding: 3) { _ in true } == nil)
+        #expect(leader(end: 20).preferredReadReplica(holding: 0) { _ in true } == nil)
     }
 
     @Test func `read replica ties go to the most recently caught-up follower, then the lowest id`()
     {
-        var it = stage()
+        var it = makeLeader()
         _ = it.followerFetched(3, brokerEpoch: 10, from: 20, isEligible: true, now: at(1))
-        #expect(it.nearReplica(holding: 8) { _ in true } == 2)
+        #expect(it.preferredReadReplica(holding: 8) { _ in true } == 2)
         _ = it.followerFetched(3, brokerEpoch: 10, from: 20, isEligible: true, now: at(2))
-        #expect(it.nearReplica(holding: 8) { _ in true } == 3)
+        #expect(it.preferredReadReplica(holding: 8) { _ in true } == 3)
     }
 }
 
@@ -165,17 +165,17 @@ struct LeaderHighWatermarkTests {
 
     @Test func `the leader proposes removing a lagging follower with a full disk immediately`() {
         var it = leader()
-        #expect(it.followerIsFull(3) == nil, "the follower's offset is still unknown")
+        #expect(it.followerDiskIsFull(3) == nil, "the follower's offset is still unknown")
         it.appended(upTo: 5)
         _ = fetch(&it, 2, from: 5)
         _ = fetch(&it, 3, from: 5)
-        #expect(it.followerIsFull(3) == nil, "the follower is caught up")
+        #expect(it.followerDiskIsFull(3) == nil, "the follower is caught up")
         it.appended(upTo: 6)
-        #expect(it.followerIsFull(3)?.members.map(\.id) == [1, 2])
-        #expect(it.followerIsFull(2) == nil, "another ISR change is in flight")
+        #expect(it.followerDiskIsFull(3)?.members.map(\.id) == [1, 2])
+        #expect(it.followerDiskIsFull(2) == nil, "another ISR change is in flight")
         _ = it.stateChanged(state(partitionEpoch: 8, isr: [1, 2]), now: at(1))
-        #expect(it.followerIsFull(2) == nil, "the ISR must not shrink below min.insync.replicas")
-        #expect(it.followerIsFull(3) == nil, "the follower has already left the ISR")
+        #expect(it.followerDiskIsFull(2) == nil, "the ISR must not shrink below min.insync.replicas")
+        #expect(it.followerDiskIsFull(3) == nil, "the follower has already left the ISR")
     }
 
     /// Builds a leader that has proposed removing replica 3, which has never fetched, from the ISR.
@@ -194,14 +194,14 @@ struct LeaderHighWatermarkTests {
     {
         var it = shrinking()
         let shrunk = state(partitionEpoch: 8, isr: [1, 2])
-        #expect(it.stateChanged(shrunk, isAnswer: true, now: at(41)) == false)
+        #expect(it.stateChanged(shrunk, isResponse: true, now: at(41)) == false)
         #expect(it.inSyncReplicas == [1, 2])
-        #expect(it.leaving == [3])
+        #expect(it.pendingRemovals == [3])
         #expect(it.stateChanged(state(partitionEpoch: 7), now: at(41)) == false)
-        #expect(it.leaving == [3])
+        #expect(it.pendingRemovals == [3])
         #expect(it.minInSyncChanged(to: 3) == false)
         #expect(it.stateChanged(shrunk, now: at(41)) == false)
-        #expect(it.leaving == [])
+        #expect(it.pendingRemovals == [])
         #expect(it.highWatermark == 0)
         #expect(it.minInSyncChanged(to: 2) == true)
         #expect(it.highWatermark == 5)
@@ -210,7 +210,7 @@ struct LeaderHighWatermarkTests {
     @Test func `the high watermark advances as soon as the metadata confirms an ISR shrink`() {
         var it = shrinking()
         let shrunk = state(partitionEpoch: 8, isr: [1, 2])
-        _ = it.stateChanged(shrunk, isAnswer: true, now: at(41))
+        _ = it.stateChanged(shrunk, isResponse: true, now: at(41))
         #expect(it.stateChanged(shrunk, now: at(41)) == true)
         #expect(it.highWatermark == 5)
     }
@@ -340,9 +340,9 @@ struct FollowerReplicaTests {
     @Test func `a follower's high watermark is capped at its log end offset and does not decrease`()
     {
         var it = follower(end: 3)
-        #expect(it.leaderHighWatermark(5) == true)
+        #expect(it.applyLeaderHighWatermark(5) == true)
         #expect(it.highWatermark == 3)
-        #expect(it.leaderHighWatermark(2) == false)
+        #expect(it.applyLeaderHighWatermark(2) == false)
         #expect(it.highWatermark == 3)
     }
 

@@ -12,7 +12,7 @@ struct LeadershipLeaseTests {
         longest: Duration = .seconds(2), idleMax: Duration = .milliseconds(500)
     ) -> LeadershipLease {
         LeadershipLease(
-            LeadershipLease.Terms(
+            LeadershipLease.Timeouts(
                 longest: longest, quorumFetchTimeout: .seconds(1), idleMax: idleMax,
                 heartbeatInterval: .milliseconds(200), connectionGrace: .milliseconds(300),
                 activationGrace: .milliseconds(500)))
@@ -22,7 +22,7 @@ struct LeadershipLeaseTests {
     private func held() -> LeadershipLease {
         var it = lease()
         for sent in stride(from: Int64(0), through: 1_000, by: 200) {
-            it.heartbeatAnswered(sentAt: ms(sent))
+            it.heartbeatSucceeded(sentAt: ms(sent))
         }
         return it
     }
@@ -39,14 +39,14 @@ struct LeadershipLeaseTests {
 
     @Test func `the lease never exceeds the maximum that the controller assumes`() {
         var it = lease(longest: .milliseconds(600))
-        it.heartbeatAnswered(sentAt: ms(0))
+        it.heartbeatSucceeded(sentAt: ms(0))
         #expect(it.expiry == ms(600))
     }
 
     @Test func `the lease is shortened to allow for a deposed controller that still responds`() {
         // The deposed controller responds for 1.5 s. Its successor is elected after 1 s and fences 0.5 s later.
         var it = lease(idleMax: .milliseconds(1_500))
-        it.heartbeatAnswered(sentAt: ms(0))
+        it.heartbeatSucceeded(sentAt: ms(0))
         #expect(it.expiry == ms(400))
     }
 
@@ -62,7 +62,7 @@ struct LeadershipLeaseTests {
     @Test func `a heartbeat response on a new connection renews the lease`() {
         var it = held()
         it.connectionLost(at: ms(1_050))
-        it.heartbeatAnswered(sentAt: ms(1_070))
+        it.heartbeatSucceeded(sentAt: ms(1_070))
         #expect(it.expiry == ms(2_070))
         it.connectionLost(at: ms(1_500))
         #expect(it.expiry == ms(1_650))
@@ -72,19 +72,19 @@ struct LeadershipLeaseTests {
     {
         var it = held()
         it.connectionLost(at: ms(1_050))
-        it.controllerGone()
+        it.controllerIsDown()
         #expect(it.expiry == ms(1_550))
-        it.controllerGone()
+        it.controllerIsDown()
         #expect(it.expiry == ms(1_550))
     }
 
     @Test func `a disconnect or controller change never extends the lease beyond its grant`() {
         var it = held()
         it.connectionLost(at: ms(1_900))
-        it.controllerGone()
+        it.controllerIsDown()
         #expect(it.expiry == ms(2_000))
         it = held()
-        it.controllerGone()
+        it.controllerIsDown()
         #expect(it.expiry == ms(2_000))
         it.controllerChanged(at: ms(1_950))
         #expect(it.expiry == ms(2_000))
@@ -96,18 +96,18 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_400))
         // Learning that the old controller is down does not extend the lease afterwards.
         it.connectionLost(at: ms(1_110))
-        it.controllerGone()
+        it.controllerIsDown()
         #expect(it.expiry == ms(1_400))
-        it.heartbeatAnswered(sentAt: ms(1_200))
+        it.heartbeatSucceeded(sentAt: ms(1_200))
         #expect(it.expiry == ms(2_200))
     }
 
     @Test func `the lease ends immediately when the broker is fenced or loses its registration`() {
         var it = held()
-        it.lost()
+        it.revoke()
         #expect(!it.isHeld(at: ms(1_000)))
         it.connectionLost(at: ms(1_000))
-        it.controllerGone()
+        it.controllerIsDown()
         #expect(!it.isHeld(at: ms(1_000)))
     }
 }

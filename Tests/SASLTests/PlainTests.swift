@@ -7,28 +7,28 @@ import Testing
 
 @Suite("PLAIN")
 struct PlainTests {
-    private func result(of message: String) -> Result<ProvenIdentity, LoginRefusal> {
-        do throws(LoginRefusal) {
+    private func result(of message: String) -> Result<AuthenticatedIdentity, ServerAuthenticationError> {
+        do throws(ServerAuthenticationError) {
             return .success(
-                try PlainServer.identity(in: SharedBytes(utf8: message), ["ann": "secret"]))
+                try PlainSASLServer.identity(in: SharedBytes(utf8: message), ["ann": "secret"]))
         } catch {
             return .failure(error)
         }
     }
 
     @Test func `PLAIN authenticates a user with the correct password`() {
-        let ann = ProvenIdentity(principal: "User:ann")
+        let ann = AuthenticatedIdentity(principal: "User:ann")
         #expect(result(of: "\0ann\0secret") == .success(ann))
         #expect(result(of: "ann\0ann\0secret") == .success(ann))
-        let client = ClientExchange(
+        let client = SASLClientExchange(
             .plain(user: "ann", password: "secret"), nonce: "", now: Timestamp(0))
-        #expect(client.opening.text == "\0ann\0secret")
+        #expect(client.initialResponse.text == "\0ann\0secret")
     }
 
     @Test func `PLAIN returns the same error for a wrong password and an unknown user`() {
         for user in ["ann", "bob"] {
-            let words = "Authentication failed for user \(user): Invalid username or password"
-            #expect(result(of: "\0\(user)\0wrong!") == .failure(.open(words)))
+            let message = "Authentication failed for user \(user): Invalid username or password"
+            #expect(result(of: "\0\(user)\0wrong!") == .failure(.clientVisible(message)))
         }
     }
 
@@ -36,6 +36,6 @@ struct PlainTests {
         "", "ann", "\0ann", "\0\0secret", "\0ann\0", "bob\0ann\0secret", "\0a\0b\0c\0d",
     ])
     func `a malformed PLAIN message is rejected`(_ message: String) {
-        #expect(throws: LoginRefusal.self) { try result(of: message).get() }
+        #expect(throws: ServerAuthenticationError.self) { try result(of: message).get() }
     }
 }

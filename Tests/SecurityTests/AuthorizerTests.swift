@@ -8,13 +8,13 @@ struct AuthorizerTests {
     private let bob: Identifier = "User:bob"
     private let here: Identifier = "10.0.0.1"
 
-    private func authorizer(_ rules: [AccessRule], isOpen: Bool = false) -> Authorizer {
+    private func authorizer(_ rules: [AclBinding], isOpen: Bool = false) -> Authorizer {
         Authorizer(
-            Authorizer.Settings(superUsers: ["User:root"], allowsWhatNoRuleNames: isOpen), rules)
+            Authorizer.Settings(superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen), rules)
     }
 
     @Test func `super users may do everything and other users only what an ACL allows`() {
-        let rules = authorizer([AccessRule(.allow, ann, .read, on: .topic, "t")])
+        let rules = authorizer([AclBinding(.allow, ann, .read, on: .topic, "t")])
         #expect(rules.allows("User:root", from: here, to: .delete, .topic, "t"))
         #expect(rules.allows(ann, from: here, to: .read, .topic, "t"))
         #expect(!rules.allows(ann, from: here, to: .write, .topic, "t"))
@@ -26,12 +26,12 @@ struct AuthorizerTests {
     @Test func `only super users are authorized before the ACLs are loaded`() {
         for isOpen in [true, false] {
             let early = Authorizer(
-                beforeRulesOf: .init(superUsers: ["User:root"], allowsWhatNoRuleNames: isOpen))
+                beforeAclsLoaded: .init(superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen))
             #expect(early.allows("User:root", from: here, to: .delete, .topic, "t"))
-            for operation in AccessOperation.allCases where operation != .clusterAction {
+            for operation in AclOperation.allCases where operation != .clusterAction {
                 #expect(!early.allows(ann, from: here, to: operation, .cluster, "kafka-cluster"))
             }
-            #expect(!early.allowsSome(ann, from: here, to: .write, .topic))
+            #expect(!early.allowsAnyResource(ann, from: here, to: .write, .topic))
             // The exception is CLUSTER_ACTION: nodes must form a quorum before they can load the ACLs.
             #expect(
                 early.allows(ann, from: here, to: .clusterAction, .cluster, "kafka-cluster")
@@ -41,14 +41,14 @@ struct AuthorizerTests {
 
     @Test func `a DENY takes precedence over an ALLOW regardless of its pattern`() {
         for denied in [
-            AccessRule(.deny, ann, .write, on: .topic, "orders"),
-            AccessRule(.deny, AccessRule.everybody, .write, on: .topic, AccessRule.wildcard),
-            AccessRule(.deny, ann, .all, on: .topic, "ord", pattern: .prefixed),
-            AccessRule(.deny, ann, from: here, .write, on: .topic, "orders"),
+            AclBinding(.deny, ann, .write, on: .topic, "orders"),
+            AclBinding(.deny, AclBinding.wildcardPrincipal, .write, on: .topic, AclBinding.wildcard),
+            AclBinding(.deny, ann, .all, on: .topic, "ord", pattern: .prefixed),
+            AclBinding(.deny, ann, from: here, .write, on: .topic, "orders"),
         ] {
             let rules = authorizer([
-                AccessRule(.allow, ann, .all, on: .topic, "orders"), denied,
-                AccessRule(.allow, ann, .all, on: .topic, "o", pattern: .prefixed),
+                AclBinding(.allow, ann, .all, on: .topic, "orders"), denied,
+                AclBinding(.allow, ann, .all, on: .topic, "o", pattern: .prefixed),
             ])
             #expect(!rules.allows(ann, from: here, to: .write, .topic, "orders"), "\(denied)")
         }
@@ -56,8 +56,8 @@ struct AuthorizerTests {
 
     @Test func `ACLs match by host, name prefix and wildcard`() {
         let rules = authorizer([
-            AccessRule(.allow, ann, from: here, .read, on: .topic, AccessRule.wildcard),
-            AccessRule(.allow, bob, .read, on: .topic, "ö", pattern: .prefixed),
+            AclBinding(.allow, ann, from: here, .read, on: .topic, AclBinding.wildcard),
+            AclBinding(.allow, bob, .read, on: .topic, "ö", pattern: .prefixed),
         ])
         #expect(rules.allows(ann, from: here, to: .read, .topic, "anything"))
         #expect(!rules.allows(ann, from: "10.0.0.2", to: .read, .topic, "anything"))
@@ -66,22 +66,22 @@ struct AuthorizerTests {
     }
 
     @Test func `an ALLOW implies the matching describe operation but a DENY does not`() {
-        for operation in [AccessOperation.read, .write, .delete, .alter, .describe, .all] {
-            let rules = authorizer([AccessRule(.allow, ann, operation, on: .topic, "t")])
+        for operation in [AclOperation.read, .write, .delete, .alter, .describe, .all] {
+            let rules = authorizer([AclBinding(.allow, ann, operation, on: .topic, "t")])
             #expect(rules.allows(ann, from: here, to: .describe, .topic, "t"), "\(operation)")
         }
-        let settings = authorizer([AccessRule(.allow, ann, .alterConfigs, on: .topic, "t")])
+        let settings = authorizer([AclBinding(.allow, ann, .alterConfigs, on: .topic, "t")])
         #expect(settings.allows(ann, from: here, to: .describeConfigs, .topic, "t"))
         #expect(!settings.allows(ann, from: here, to: .describe, .topic, "t"))
         let denied = authorizer([
-            AccessRule(.allow, ann, .describe, on: .topic, "t"),
-            AccessRule(.deny, ann, .read, on: .topic, "t"),
+            AclBinding(.allow, ann, .describe, on: .topic, "t"),
+            AclBinding(.deny, ann, .read, on: .topic, "t"),
         ])
         #expect(denied.allows(ann, from: here, to: .describe, .topic, "t"))
     }
 
     @Test func `allow-everyone applies only to resources that have no ACL`() {
-        let rules = authorizer([AccessRule(.allow, ann, .read, on: .topic, "t")], isOpen: true)
+        let rules = authorizer([AclBinding(.allow, ann, .read, on: .topic, "t")], isOpen: true)
         #expect(rules.allows(bob, from: here, to: .write, .topic, "free"))
         #expect(!rules.allows(bob, from: here, to: .read, .topic, "t"))
         #expect(!rules.allows(ann, from: here, to: .write, .topic, "t"))
@@ -89,41 +89,41 @@ struct AuthorizerTests {
 
     @Test
     func `allow-everyone grants CLUSTER_ACTION until an ACL names that operation or denies it`() {
-        func may(_ operation: AccessOperation, _ rules: AccessRule...) -> Bool {
+        func may(_ operation: AclOperation, _ rules: AclBinding...) -> Bool {
             authorizer(rules, isOpen: true).allows(
-                AccessRule.anonymous, from: here, to: operation, .cluster, "kafka-cluster")
+                AclBinding.anonymous, from: here, to: operation, .cluster, "kafka-cluster")
         }
-        let administrator = AccessRule(.allow, ann, .all, on: .cluster, "kafka-cluster")
+        let administrator = AclBinding(.allow, ann, .all, on: .cluster, "kafka-cluster")
         #expect(may(.clusterAction, administrator) && !may(.alter, administrator))
         #expect(
             !may(
                 .clusterAction,
-                AccessRule(.allow, ann, .clusterAction, on: .cluster, "kafka-cluster")))
-        let denial = AccessRule(
-            .deny, AccessRule.everybody, from: here, .all, on: .cluster, "kafka-cluster")
+                AclBinding(.allow, ann, .clusterAction, on: .cluster, "kafka-cluster")))
+        let denial = AclBinding(
+            .deny, AclBinding.wildcardPrincipal, from: here, .all, on: .cluster, "kafka-cluster")
         #expect(!may(.clusterAction, denial))
     }
 
     @Test func `the authorizer reports whether a principal may write to at least one topic`() {
-        let one = authorizer([AccessRule(.allow, ann, .write, on: .topic, "t")])
-        #expect(one.allowsSome(ann, from: here, to: .write, .topic))
-        #expect(!one.allowsSome(bob, from: here, to: .write, .topic))
-        #expect(authorizer([], isOpen: true).allowsSome(bob, from: here, to: .write, .topic))
-        #expect(!authorizer([]).allowsSome(bob, from: here, to: .write, .topic))
+        let one = authorizer([AclBinding(.allow, ann, .write, on: .topic, "t")])
+        #expect(one.allowsAnyResource(ann, from: here, to: .write, .topic))
+        #expect(!one.allowsAnyResource(bob, from: here, to: .write, .topic))
+        #expect(authorizer([], isOpen: true).allowsAnyResource(bob, from: here, to: .write, .topic))
+        #expect(!authorizer([]).allowsAnyResource(bob, from: here, to: .write, .topic))
         let denied = authorizer([
-            AccessRule(.allow, ann, .write, on: .topic, "t"),
-            AccessRule(.deny, ann, .write, on: .topic, AccessRule.wildcard),
+            AclBinding(.allow, ann, .write, on: .topic, "t"),
+            AclBinding(.deny, ann, .write, on: .topic, AclBinding.wildcard),
         ])
-        #expect(!denied.allowsSome(ann, from: here, to: .write, .topic))
+        #expect(!denied.allowsAnyResource(ann, from: here, to: .write, .topic))
     }
 
     @Test func `an ACL host in CIDR notation matches IPv4 and IPv6 addresses in its range`() {
         let rules = authorizer([
-            AccessRule(.allow, ann, from: "10.1.0.0/12", .read, on: .topic, "t"),
-            AccessRule(.deny, ann, from: "10.2.3.4/32", .read, on: .topic, "t"),
-            AccessRule(.allow, ann, from: "2001:db8::/33", .read, on: .topic, "t"),
-            AccessRule(.allow, bob, from: "0.0.0.0/0", .read, on: .topic, "t"),
-            AccessRule(.allow, bob, from: "no/network", .write, on: .topic, "t"),
+            AclBinding(.allow, ann, from: "10.1.0.0/12", .read, on: .topic, "t"),
+            AclBinding(.deny, ann, from: "10.2.3.4/32", .read, on: .topic, "t"),
+            AclBinding(.allow, ann, from: "2001:db8::/33", .read, on: .topic, "t"),
+            AclBinding(.allow, bob, from: "0.0.0.0/0", .read, on: .topic, "t"),
+            AclBinding(.allow, bob, from: "no/network", .write, on: .topic, "t"),
         ])
         func may(_ principal: Identifier, _ host: Identifier) -> Bool {
             rules.allows(principal, from: host, to: .read, .topic, "t")
@@ -134,6 +134,6 @@ struct AuthorizerTests {
         #expect(!may(ann, "2001:db8:8000:0:0:0:0:1") && !may(ann, "unknown"))
         #expect(may(bob, "192.168.1.1") && !may(bob, "0:0:0:0:0:0:0:1"))
         #expect(!rules.allows(bob, from: "no", to: .write, .topic, "t"))
-        #expect(rules.allowsSome(ann, from: "10.0.0.1", to: .read, .topic))
+        #expect(rules.allowsAnyResource(ann, from: "10.0.0.1", to: .read, .topic))
     }
 }

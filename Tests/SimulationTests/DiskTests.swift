@@ -60,7 +60,7 @@ struct DiskTests {
 
     @Test func `a disk that ignores fsync reports success but makes nothing durable`() throws {
         let file = try write("unsynced")
-        disk.liesAboutSyncs = true
+        disk.ignoresSyncs = true
         try file.sync()
         #expect(disk.bytes(of: path)?.utf8 == "unsynced")
         #expect(disk.durableBytes(of: path) == .empty)
@@ -68,9 +68,9 @@ struct DiskTests {
 
     @Test func `the next real fsync persists data that an ignored fsync did not`() throws {
         let file = try write("unsynced")
-        disk.liesAboutSyncs = true
+        disk.ignoresSyncs = true
         try file.sync()
-        disk.liesAboutSyncs = false
+        disk.ignoresSyncs = false
         try file.sync()
         #expect(disk.durableBytes(of: path)?.utf8 == "unsynced")
     }
@@ -96,14 +96,14 @@ struct DiskTests {
     @Test func `a replacement fault fails writes only to temporary files with the matching suffix`()
         throws
     {
-        disk.replacementFault = ReplacementFault(.write, of: "-checkpoint")
-        let refused = try files.open("/data/a-checkpoint.tmp", .replace)
-        #expect(throws: FileError.self) { try refused.write([SharedBytes(utf8: "a")], at: 0) }
+        disk.replacementFault = FileReplacementFault(.write, of: "-checkpoint")
+        let rejected = try files.open("/data/a-checkpoint.tmp", .replace)
+        #expect(throws: FileError.self) { try rejected.write([SharedBytes(utf8: "a")], at: 0) }
         let taken = try files.open("/data/other.tmp", .replace)
         try taken.write([SharedBytes(utf8: "a")], at: 0)
         try write("a").sync()
         disk.recover()
-        try refused.write([SharedBytes(utf8: "a")], at: 0)
+        try rejected.write([SharedBytes(utf8: "a")], at: 0)
     }
 
     @Test func `a hung flusher thread does not block other flusher threads`() {
@@ -117,9 +117,9 @@ struct DiskTests {
                 }
             }
         }
-        time.pass(.seconds(1))
+        time.advance(.seconds(1))
         #expect(!files.exists("/late") && files.exists("/soon"))
-        time.pass(.seconds(2))
+        time.advance(.seconds(2))
         #expect(files.exists("/late"))
     }
 

@@ -10,18 +10,18 @@ struct FailoverTests {
     ) -> (SimulatedCluster, Workload) {
         let cluster = SimulatedCluster(seed: seed, settings: settings)
         cluster.start()
-        #expect(cluster.allServe(within: .seconds(2)))
+        #expect(cluster.waitUntilAllServing(within: .seconds(2)))
         let workload = Workload(on: cluster)
         #expect(workload.createTopic())
         workload.start(2)
-        cluster.time.pass(.seconds(1))
-        workload.history.forgetGap()
+        cluster.time.advance(.seconds(1))
+        workload.history.resetLongestGap()
         return (cluster, workload)
     }
 
     private func end(_ cluster: SimulatedCluster, _ workload: Workload) {
         for node in cluster.nodes { node.start() }
-        if !cluster.allServe(within: .seconds(10)) {
+        if !cluster.waitUntilAllServing(within: .seconds(10)) {
             let events = cluster.timeline.last(60).joined(separator: "\n  ")
             Issue.record("not all nodes serve; the last events:\n  \(events)")
         }
@@ -36,7 +36,7 @@ struct FailoverTests {
         let (cluster, workload) = begin(UInt64(100 + node))
         let before = workload.history.acknowledgedCount
         cluster[node].kill()
-        cluster.time.pass(.seconds(3))
+        cluster.time.advance(.seconds(3))
         #expect(workload.history.acknowledgedCount > before + 300)
         #expect(workload.history.longestGap < .seconds(1))
         end(cluster, workload)
@@ -47,12 +47,12 @@ struct FailoverTests {
         for _ in 0..<2 {
             let old = cluster.controller
             old?.kill()
-            let isReplaced = cluster.time.pass(atMost: .seconds(1)) {
+            let isReplaced = cluster.time.advance(atMost: .seconds(1)) {
                 cluster.controller != nil && cluster.controller !== old
             }
             #expect(isReplaced)
             old?.start()
-            #expect(cluster.allServe(within: .seconds(5)))
+            #expect(cluster.waitUntilAllServing(within: .seconds(5)))
         }
         // The dead controller's partitions must fail over without waiting for the new controller's grace period.
         #expect(workload.history.longestGap < .milliseconds(650))
@@ -64,10 +64,10 @@ struct FailoverTests {
         let (cluster, workload) = begin(120 + seed)
         let before = workload.history.acknowledgedCount
         for node in cluster.nodes { node.losePower() }
-        cluster.time.pass(.milliseconds(500))
+        cluster.time.advance(.milliseconds(500))
         for node in cluster.nodes { node.start() }
-        #expect(cluster.allServe(within: .seconds(10)))
-        cluster.time.pass(.seconds(3))
+        #expect(cluster.waitUntilAllServing(within: .seconds(10)))
+        cluster.time.advance(.seconds(3))
         #expect(workload.history.acknowledgedCount > before)
         end(cluster, workload)
     }
@@ -75,8 +75,8 @@ struct FailoverTests {
     @Test(arguments: 1...5)
     func `no acknowledged record is lost when each node loses power during a write`(seed: UInt64) {
         let (cluster, workload) = begin(130 + seed)
-        for node in cluster.nodes { node.losePower(afterOperations: cluster.draw(0...30)) }
-        cluster.time.pass(.seconds(1))
+        for node in cluster.nodes { node.losePower(afterOperations: cluster.randomInt(0...30)) }
+        cluster.time.advance(.seconds(1))
         // A node may have stopped writing before its scheduled power loss, so cut its power now.
         for node in cluster.nodes { node.losePower() }
         end(cluster, workload)
@@ -89,11 +89,11 @@ struct FailoverTests {
                 "socket.request.max.bytes=2000", "queued.max.request.bytes=2000",
             ])
         cluster.start()
-        #expect(cluster.allServe(within: .seconds(2)))
+        #expect(cluster.waitUntilAllServing(within: .seconds(2)))
         let workload = Workload(on: cluster)
         #expect(workload.createTopic())
         workload.start(4)
-        cluster.time.pass(.seconds(3))
+        cluster.time.advance(.seconds(3))
         #expect(workload.history.acknowledgedCount > 300)
         end(cluster, workload)
     }
@@ -104,7 +104,7 @@ struct FailoverTests {
         let (cluster, workload) = begin(140)
         let before = workload.history.acknowledgedCount
         cluster[3].disk.stall(for: .seconds(20))
-        cluster.time.pass(.seconds(20))
+        cluster.time.advance(.seconds(20))
         #expect(workload.history.acknowledgedCount > before + 500)
         end(cluster, workload)
     }
@@ -114,7 +114,7 @@ struct FailoverTests {
     {
         let (cluster, workload) = begin(155, settings: ["log.flush.before.ack=false", policy])
         #expect(workload.stop())
-        cluster.time.pass(.seconds(2))
+        cluster.time.advance(.seconds(2))
         for node in cluster.nodes { node.losePower() }
         end(cluster, workload)
     }
@@ -124,16 +124,16 @@ struct FailoverTests {
     {
         let (cluster, workload) = begin(UInt64(160 + node))
         cluster[node].disk.isFull = true
-        cluster.time.pass(.seconds(10))
+        cluster.time.advance(.seconds(10))
         let events = cluster.time.eventCount
-        cluster.time.pass(.seconds(20))
+        cluster.time.advance(.seconds(20))
         // A broker with a full disk backs off instead of refetching data that it cannot store.
         #expect(cluster.time.eventCount - events < 60_000)
         #expect(cluster[node].isRunning)
         cluster[node].disk.isFull = false
-        cluster.time.pass(.seconds(5))
+        cluster.time.advance(.seconds(5))
         let before = workload.history.acknowledgedCount
-        cluster.time.pass(.seconds(5))
+        cluster.time.advance(.seconds(5))
         #expect(workload.history.acknowledgedCount > before + 500)
         end(cluster, workload)
     }
@@ -142,10 +142,10 @@ struct FailoverTests {
     func `no acknowledged record is lost while all disks are full, and writes resume afterwards`() {
         let (cluster, workload) = begin(170)
         for node in cluster.nodes { node.disk.isFull = true }
-        cluster.time.pass(.seconds(20))
+        cluster.time.advance(.seconds(20))
         let before = workload.history.acknowledgedCount
         for node in cluster.nodes { node.disk.isFull = false }
-        cluster.time.pass(.seconds(10))
+        cluster.time.advance(.seconds(10))
         #expect(workload.history.acknowledgedCount > before)
         end(cluster, workload)
     }
@@ -159,7 +159,7 @@ struct FailoverTests {
                 cluster.cut(from: node, to: old)
             }
         }
-        let isReplaced = cluster.time.pass(atMost: .seconds(5)) {
+        let isReplaced = cluster.time.advance(atMost: .seconds(5)) {
             cluster.nodes.contains { $0 !== old && $0.isController }
         }
         #expect(isReplaced)

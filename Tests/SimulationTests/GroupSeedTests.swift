@@ -6,49 +6,49 @@ import Testing
 
 @Suite("Consumer group seeds")
 struct GroupSeedTests {
-    @Test(arguments: GroupRun.Kind.allCases)
-    func `a group run violates no invariant with any rebalance protocol`(kind: GroupRun.Kind) {
-        let run = GroupRun(seed: 1, kind)
-        run.play()
+    @Test(arguments: ConsumerGroupRun.Kind.allCases)
+    func `a group run violates no invariant with any rebalance protocol`(kind: ConsumerGroupRun.Kind) {
+        let run = ConsumerGroupRun(seed: 1, kind)
+        run.execute()
         run.cluster.expectNoViolation()
-        #expect(run.book.commitCount > 20 || kind == .streams)
-        #expect(run.book.assignmentCount > 6)
+        #expect(run.history.commitCount > 20 || kind == .streams)
+        #expect(run.history.assignmentCount > 6)
     }
 
     @Test(arguments: 2..<6) func `a streams group run violates no invariant`(seed: UInt64) {
-        let run = GroupRun(seed: seed, .streams)
-        run.play()
+        let run = ConsumerGroupRun(seed: seed, .streams)
+        run.execute()
         run.cluster.expectNoViolation()
-        #expect(run.book.assignmentCount > 12)
+        #expect(run.history.assignmentCount > 12)
     }
 
     @Test func `a group run produces the same trace for the same seed`() {
-        let first = GroupRun(seed: 3)
-        first.play()
-        let again = GroupRun(seed: 3, records: false)
-        again.play()
+        let first = ConsumerGroupRun(seed: 3)
+        first.execute()
+        let again = ConsumerGroupRun(seed: 3, recordsTimeline: false)
+        again.execute()
         #expect(first.cluster.time.trace == again.cluster.time.trace)
     }
 
     @Test
     func `the group checker detects duplicate owners, lost offset commits and skipped records`() {
         let cluster = SimulatedCluster(seed: 1)
-        var broken: [Rule] = []
-        let book = GroupBook(cluster.timeline) { rule, _ in broken.append(rule) }
-        let place = TopicPartition("t", 0)
-        book.assigned([place], to: 1)
-        book.read(place, from: 0, to: 10, by: 1)
-        book.committed([place: 8])
-        #expect(broken.isEmpty)
-        book.assigned([place], to: 2)
-        #expect(broken == [.groupOwnersAreAlone])
-        book.read(place, from: 7, to: 9, by: 2)
-        #expect(broken == [.groupOwnersAreAlone, .groupCommitsAreKept])
-        book.released([place], by: 2)
-        book.assigned([place], to: 3)
-        book.read(place, from: 11, to: 12, by: 3)
-        #expect(broken.count == 3)
-        book.read(place, from: 12, to: 13, by: 2)
-        #expect(broken.count == 4)
+        var violated: [Invariant] = []
+        let history = GroupHistory(cluster.timeline) { rule, _ in violated.append(rule) }
+        let topicPartition = TopicPartition("t", 0)
+        history.assigned([topicPartition], to: 1)
+        history.read(topicPartition, from: 0, to: 10, by: 1)
+        history.committed([topicPartition: 8])
+        #expect(violated.isEmpty)
+        history.assigned([topicPartition], to: 2)
+        #expect(violated == [.partitionOwnershipIsExclusive])
+        history.read(topicPartition, from: 7, to: 9, by: 2)
+        #expect(violated == [.partitionOwnershipIsExclusive, .groupCommitsAreKept])
+        history.released([topicPartition], by: 2)
+        history.assigned([topicPartition], to: 3)
+        history.read(topicPartition, from: 11, to: 12, by: 3)
+        #expect(violated.count == 3)
+        history.read(topicPartition, from: 12, to: 13, by: 2)
+        #expect(violated.count == 4)
     }
 }

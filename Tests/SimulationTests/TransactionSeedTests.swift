@@ -7,28 +7,28 @@ struct TransactionSeedTests {
     @Test(arguments: [1, 2] as [UInt64])
     func `a transaction run violates no invariant`(seed: UInt64) {
         let run = TransactionRun(seed: seed)
-        run.play()
+        run.execute()
         run.cluster.expectNoViolation()
-        #expect(run.book.commitCount > 20)
-        #expect(run.book.abortCount > 5)
+        #expect(run.history.commitCount > 20)
+        #expect(run.history.abortCount > 5)
     }
 
     @Test func `the transaction checker reports partially read and aborted-but-read transactions`()
     {
         var causes: [String] = []
-        let book = TransactionBook { rule, cause in
-            #expect(rule == .transactionsAreWhole)
+        let history = TransactionHistory { rule, cause in
+            #expect(rule == .transactionsAreAtomic)
             causes.append(String(cause.prefix(1)))
         }
-        for name in ["a", "b", "c", "d", "e"] { book.began(name, ["\(name)1", "\(name)2"]) }
-        for name in ["a", "b"] { book.ended(name, isCommit: true) }
-        book.ended("c", isCommit: false)
+        for name in ["a", "b", "c", "d", "e"] { history.began(name, ["\(name)1", "\(name)2"]) }
+        for name in ["a", "b"] { history.ended(name, isCommit: true) }
+        history.ended("c", isCommit: false)
         for name in ["d", "e"] {
-            book.commitAsked(name)
-            book.abandoned(name)
+            history.commitRequested(name)
+            history.abandoned(name)
         }
-        for value in ["a1", "a2", "b1", "c2", "d1", "e1", "e2"] { book.read(value) }
-        book.judge()
+        for value in ["a1", "a2", "b1", "c2", "d1", "e1", "e2"] { history.read(value) }
+        history.verify()
         #expect(causes == ["b", "c", "d"])
     }
 }

@@ -5,7 +5,7 @@ import Testing
 @testable import Telemetry
 
 /// A log sink that records lines, with a clock that the test controls.
-private final class Notebook: Sendable {
+private final class RecordingLogSink: Sendable {
     private let state = Mutex((time: Int64(0), lines: [String]()))
 
     var lines: [String] { state.withLock { $0.lines } }
@@ -22,12 +22,12 @@ private final class Notebook: Sendable {
 @Suite("Logging")
 struct LogTests {
     @Test func `a log line contains the timestamp, level, event and fields in order`() {
-        let notebook = Notebook()
-        notebook.time = 1_795_251_600_123
-        notebook.logging().log("controller").info(
+        let sink = RecordingLogSink()
+        sink.time = 1_795_251_600_123
+        sink.logging().log("controller").info(
             "leaderElected", ["partition": TopicPartition("orders", 3), "epoch": 7])
         #expect(
-            notebook.lines == [
+            sink.lines == [
                 "2026-11-21T09:00:00.123Z INFO leaderElected partition=orders-3 epoch=7"
             ])
     }
@@ -43,15 +43,15 @@ struct LogTests {
     }
 
     @Test func `a log line shows durations in milliseconds and rounds floating-point numbers`() {
-        let notebook = Notebook()
-        notebook.logging().log("broker").info(
+        let sink = RecordingLogSink()
+        sink.logging().log("broker").info(
             "loaded", ["took": Duration.microseconds(12_345), "rate": 1_048_576.25])
-        #expect(notebook.lines == ["1970-01-01T00:00:00.000Z INFO loaded took=12ms rate=1048576"])
+        #expect(sink.lines == ["1970-01-01T00:00:00.000Z INFO loaded took=12ms rate=1048576"])
     }
 
     @Test func `log fields are not evaluated below the logger's level`() {
-        let notebook = Notebook()
-        let log = notebook.logging().log("raft")
+        let sink = RecordingLogSink()
+        let log = sink.logging().log("raft")
         var built = 0
         func count() -> Int {
             built += 1
@@ -64,66 +64,66 @@ struct LogTests {
     }
 
     @Test func `log levels can change at run time and default to the root level`() {
-        let notebook = Notebook()
-        let logging = notebook.logging()
+        let sink = RecordingLogSink()
+        let logging = sink.logging()
         let raft = logging.log("raft")
         let storage = logging.log("storage")
         logging.setLevel("raft", .debug)
         logging.setLevel(Logging.root, .error)
-        #expect(raft.isWriting(.debug))
-        #expect(!storage.isWriting(.warn))
+        #expect(raft.isEnabled(.debug))
+        #expect(!storage.isEnabled(.warn))
         #expect(logging.levels.map(\.name) == ["root", "raft", "storage"])
         logging.setLevel("raft", nil)
-        #expect(!raft.isWriting(.warn))
+        #expect(!raft.isEnabled(.warn))
     }
 
     @Test func `control characters in log fields are escaped to prevent log injection`() {
-        let notebook = Notebook()
-        notebook.logging().log("net").warn(
+        let sink = RecordingLogSink()
+        sink.logging().log("net").warn(
             "refused", ["reason": "a\nb \"c\" \u{1B}[0m", "client": ""])
         #expect(
-            notebook.lines.first?.hasSuffix(
+            sink.lines.first?.hasSuffix(
                 #"refused reason="a\nb \"c\" \u{1b}[0m" client="""#) ?? false)
     }
 
     @Test func `long log field values are truncated`() {
-        let notebook = Notebook()
-        notebook.logging().log("net").warn(
+        let sink = RecordingLogSink()
+        sink.logging().log("net").warn(
             "refused", ["reason": String(repeating: "x", count: 100_000)])
-        #expect(notebook.lines[0].utf8.count < 1200)
+        #expect(sink.lines[0].utf8.count < 1200)
     }
 
     @Test func `peer events are logged once per interval with a count of suppressed lines`() {
-        let notebook = Notebook()
-        let logging = notebook.logging()
+        let sink = RecordingLogSink()
+        let logging = sink.logging()
         let log = logging.log("net")
         for _ in 0..<5 {
             log.write(.warn, "invalidFrame", peer: "10.0.0.5", ["peer": "10.0.0.5:1"])
         }
         log.write(.warn, "invalidFrame", peer: "10.0.0.6", ["peer": "10.0.0.6:1"])
-        #expect(notebook.lines.count == 2)
-        notebook.time += LogLimiter.interval
+        #expect(sink.lines.count == 2)
+        sink.time += LogRateLimiter.interval
         log.write(.warn, "invalidFrame", peer: "10.0.0.5", ["peer": "10.0.0.5:9"])
-        #expect(notebook.lines.last?.hasSuffix("peer=10.0.0.5:9 suppressed=4") ?? false)
+        #expect(sink.lines.last?.hasSuffix("peer=10.0.0.5:9 suppressed=4") ?? false)
     }
 
     @Test func `the suppressed line count is reported even if no further event occurs`() {
-        let notebook = Notebook()
-        let logging = notebook.logging()
+        let sink = RecordingLogSink()
+        let logging = sink.logging()
         for _ in 0..<3 { logging.log("net").write(.warn, "invalidFrame", peer: "a") }
         logging.reportSuppressed()
-        #expect(notebook.lines.count == 1)
-        notebook.time += LogLimiter.interval
+        #expect(sink.lines.count == 1)
+        sink.time += LogRateLimiter.interval
         logging.reportSuppressed()
         logging.reportSuppressed()
-        #expect(notebook.lines.count == 2)
-        #expect(notebook.lines.last?.hasSuffix("WARN invalidFrame peer=a suppressed=2") ?? false)
+        #expect(sink.lines.count == 2)
+        #expect(sink.lines.last?.hasSuffix("WARN invalidFrame peer=a suppressed=2") ?? false)
     }
 
     @Test func `the log rate limiter tracks a bounded number of peers`() {
-        let notebook = Notebook()
-        let log = notebook.logging().log("net")
+        let sink = RecordingLogSink()
+        let log = sink.logging().log("net")
         for peer in 0..<5000 { log.write(.warn, "invalidFrame", peer: "\(peer)") }
-        #expect(notebook.lines.count == LogLimiter.entriesMax + 1)
+        #expect(sink.lines.count == LogRateLimiter.entriesMax + 1)
     }
 }

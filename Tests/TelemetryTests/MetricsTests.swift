@@ -9,13 +9,13 @@ struct MetricsTests {
     private let now = Instant(nanoseconds: 0)
 
     private func text(_ metrics: Metrics, _ extra: [MetricSample] = []) -> String {
-        Exposition.render(metrics.snapshot(at: now) + extra).utf8 ?? ""
+        PrometheusEncoder.render(metrics.snapshot(at: now) + extra).utf8 ?? ""
     }
 
     @Test func `counters with the same labels are summed into one series`() {
         let metrics = Metrics()
-        let first = metrics.counter(Catalogue.bytesIn, "orders")
-        let second = metrics.counter(Catalogue.bytesIn, "orders")
+        let first = metrics.counter(MetricCatalog.bytesIn, "orders")
+        let second = metrics.counter(MetricCatalog.bytesIn, "orders")
         first.add(3)
         second.add(4)
         #expect(
@@ -29,33 +29,33 @@ struct MetricsTests {
 
     @Test func `a counter series keeps the count of a retired counter`() {
         let metrics = Metrics()
-        let cell = metrics.counter(Catalogue.isrShrinks)
+        let cell = metrics.counter(MetricCatalog.isrShrinks)
         cell.add(5)
-        metrics.retire(cell, of: Catalogue.isrShrinks)
-        metrics.counter(Catalogue.isrShrinks).add(1)
+        metrics.retire(cell, of: MetricCatalog.isrShrinks)
+        metrics.counter(MetricCatalog.isrShrinks).add(1)
         #expect(text(metrics).contains("isrshrinks_total 6\n"))
     }
 
     @Test func `a lag metric reports the maximum of its gauges instead of the sum`() {
         let metrics = Metrics()
-        metrics.gauge(Catalogue.fetcherMaxLag, "Replica").set(7)
-        metrics.gauge(Catalogue.fetcherMaxLag, "Replica").set(9)
+        metrics.gauge(MetricCatalog.fetcherMaxLag, "Replica").set(7)
+        metrics.gauge(MetricCatalog.fetcherMaxLag, "Replica").set(9)
         #expect(text(metrics).contains("maxlag{clientId=\"Replica\"} 9\n"))
     }
 
     @Test func `a removed metric series is no longer exported`() {
         let metrics = Metrics()
-        metrics.gauge(Catalogue.logSize, "orders", "0").set(7)
-        metrics.remove(Catalogue.logSize, "orders", "0")
+        metrics.gauge(MetricCatalog.logSize, "orders", "0").set(7)
+        metrics.remove(MetricCatalog.logSize, "orders", "0")
         #expect(text(metrics).isEmpty)
     }
 
     @Test func `exported series are grouped by metric and sorted by label`() {
         let metrics = Metrics()
-        metrics.counter(Catalogue.bytesIn, "b").add(1)
-        metrics.counter(Catalogue.bytesOut).add(1)
-        metrics.counter(Catalogue.bytesIn, "a").add(1)
-        let extra = [MetricSample(Catalogue.bytesIn, ["c"], 1)]
+        metrics.counter(MetricCatalog.bytesIn, "b").add(1)
+        metrics.counter(MetricCatalog.bytesOut).add(1)
+        metrics.counter(MetricCatalog.bytesIn, "a").add(1)
+        let extra = [MetricSample(MetricCatalog.bytesIn, ["c"], 1)]
         let lines = text(metrics, extra).split(separator: "\n").filter { !$0.hasPrefix("#") }
         #expect(
             lines.map { $0.split(separator: "_").last } == [
@@ -64,13 +64,13 @@ struct MetricsTests {
     }
 
     @Test func `special characters in metric label values are escaped`() {
-        let sample = MetricSample(Catalogue.fetcherMaxLag, ["a\"b\\c\nd"], 1)
-        #expect((Exposition.render([sample]).utf8 ?? "").contains(#"{clientId="a\"b\\c\nd"} 1"#))
+        let sample = MetricSample(MetricCatalog.fetcherMaxLag, ["a\"b\\c\nd"], 1)
+        #expect((PrometheusEncoder.render([sample]).utf8 ?? "").contains(#"{clientId="a\"b\\c\nd"} 1"#))
     }
 
     @Test func `durations are exported in milliseconds, as in Kafka`() {
         let metrics = Metrics()
-        metrics.histogram(Catalogue.flushes).record(.milliseconds(8), at: now)
+        metrics.histogram(MetricCatalog.flushes).record(.milliseconds(8), at: now)
         let text = text(metrics)
         #expect(text.contains("logflushrateandtimems_count 1\n"))
         #expect(text.contains("logflushrateandtimems_sum 8.0\n"))
@@ -79,7 +79,7 @@ struct MetricsTests {
 
     @Test func `metric names are unique and follow the Prometheus naming rules`() {
         var names: Set<String> = []
-        for metric in Catalogue.all {
+        for metric in MetricCatalog.all {
             #expect(names.insert(metric.name).inserted, "\(metric.name)")
             #expect(
                 metric.name.utf8.allSatisfy {
@@ -93,9 +93,9 @@ struct MetricsTests {
     }
 
     @Test func `process metrics use the standard Prometheus names`() {
-        let facts = ProcessFacts(
+        let stats = ProcessStats(
             cpuSeconds: 1.5, residentBytes: 2, openFiles: 3, openFilesMax: 4, startTime: 5)
-        let text = Exposition.render(facts.samples).utf8 ?? ""
+        let text = PrometheusEncoder.render(stats.samples).utf8 ?? ""
         #expect(text.contains("process_cpu_seconds_total 1.5\n"))
         #expect(text.contains("process_open_fds 3\n"))
     }

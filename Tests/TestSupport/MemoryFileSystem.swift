@@ -27,17 +27,17 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         var durableEntries: [String: Node] = [:]
         var durableDirectories: Set<String> = []
         /// The file creations, renames and removals since the last sync, in order.
-        var changes: [NameChange] = []
+        var changes: [EntryChange] = []
 
         /// Applies a change to the visible entries and records it as unsynced.
-        func change(_ change: NameChange) {
+        func change(_ change: EntryChange) {
             change.apply(to: &entries)
             changes.append(change)
         }
     }
 
     /// An atomic change to a directory: a creation (`added`), a removal (`removed`) or a rename (both).
-    struct NameChange {
+    struct EntryChange {
         let node: Node
         var removed: String?
         var added: String?
@@ -52,7 +52,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     }
 
     /// The ordering guarantee for unsynced directory changes.
-    public enum NameOrder: Sendable {
+    public enum EntryChangeOrder: Sendable {
         /// A power failure loses only the most recent changes, as on a journaling file system.
         case kept
         /// A power failure may lose any subset of the changes.
@@ -64,15 +64,15 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     /// Decremented by each write. At zero, a write stores half of its bytes and fails with `noSpace`.
     public var writesUntilFull = Int.max
     /// The order in which unsynced directory changes reach the disk.
-    public var nameOrder = NameOrder.any
+    public var entryChangeOrder = EntryChangeOrder.any
     /// Decremented by each directory change, write, truncation and sync. At zero they all fail, which simulates a crash
     /// at that step.
-    public var stepsUntilDeath = Int.max
-    public var descriptorSupply = DescriptorSupply.ample
+    public var stepsUntilCrash = Int.max
+    public var descriptorPressure = FileDescriptorPressure.ample
     /// Injects an error into an operation, selected by its name (such as `rename` or `sync`) and path.
     public var fault: (_ operation: String, _ path: String) -> FileError.Kind? = { _, _ in nil }
     /// If true, renames fail with `noSpace`.
-    public var hasNoRoomForNames = false
+    public var failsRenamesWithNoSpace = false
     /// The time at which files are written.
     public var now = Timestamp(0)
     /// The reported free space in bytes.
@@ -80,7 +80,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     /// The volume ids of directories that are not on the default volume 0.
     public var volumes: [String: UInt64] = [:]
     /// Called during each file sync.
-    public var whenSyncing: () -> Void = {}
+    public var onSync: () -> Void = {}
     /// The number of file syncs so far.
     public private(set) var syncs = 0
     public private(set) var directorySyncs = 0
@@ -116,7 +116,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             let node = directory.entries[name] ?? Node()
             if directory.entries[name] == nil {
                 try takeStep("open", path)
-                directory.change(NameChange(node: node, added: name))
+                directory.change(EntryChange(node: node, added: name))
             }
             let file = MemoryFile(path, node, self)
             if mode == .replace, !node.bytes.isEmpty { try file.truncate(to: 0) }
@@ -153,7 +153,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             let node = directory.entries[Self.name(path)]
         else { throw fail(.notFound, "remove", path) }
         try takeStep("remove", path)
-        directory.change(NameChange(node: node, removed: Self.name(path)))
+        directory.change(EntryChange(node: node, removed: Self.name(path)))
     }
 
     public func removeTree(_ path: String) throws(FileError) {
@@ -167,7 +167,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     }
 
     public func rename(_ from: String, to: String) throws(FileError) {
-        guard !hasNoRoomForNames else { throw fail(.noSpace, "rename", from) }
+        guard !failsRenamesWithNoSpace else { throw fail(.noSpace, "rename", from) }
         if let kind = fault("rename", from) { throw fail(kind, "rename", from) }
         if directories[from] != nil {
             for known in directories.keys where known == from || known.hasPrefix(from + "/") {
@@ -184,7 +184,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         precondition(Self.parent(from) == Self.parent(to), "files cannot be renamed across directories")
         try takeStep("rename", from)
         directory.change(
-            NameChange(node: node, removed: Self.name(from), added: Self.name(to)))
+            EntryChange(node: node, removed: Self.name(from), added: Self.name(to)))
     }
 
     public func syncDirectory(_ path: String) throws(FileError) {
@@ -206,7 +206,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
 
     var locked: Set<String> = []
 
-    public func lastWritten(_ path: String) throws(FileError) -> Timestamp {
+    public func modificationTime(_ path: String) throws(FileError) -> Timestamp {
         guard let node = directories[Self.parent(path)]?.entries[Self.name(path)] else {
             throw fail(.notFound, "stat", path)
         }
@@ -249,21 +249,21 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
 
     func takeStep(_ operation: String, _ path: String) throws(FileError) {
         if let kind = fault(operation, path) { throw fail(kind, operation, path) }
-        guard stepsUntilDeath > 0 else { throw fail(.failed, operation, path) }
-        if stepsUntilDeath != .max { stepsUntilDeath -= 1 }
+        guard stepsUntilCrash > 0 else { throw fail(.failed, operation, path) }
+        if stepsUntilCrash != .max { stepsUntilCrash -= 1 }
     }
 
-    func noteSync() {
+    func recordSync() {
         syncs += 1
-        whenSyncing()
+        onSync()
     }
-    func noteCall() { calls += 1 }
+    func recordCall() { calls += 1 }
 
     /// Simulates a power failure. With `keepEverything`, simulates a process crash, in which the kernel keeps all
     /// writes.
     public func crash(keepEverything: Bool = false) {
         locked = []
-        stepsUntilDeath = .max
+        stepsUntilCrash = .max
         guard !keepEverything else { return }
         for path in directories.keys.sorted() {
             guard let directory = directories[path] else { continue }
@@ -286,7 +286,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         var after = directory.durableEntries
         let count = directory.changes.count
         let kept = random.below(count + 1)
-        let isPrefix = nameOrder == .kept || random.below(2) == 0
+        let isPrefix = entryChangeOrder == .kept || random.below(2) == 0
         for (index, change) in directory.changes.enumerated() {
             if isPrefix ? index < kept : random.below(2) == 0 { change.apply(to: &after) }
         }
@@ -358,7 +358,7 @@ final class MemoryFile: File, @unchecked Sendable {
     }
 
     private func check(_ operation: String) throws(FileError) {
-        system.noteCall()
+        system.recordCall()
         if isClosed { throw system.fail(.failed, operation, path) }
     }
 
@@ -399,7 +399,7 @@ final class MemoryFile: File, @unchecked Sendable {
     func sync() throws(FileError) {
         try check("sync")
         try system.takeStep("sync", path)
-        system.noteSync()
+        system.recordSync()
         node.durable = node.bytes
         node.changes = []
     }

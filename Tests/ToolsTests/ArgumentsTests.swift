@@ -16,10 +16,10 @@ struct ArgumentsTests {
     func parse(_ line: String, positionals: Int = 0) throws -> Arguments {
         try Arguments(
             line.split(separator: " ").map(String.init), flags: Self.flags,
-            positionalsMax: positionals)
+            maxPositionals: positionals)
     }
 
-    func refusal(_ line: String) -> String? {
+    func rejection(_ line: String) -> String? {
         do {
             _ = try parse(line)
             return nil
@@ -43,46 +43,46 @@ struct ArgumentsTests {
     @Test func `an option may be abbreviated or have a single dash, as in Kafka's tools`() throws {
         #expect(try parse("--top a").value("topic") == "a")
         #expect(try parse("-topic a -li").has("list"))
-        #expect(try parse("--bootstrap h:1").outdated.isEmpty)
+        #expect(try parse("--bootstrap h:1").deprecatedFlags.isEmpty)
     }
 
     @Test func `subcommands are parsed as positional arguments`() throws {
         let arguments = try parse("--topic a describe --list", positionals: 1)
         #expect(arguments.positionals == ["describe"])
         #expect(arguments.has("list"))
-        #expect(refusal("describe") == "describe is not an option")
+        #expect(rejection("describe") == "describe is not an option")
     }
 
     @Test func `unknown options, missing values and unexpected values are rejected`() {
-        #expect(refusal("--bogus") == "bogus is not a recognized option")
-        #expect(refusal("-x") == "x is not a recognized option")
-        #expect(refusal("--topic") == "Option topic requires an argument")
-        #expect(refusal("--topic --list") == "Option topic requires an argument")
-        #expect(refusal("--list=yes") == "--list takes no value")
+        #expect(rejection("--bogus") == "bogus is not a recognized option")
+        #expect(rejection("-x") == "x is not a recognized option")
+        #expect(rejection("--topic") == "Option topic requires an argument")
+        #expect(rejection("--topic --list") == "Option topic requires an argument")
+        #expect(rejection("--list=yes") == "--list takes no value")
     }
 
     @Test func `repeating a single-value option is rejected`() throws {
         #expect(
-            refusal("--topic a --topic b")
+            rejection("--topic a --topic b")
                 == "Found multiple arguments for option topic, but you asked for only one")
-        #expect(refusal("--list --list") == nil)
+        #expect(rejection("--list --list") == nil)
         // Kafka's newer tools use the last value.
         let last = try Arguments(
-            ["--topic", "a", "--topic", "b"], flags: Self.flags, lastValueCounts: true)
+            ["--topic", "a", "--topic", "b"], flags: Self.flags, lastValueWins: true)
         #expect(last.values("topic") == ["b"])
     }
 
     @Test func `the error for a removed option names its replacement`() {
         #expect(
-            refusal("--zookeeper h:2181")
+            rejection("--zookeeper h:2181")
                 == "--zookeeper was removed. Use --bootstrap-server instead.")
     }
 
     @Test func `a deprecated option name is accepted and reported with its new name`() throws {
         let arguments = try parse("--broker-list h:1")
         #expect(arguments.value("bootstrap-server") == "h:1")
-        #expect(arguments.outdated.map(\.old) == ["--broker-list"])
-        #expect(arguments.outdated.map(\.new) == ["--bootstrap-server"])
+        #expect(arguments.deprecatedFlags.map(\.old) == ["--broker-list"])
+        #expect(arguments.deprecatedFlags.map(\.new) == ["--bootstrap-server"])
     }
 
     @Test func `a numeric option must be a number within its range`() throws {
@@ -91,11 +91,11 @@ struct ArgumentsTests {
     }
 
     @Test func `exactly one action option must be given`() throws {
-        #expect(try parse("--list").only(of: ["list", "topic"]) == "list")
+        #expect(try parse("--list").exactlyOne(of: ["list", "topic"]) == "list")
         #expect(throws: ToolFailure.self) {
-            try parse("--list --topic a").only(of: ["list", "topic"])
+            try parse("--list --topic a").exactlyOne(of: ["list", "topic"])
         }
-        #expect(throws: ToolFailure.self) { try parse("").only(of: ["list", "topic"]) }
+        #expect(throws: ToolFailure.self) { try parse("").exactlyOne(of: ["list", "topic"]) }
     }
 }
 
@@ -107,7 +107,7 @@ struct ToolNameTests {
         #expect(name("kafka-console-producer") == "console-producer")
         #expect(name("martlet", "topics", "--list") == "topics")
         #expect(name("martlet") == nil)
-        #expect(Tools.toolName(["kafka-topics", "--list"])?.words == ["--list"])
+        #expect(Tools.toolName(["kafka-topics", "--list"])?.acknowledgements == ["--list"])
     }
 
     @Test func `kafka-run-class.sh selects a tool by its Java class name`() throws {
@@ -117,13 +117,13 @@ struct ToolNameTests {
                 "--topic", "t",
             ]))
         #expect(offsets.name == "get-offsets")
-        #expect(offsets.words == ["--topic", "t"])
+        #expect(offsets.acknowledgements == ["--topic", "t"])
         #expect(
             Tools.toolName(["kafka-run-class.sh", "com.example.Own"])?.name == "com.example.Own")
         #expect(Tools.toolName(["kafka-run-class.sh"]) == nil)
         for name in Tools.all.filter({ !$0.scripts.isEmpty }).map({ $0.name })
         where name != "server-stop" {
-            #expect(JavaClassName.knows(name), "\(name)")
+            #expect(JavaClassName.hasClassName(name), "\(name)")
         }
     }
 

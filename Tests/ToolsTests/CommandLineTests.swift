@@ -10,7 +10,7 @@ import Testing
 private func usageError(_ tool: any Tool.Type, _ words: String...) -> String? {
     do {
         try tool.checkActions(
-            Arguments(words, flags: tool.flags, positionalsMax: tool.positionalsMax))
+            Arguments(words, flags: tool.flags, maxPositionals: tool.maxPositionals))
         return nil
     } catch ToolFailure.usage(let reason) {
         return reason
@@ -28,12 +28,12 @@ struct SuggestionTests {
         ("--brokerlist", "--bootstrap-server"), ("--factor", "--replication-factor"),
     ])
     func `a mistyped flag is followed by the similar flags`(_ word: String, _ expected: String) {
-        #expect(usageError(Topics.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
+        #expect(usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
     }
 
     @Test func `removed and dissimilar flags are not suggested`() {
-        #expect(usageError(Topics.self, "--zookeper") == "zookeper is not a recognized option")
-        #expect(usageError(Topics.self, "--banana") == "banana is not a recognized option")
+        #expect(usageError(TopicCommand.self, "--zookeper") == "zookeper is not a recognized option")
+        #expect(usageError(TopicCommand.self, "--banana") == "banana is not a recognized option")
     }
 
     @Test func `a mistyped tool name is followed by the similar tools`() {
@@ -96,7 +96,7 @@ struct JSONOutputTests {
     @Test func `every list and describe action accepts the json flag`() {
         var count = 0
         for page in Tools.pages {
-            let switches = page.shownFlags.filter { $0.kind == .onOff }.map { "--\($0.name)" }
+            let switches = page.shownFlags.filter { $0.kind == .boolean }.map { "--\($0.name)" }
             let actions = switches + page.subcommands
             let json = page.flags.first { $0.name == "json" }
             for action in actions {
@@ -114,18 +114,18 @@ struct JSONOutputTests {
 
     @Test func `the json flag is a usage error with an action that prints no document`() {
         #expect(
-            usageError(Topics.self, "--create", "--json")
+            usageError(TopicCommand.self, "--create", "--json")
                 == "Option --json can only be used with --list or --describe.")
-        #expect(usageError(Features.self, "upgrade", "--json") != nil)
-        #expect(usageError(Topics.self, "--json", "--list") == nil)
-        #expect(usageError(Features.self, "--json", "describe") == nil)
-        #expect(usageError(GetOffsets.self, "--json") == nil)
+        #expect(usageError(FeatureCommand.self, "upgrade", "--json") != nil)
+        #expect(usageError(TopicCommand.self, "--json", "--list") == nil)
+        #expect(usageError(FeatureCommand.self, "--json", "describe") == nil)
+        #expect(usageError(GetOffsetsCommand.self, "--json") == nil)
     }
 
     @Test
     func `JSON documents keep key order and 64-bit integers, and use null for unknown values`() {
         let rack: String? = nil
-        let document: JSONPiece = [
+        let document: JSONOutputValue = [
             "offset": Offset(Int64.max), "leader": BrokerID.none, "rack": rack,
             "ids": [BrokerID(0)], "name": "a\"\\\n\u{1}é",
         ]

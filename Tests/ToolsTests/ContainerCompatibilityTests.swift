@@ -234,7 +234,7 @@ struct ContainerCompatibilityTests {
 
     @Test func `only one broker of a ZooKeeper ensemble may start`() throws {
         func mayStart(_ id: String?, holder: String?, isFormatted: Bool = false) throws -> Bool {
-            try ZooKeeperClaim(connect: "zk", brokerID: id, hostName: "a")
+            try ZooKeeperSingleBrokerGuard(connect: "zk", brokerID: id, hostName: "a")
                 .rejection(holder: holder, isFormatted: isFormatted) == nil
         }
         #expect(try mayStart("7", holder: "broker 7"))
@@ -245,7 +245,7 @@ struct ContainerCompatibilityTests {
         #expect(try mayStart("1", holder: nil))
         #expect(try !mayStart("0", holder: nil) && !mayStart("2", holder: nil))
         #expect(try mayStart("2", holder: nil, isFormatted: true))
-        let chrooted = try ZooKeeperClaim(connect: "a:1, b/x/y", brokerID: nil, hostName: "a")
+        let chrooted = try ZooKeeperSingleBrokerGuard(connect: "a:1, b/x/y", brokerID: nil, hostName: "a")
         #expect(chrooted.path == "/martlet-standalone-x-y" && chrooted.servers.count == 2)
     }
 

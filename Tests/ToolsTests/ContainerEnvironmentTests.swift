@@ -153,7 +153,7 @@ struct ContainerEnvironmentTests {
         #expect(try clusterID(["CLUSTER_ID": "mine"]) == "mine")
         #expect(try clusterID(["KAFKA_KRAFT_CLUSTER_ID": "mine"]) == "mine")
         #expect(try clusterID(["CLUSTER_ID": ""]) == nil)
-        #expect(ContainerStart.defaultClusterID == "5L6g3nShT-eMCtK--X86sw")
+        #expect(ContainerStartCommand.defaultClusterID == "5L6g3nShT-eMCtK--X86sw")
     }
 
     @Test func `properties with special characters round-trip through the file format`() throws {

@@ -38,7 +38,7 @@ struct GroupToolTests {
                 "b                         Unknown              Empty               ",
             ])
         #expect(
-            Groups.table(groups) == [
+            GroupsCommand.table(groups) == [
                 "GROUP           TYPE            PROTOCOL       ",
                 "a               Classic         consumer       ",
                 "b                                              ",
@@ -49,7 +49,7 @@ struct GroupToolTests {
         var group = Self.group([])
         group.history = [
             GroupRebalance(
-                began: Timestamp(1_767_225_600_000), took: .milliseconds(45_003),
+                startTime: Timestamp(1_767_225_600_000), duration: .milliseconds(45_003),
                 cause: "a member joined", member: "m-2", waitedFor: "m-1", hasTimedOut: true,
                 generation: 7, memberCount: 1)
         ]
@@ -149,18 +149,18 @@ struct GroupToolTests {
     }
 
     @Test func `ISO 8601 timestamps and durations are parsed as in Kafka's tools`() {
-        #expect(TimeText.parse("1970-01-02T00:00:00.001") == Timestamp(86_400_001))
-        #expect(TimeText.parse("2026-11-21T10:15:30.123Z") == Timestamp(1_795_256_130_123))
-        #expect(TimeText.parse("1970-01-01T01:00:00.000+01:00") == Timestamp(0))
-        #expect(TimeText.parse("1970-01-01T00:00:00-0130") == Timestamp(5_400_000))
+        #expect(TimestampFormat.parse("1970-01-02T00:00:00.001") == Timestamp(86_400_001))
+        #expect(TimestampFormat.parse("2026-11-21T10:15:30.123Z") == Timestamp(1_795_256_130_123))
+        #expect(TimestampFormat.parse("1970-01-01T01:00:00.000+01:00") == Timestamp(0))
+        #expect(TimestampFormat.parse("1970-01-01T00:00:00-0130") == Timestamp(5_400_000))
         for text in ["", "yesterday", "1970-01-01", "1970-13-01T00:00:00", "1970-01-01T25:00:00"] {
-            #expect(TimeText.parse(text) == nil, "\(text)")
+            #expect(TimestampFormat.parse(text) == nil, "\(text)")
         }
-        #expect(DurationText.parse("PT1H30M") == .seconds(5_400))
-        #expect(DurationText.parse("P2DT0.5S") == .milliseconds(172_800_500))
-        #expect(DurationText.parse("-PT5M") == .seconds(-300))
+        #expect(ISO8601Duration.parse("PT1H30M") == .seconds(5_400))
+        #expect(ISO8601Duration.parse("P2DT0.5S") == .milliseconds(172_800_500))
+        #expect(ISO8601Duration.parse("-PT5M") == .seconds(-300))
         for text in ["", "P", "PT", "5M", "PT5", "P1H", "PT1M1H", "PT99999999999H", "P1DT"] {
-            #expect(DurationText.parse(text) == nil, "\(text)")
+            #expect(ISO8601Duration.parse(text) == nil, "\(text)")
         }
     }
 
@@ -189,12 +189,12 @@ struct GroupToolTests {
 
     @Test(arguments: ["classic", "Classic", "consumer"])
     func `the group type is capitalized as in Kafka's tools, whatever the broker sends`(
-        told: String
+        reported: String
     ) {
-        let type = Admin.groupTypeName(told)
+        let type = Admin.groupTypeName(reported)
         #expect(["Classic", "Consumer"].contains(type))
         let group = GroupListing(id: "g", protocolType: "consumer", state: "Empty", type: type)
-        #expect(Groups.isOfConsumers(group))
+        #expect(GroupsCommand.isConsumerGroup(group))
     }
 
     @Test func `an option with an optional value is accepted with and without one`() throws {

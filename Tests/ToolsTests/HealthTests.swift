@@ -7,8 +7,8 @@ import Testing
 
 @Suite("The cluster probe's interpretation of responses")
 struct ProbeRoundTests {
-    static let refused = ClientError.disconnected(peer: "h", cause: "Connection refused")
-    static let timeout = ClientError.unanswered(servers: ["h"], limit: .milliseconds(2_500))
+    static let connectionError = ClientError.disconnected(peer: "h", cause: "Connection refused")
+    static let timeout = ClientError.unresponsive(servers: ["h"], limit: .milliseconds(2_500))
 
     static func address(_ id: BrokerID) -> ServerAddress { DoctorTests.node(id).address }
 
@@ -37,10 +37,10 @@ struct ProbeRoundTests {
         return round
     }
 
-    func findings(_ round: ProbeRound, failingFor: Duration = .seconds(2)) throws -> [Finding] {
+    func findings(_ round: ProbeRound, failingFor: Duration = .seconds(2)) throws -> [HealthFinding] {
         let durations = Dictionary(uniqueKeysWithValues: round.addresses.map { ($0, failingFor) })
-        let facts = try #require(round.facts(failingFor: durations, now: 100_000))
-        return HealthAssessment(.facts(facts)).all
+        let snapshot = try #require(round.snapshot(failingFor: durations, now: 100_000))
+        return HealthAssessment(.snapshot(snapshot)).all
     }
 
     @Test func `a healthy cluster has no findings`() throws {
@@ -49,7 +49,7 @@ struct ProbeRoundTests {
 
     @Test func `a lost quorum is one finding that names the unavailable nodes`() throws {
         let round = Self.round(
-            failures: [2: Self.refused, 3: Self.timeout], quorum: .failure(Self.timeout))
+            failures: [2: Self.connectionError, 3: Self.timeout], quorum: .failure(Self.timeout))
         let found = try findings(round)
         #expect(found.map(\.check) == ["quorum-majority"])
         #expect(found.first?.remedy.contains("node 2, 3") == true)
@@ -66,8 +66,8 @@ struct ProbeRoundTests {
         throws
     {
         let round = Self.round(
-            failures: [2: Self.refused, 3: Self.refused], quorum: .failure(Self.timeout))
-        let found = Diagnosis.findings(try #require(round.facts(failingFor: [:], now: 100_000)))
+            failures: [2: Self.connectionError, 3: Self.connectionError], quorum: .failure(Self.timeout))
+        let found = ClusterChecks.findings(try #require(round.snapshot(failingFor: [:], now: 100_000)))
         #expect(found.map(\.check) == ["quorum-majority", "broker-down", "broker-down"])
         #expect(!found.contains { $0.remedy.contains("advertised.listeners") })
     }
@@ -76,28 +76,28 @@ struct ProbeRoundTests {
     func `an unreachable broker is wrongly advertised only if it fetched after the failure began`()
         throws
     {
-        let fetching = Self.round(failures: [2: Self.refused])
+        let fetching = Self.round(failures: [2: Self.connectionError])
         #expect(try findings(fetching).map(\.check) == ["advertised-listener"])
         #expect(
             try findings(fetching, failingFor: .milliseconds(50)).map(\.check) == ["broker-down"])
         let dead = Self.round(
-            failures: [2: Self.refused],
+            failures: [2: Self.connectionError],
             quorum: .success(DoctorTests.quorum([100_000, 97_000, 99_950])))
         #expect(try findings(dead).map(\.check) == ["broker-down"])
     }
 
     @Test func `doctor does not cite heartbeats for a fenced broker after quorum loss`() {
-        let facts = DoctorTests.facts {
+        let snapshot = DoctorTests.snapshot {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.timeout)
         }
-        let evidence = Diagnosis.listeners(facts).map(\.evidence)
+        let evidence = ClusterChecks.listeners(snapshot).map(\.evidence)
         #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
     }
 
     @Test func `a denied or unsupported DescribeQuorum is not a lost quorum`() throws {
         let errors: [ClientError] = [
-            .refused(.clusterAuthorizationFailed, message: nil),
+            .rejected(.clusterAuthorizationFailed, message: nil),
             .unsupportedVersion(api: "DescribeQuorum", peer: "h"),
         ]
         for error in errors { #expect(try findings(Self.round(quorum: .failure(error))) == []) }
@@ -128,10 +128,10 @@ struct ProbeRoundTests {
     }
 
     @Test func `doctor lists a lagging replica before the min ISR error that it causes`() {
-        let facts = DoctorTests.facts {
+        let snapshot = DoctorTests.snapshot {
             $0.topics = [DoctorTests.topic(isr: [1, 2], minInSync: 3)]
         }
-        let report = DoctorReport(findings: Diagnosis.underReplicated(facts), examined: [])
+        let report = DoctorReport(findings: ClusterChecks.underReplicated(snapshot), examined: [])
         #expect(report.lines[0].hasSuffix("[under-replicated]"))
         #expect(report.lines[3].hasSuffix("[below-min-isr]"))
     }
@@ -139,7 +139,7 @@ struct ProbeRoundTests {
 
 @Suite("The health monitor's reporting")
 struct HealthTrackerTests {
-    let finding = Finding(.error, "check", "Broken.", evidence: "seen", remedy: "repair")
+    let finding = HealthFinding(.error, "check", "Broken.", evidence: "seen", remedy: "repair")
 
     func at(_ milliseconds: Int64) -> Instant { Instant.zero + .milliseconds(milliseconds) }
 
@@ -196,14 +196,14 @@ struct HealthTrackerTests {
 
 @Suite("martlet status")
 struct StatusReportTests {
-    func report(_ change: (inout ClusterFacts) -> Void = { _ in }) -> StatusReport {
-        StatusReport(facts: DoctorTests.facts(change), groups: GroupLags())
+    func report(_ change: (inout ClusterSnapshot) -> Void = { _ in }) -> StatusReport {
+        StatusReport(snapshot: DoctorTests.snapshot(change), groups: GroupLags())
     }
 
     @Test func `status counts a dead leader's partition as unavailable after quorum loss`() {
         let lost = report {
             $0.quorum = .failure(ProbeRoundTests.timeout)
-            $0.reach[1] = .down(reason: "refused")
+            $0.reachability[1] = .down(reason: "refused")
         }
         let summary =
             "Partitions: 1 total, 0 under-replicated, 0 under min ISR, 0 offline (stale); "
@@ -212,7 +212,7 @@ struct StatusReportTests {
     }
 
     @Test func `status does not count a dead voter as active although it fetched recently`() {
-        let killed = report { $0.reach[2] = .down(reason: "refused") }
+        let killed = report { $0.reachability[2] = .down(reason: "refused") }
         #expect(killed.lines[1] == "Quorum: leader 1, epoch 3, 2 of 3 voters active")
         #expect(killed.nodes[1].quorumRole == "absent")
     }
@@ -235,9 +235,9 @@ struct StatusReportTests {
             .init(id: "far", state: "Empty", committed: [known: 3]),
         ])
         lags.computeLags([known: 10])
-        let facts = DoctorTests.facts { $0.topics = [DoctorTests.topic(isr: [1, 2])] }
+        let snapshot = DoctorTests.snapshot { $0.topics = [DoctorTests.topic(isr: [1, 2])] }
         #expect(
-            StatusReport(facts: facts, groups: lags).lines.joined(separator: "\n") == """
+            StatusReport(snapshot: snapshot, groups: lags).lines.joined(separator: "\n") == """
                 Cluster c: degraded
                 Quorum: leader 1, epoch 3, 3 of 3 voters active
 
@@ -259,11 +259,11 @@ struct StatusReportTests {
 }
 
 @Suite("The events of martlet up")
-struct ClusterChangesTests {
+struct ClusterChangeTrackerTests {
     @Test func `a failover prints the controller, the fenced node and the leader change once`() {
-        var changes = ClusterChanges()
-        #expect(changes.record(DoctorTests.facts()) == [])
-        let failedOver = DoctorTests.facts {
+        var changes = ClusterChangeTracker()
+        #expect(changes.record(DoctorTests.snapshot()) == [])
+        let failedOver = DoctorTests.snapshot {
             $0.cluster = ProbeRoundTests.cluster(fenced: [1])
             $0.quorum = .success(DoctorTests.quorum([1, 100_000, 100_000], leader: 2))
             $0.topics = [DoctorTests.topic(leader: 2)]
@@ -273,12 +273,12 @@ struct ClusterChangesTests {
                 "controller is now node 2 (epoch 3)", "node 1 is fenced", "leader 1 -> 2: t-0",
             ])
         #expect(changes.record(failedOver) == [])
-        #expect(changes.record(DoctorTests.facts()).last == "leader 2 -> 1 (preferred): t-0")
+        #expect(changes.record(DoctorTests.snapshot()).last == "leader 2 -> 1 (preferred): t-0")
     }
 
     @Test func `a relative directory becomes absolute and one with a comma is rejected`() throws {
-        #expect(try UpPlan.absolutePath("./data/", in: "/a") == "/a/data")
-        #expect(try UpPlan.absolutePath("/b", in: "/a") == "/b")
-        #expect(throws: ToolFailure.self) { try UpPlan.absolutePath("data", in: "/a,b") }
+        #expect(try LocalClusterLayout.absolutePath("./data/", in: "/a") == "/a/data")
+        #expect(try LocalClusterLayout.absolutePath("/b", in: "/a") == "/b")
+        #expect(throws: ToolFailure.self) { try LocalClusterLayout.absolutePath("data", in: "/a,b") }
     }
 }

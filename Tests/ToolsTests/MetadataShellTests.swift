@@ -49,7 +49,7 @@ struct MetadataShellTests {
         return MetadataTree(image)
     }
 
-    func session() throws -> ShellSession { ShellSession(try Self.tree()) }
+    func session() throws -> MetadataShellSession { MetadataShellSession(try Self.tree()) }
 
     @Test func `the metadata shell shows the metadata as directories and files`() throws {
         var it = try session()
@@ -92,10 +92,10 @@ struct MetadataShellTests {
         #expect(it.run("find /image/topics/byName/orders/1*").lines.count == 2)
         #expect(it.run("cat /image/*/nothing*").isFailure == true)
         for (name, pattern) in [("aab", "a*b"), ("ab", "*ab*"), ("abcabd", "*abd"), ("", "*")] {
-            #expect(MetadataTree.fits(name, pattern))
+            #expect(MetadataTree.matchesGlob(name, pattern))
         }
-        #expect(!MetadataTree.fits("abc", "a?"))
-        #expect(!MetadataTree.fits("abc", "*b"))
+        #expect(!MetadataTree.matchesGlob("abc", "a?"))
+        #expect(!MetadataTree.matchesGlob("abc", "*b"))
     }
 
     @Test(arguments: [
@@ -104,9 +104,9 @@ struct MetadataShellTests {
     ])
     func `an invalid shell command fails with a one-line error`(_ line: String) throws {
         var it = try session()
-        let answer = it.run(line)
-        #expect(answer.isFailure)
-        #expect(answer.lines.count == 1)
+        let result = it.run(line)
+        #expect(result.isFailure)
+        #expect(result.lines.count == 1)
     }
 
     @Test func `the metadata shell supports history, exit, help and man`() throws {
@@ -115,7 +115,7 @@ struct MetadataShellTests {
         _ = it.run("  ")
         #expect(it.run("history").lines == ["1  pwd", "2  history"])
         #expect(it.run("history 1").lines == ["3  history 1"])
-        #expect(it.run("exit").isOver == true)
+        #expect(it.run("exit").shouldExit == true)
         #expect(it.run("help").lines.count == 10)
         #expect(it.run("man ls").lines.first == "usage: ls [PATH...]")
     }
@@ -143,7 +143,7 @@ struct LineEditorTests {
     ) -> LineEditor.Event? {
         var last: LineEditor.Event?
         for byte in text.utf8 {
-            if let event = editor.take(byte, completing: { _ in completions }) { last = event }
+            if let event = editor.handleInput(byte, completing: { _ in completions }) { last = event }
         }
         return last
     }
@@ -192,7 +192,7 @@ struct LineEditorTests {
         var it = LineEditor()
         var random = PRNG(seed: 5)
         for _ in 0..<20_000 {
-            _ = it.take(UInt8(random.below(256)), completing: { [$0 + "ab"] })
+            _ = it.handleInput(UInt8(random.below(256)), completing: { [$0 + "ab"] })
             #expect(it.cursor <= it.text.count)
         }
         var long = LineEditor()

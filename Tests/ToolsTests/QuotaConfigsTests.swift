@@ -8,7 +8,7 @@ import Testing
 @Suite("Client quotas in the configs tool")
 struct QuotaConfigsTests {
     private func subject(_ words: String...) throws -> [String]? {
-        try QuotaConfigs.subject(Arguments(words, flags: Configs.flags)).map { subject in
+        try QuotaConfigs.subject(Arguments(words, flags: ConfigCommand.flags)).map { subject in
             subject.map { "\($0.row.plural) \($0.name ?? "*")" }
         }
     }
@@ -59,15 +59,15 @@ struct QuotaConfigsTests {
             (10_000_000, "1.0E7"), (-12_345_678, "-1.2345678E7"), (1e20, "1.0E20"),
             (0.001, "0.001"), (0.00025, "2.5E-4"), (1.5e-7, "1.5E-7"),
         ]
-        for (value, text) in cases { #expect(Format.java(value) == text) }
+        for (value, text) in cases { #expect(TextFormatting.java(value) == text) }
     }
 }
 
 @Suite("Record keys of producer-perf-test")
-struct PerfKeysTests {
+struct PerfKeyGeneratorTests {
     private func keys(_ words: String...) throws -> [String?] {
         let needed = ["--topic", "t", "--num-records", "1", "--throughput", "-1"]
-        var keys = try PerfKeys(Arguments(needed + words, flags: ProducerPerfTest.flags))
+        var keys = try PerfKeyGenerator(Arguments(needed + words, flags: ProducerPerfTest.flags))
         return (0..<5).map { keys.key(of: $0)?.utf8 }
     }
 

@@ -8,8 +8,8 @@ import Testing
 @Suite("The configs tool for SCRAM credentials")
 struct ScramConfigsTests {
     private func credentials(_ text: String) throws -> [String] {
-        let changes = try Configs.additions(text)
-        #expect(try ScramConfigs.areMeant(changes))
+        let changes = try ConfigCommand.parseAddedConfigs(text)
+        #expect(try ScramConfigs.areCredentialChanges(changes))
         return try ScramConfigs.credentials(changes, salt: { [1, 2, 3] }).map {
             switch $0 {
             case .set(let mechanism, let password, let salt, let iterations):
@@ -38,10 +38,10 @@ struct ScramConfigsTests {
     }
 
     @Test func `SCRAM credentials and quotas cannot be altered in the same command`() throws {
-        #expect(try !ScramConfigs.areMeant([.set("producer_byte_rate", "1")]))
-        #expect(try ScramConfigs.areMeant([.delete("SCRAM-SHA-512")]))
+        #expect(try !ScramConfigs.areCredentialChanges([.set("producer_byte_rate", "1")]))
+        #expect(try ScramConfigs.areCredentialChanges([.delete("SCRAM-SHA-512")]))
         #expect(throws: ToolFailure.self) {
-            try ScramConfigs.areMeant([.delete("SCRAM-SHA-512"), .delete("producer_byte_rate")])
+            try ScramConfigs.areCredentialChanges([.delete("SCRAM-SHA-512"), .delete("producer_byte_rate")])
         }
     }
 }

@@ -37,13 +37,13 @@ struct ShareToolTests {
             TopicPartition("letters", 0): ShareOffset(start: 8, leaderEpoch: 2, lag: 35),
         ]
         #expect(
-            ShareReport.offsets("mail", offsets, verbose: false) == [
+            ShareGroupReport.offsets("mail", offsets, verbose: false) == [
                 "GROUP           TOPIC           PARTITION  START-OFFSET  LAG",
                 "mail            letters         0          8             35",
                 "mail            letters         1          -             -",
             ])
         #expect(
-            ShareReport.offsets("mail", offsets, verbose: true) == [
+            ShareGroupReport.offsets("mail", offsets, verbose: true) == [
                 "GROUP           TOPIC           PARTITION  LEADER-EPOCH  START-OFFSET  LAG",
                 "mail            letters         0          2             8             35",
                 "mail            letters         1          -             -             -",
@@ -57,42 +57,42 @@ struct ShareToolTests {
             isUpgraded: nil)
         let group = Self.group("Stable", [member])
         #expect(
-            ShareReport.members(group, verbose: false) == [
+            ShareGroupReport.members(group, verbose: false) == [
                 "GROUP           CONSUMER-ID     HOST            CLIENT-ID       #PARTITIONS  "
                     + "ASSIGNMENT",
                 "mail            m-1             /127.0.0.1      c               2            t:0,1",
             ])
         #expect(
-            ShareReport.members(group, verbose: true)[1]
+            ShareGroupReport.members(group, verbose: true)[1]
                 == "mail            m-1             /127.0.0.1      c               2            "
                 + "3             t:0,1")
         #expect(
-            ShareReport.state(group, verbose: false) == [
+            ShareGroupReport.state(group, verbose: false) == [
                 "GROUP           COORDINATOR (ID)          STATE           #MEMBERS",
                 "mail            h:9092  (2)               Stable          1",
             ])
         #expect(
-            ShareReport.state(group, verbose: true) == [
+            ShareGroupReport.state(group, verbose: true) == [
                 "GROUP           COORDINATOR (ID)          STATE           GROUP-EPOCH  "
                     + "ASSIGNMENT-EPOCH  #MEMBERS",
                 "mail            h:9092  (2)               Stable          4            "
                     + "3                 1",
             ])
-        #expect(ShareReport.notice(of: group) == nil)
+        #expect(ShareGroupReport.notice(of: group) == nil)
         #expect(
-            ShareReport.notice(of: Self.group("Empty"))
+            ShareGroupReport.notice(of: Self.group("Empty"))
                 == "\nShare group 'mail' has no active members.")
     }
 
     @Test func `reset and deleted share group offsets are printed in Kafka's format`() {
         #expect(
-            ShareReport.reset("mail", [TopicPartition("letters", 0): 5]) == [
+            ShareGroupReport.reset("mail", [TopicPartition("letters", 0): 5]) == [
                 "GROUP           TOPIC           PARTITION  NEW-OFFSET",
                 "mail            letters         0          5",
             ])
         #expect(
-            ShareReport.deleted([
-                ("t1", nil), ("t2", .refused(.unknownTopicOrPartition, message: nil)),
+            ShareGroupReport.deleted([
+                ("t1", nil), ("t2", .rejected(.unknownTopicOrPartition, message: nil)),
             ])
                 == [
                     "TOPIC           STATUS",
@@ -102,10 +102,10 @@ struct ShareToolTests {
     }
 
     @Test func `the share consumer performance line reports the throughput`() {
-        let total = ShareRun.Count(records: 1_000, bytes: 2 << 20)
+        let total = ShareConsumerPerfRun.ConsumedTotals(records: 1_000, bytes: 2 << 20)
         let begin = Timestamp(1_767_225_600_000)
         #expect(
-            ShareRun.line(total, total, from: begin, to: Timestamp(1_767_225_602_000))
+            ShareConsumerPerfRun.line(total, total, from: begin, to: Timestamp(1_767_225_602_000))
                 == "2026-01-01 00:00:00:000, 2026-01-01 00:00:02:000, 2.0000, 1.0000, 500.0000, "
                 + "1000, 2000")
     }
@@ -118,21 +118,21 @@ struct ShareToolTests {
                 AcknowledgedRange(offsets: 3...4, type: .accept),
                 AcknowledgedRange(offsets: 5...5, type: .release),
             ], failure: nil)
-        let told = VerifiableShareRun.acknowledged(outcome, countsTypes: true)
+        let reported = VerifiableShareConsumerRun.acknowledged(outcome, countsTypes: true)
         #expect(
-            VerifiableEvent.line("offsets_acknowledged", at: Timestamp(1), told.members)
+            VerifiableEvent.line("offsets_acknowledged", at: Timestamp(1), reported.members)
                 == #"{"timestamp":1,"name":"offsets_acknowledged","count":3,"partitions":"#
                 + #"[{"topic":"letters","partition":0,"count":3,"offsets":[3,4,5]}],"success":true,"#
                 + #""ackTypeCounts":{"ACCEPT":2,"RELEASE":1}}"#)
         let failed = AcknowledgementOutcome(
-            partition: letters, ranges: [], failure: .refused(.invalidRecordState, message: "late"))
-        let members = VerifiableShareRun.acknowledged(failed, countsTypes: true).members
-        #expect(JSONPiece.object(members).rendered.hasSuffix(#""success":false,"error":"late"}"#))
+            partition: letters, ranges: [], failure: .rejected(.invalidRecordState, message: "late"))
+        let members = VerifiableShareConsumerRun.acknowledged(failed, countsTypes: true).members
+        #expect(JSONOutputValue.object(members).rendered.hasSuffix(#""success":false,"error":"late"}"#))
         let record = ConsumerRecord(
             partition: letters, offset: 7, timestamp: .none, timestampType: .createTime,
             leaderEpoch: .none, key: nil, value: nil, headers: [])
         #expect(
-            JSONPiece.object(VerifiableShareRun.consumed([record])).rendered
+            JSONOutputValue.object(VerifiableShareConsumerRun.consumed([record])).rendered
                 == #"{"count":1,"partitions":[{"topic":"letters","partition":0,"count":1,"offsets":[7]}]}"#
         )
     }
@@ -191,11 +191,11 @@ struct StreamsResetTests {
 
     @Test func `an offset reset file must list exactly the input partitions`() throws {
         let partitions = [TopicPartition("t", 0), TopicPartition("t", 1)]
-        let plan = try StreamsOffsets.plan("t,1,9\nt,0,5\n", for: partitions)
+        let plan = try StreamsOffsetResetter.plan("t,1,9\nt,0,5\n", for: partitions)
         #expect(plan.map(\.partition) == partitions)
         #expect(plan.map(\.offset) == [5, 9])
         for text in ["", "t,0,5", "t,0,5\nt,1,9\nu,0,1", "t,0"] {
-            #expect(throws: ToolFailure.self) { try StreamsOffsets.plan(text, for: partitions) }
+            #expect(throws: ToolFailure.self) { try StreamsOffsetResetter.plan(text, for: partitions) }
         }
     }
 }

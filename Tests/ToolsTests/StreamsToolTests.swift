@@ -43,12 +43,12 @@ struct StreamsToolTests {
         let group = Self.group([Self.member])
         let tasks = "ACTIVE: 0:[0,1]; 1:[2]; gone:[0]; STANDBY: 1:[0]; "
         #expect(
-            StreamsReport.members(group, verbose: false) == [
+            StreamsGroupReport.members(group, verbose: false) == [
                 "GROUP           MEMBER          PROCESS         CLIENT-ID       ASSIGNMENTS",
                 "counts          m-1             p               c               " + tasks,
             ])
         #expect(
-            StreamsReport.members(group, verbose: true) == [
+            StreamsGroupReport.members(group, verbose: true) == [
                 "GROUP           TARGET-ASSIGNMENT-EPOCH   TOPOLOGY-EPOCH MEMBER          "
                     + "MEMBER-PROTOCOL MEMBER-EPOCH    PROCESS         CLIENT-ID       ASSIGNMENTS",
                 "counts          3                         0              m-1             "
@@ -60,12 +60,12 @@ struct StreamsToolTests {
     @Test func `the streams group state is printed in Kafka's format`() {
         let group = Self.group([Self.member])
         #expect(
-            StreamsReport.state(group, verbose: false) == [
+            StreamsGroupReport.state(group, verbose: false) == [
                 "GROUP           COORDINATOR (ID)          STATE                     #MEMBERS",
                 "counts          h:9092 (2)                Stable                    1",
             ])
         #expect(
-            StreamsReport.state(group, verbose: true) == [
+            StreamsGroupReport.state(group, verbose: true) == [
                 "GROUP           COORDINATOR (ID)          STATE                     "
                     + "GROUP-EPOCH     TARGET-ASSIGNMENT-EPOCH   #MEMBERS",
                 "counts          h:9092 (2)                Stable                    "
@@ -75,23 +75,23 @@ struct StreamsToolTests {
 
     @Test func `streams group offsets and lag are printed in Kafka's format`() {
         let rows = [
-            StreamsReport.OffsetRow(
+            StreamsGroupReport.OffsetRow(
                 partition: TopicPartition("lines", 0),
                 committed: CommittedOffset(7, leaderEpoch: 2), start: 0, end: 10),
-            StreamsReport.OffsetRow(
+            StreamsGroupReport.OffsetRow(
                 partition: TopicPartition("lines", 1), committed: nil, start: 4, end: 10),
-            StreamsReport.OffsetRow(
+            StreamsGroupReport.OffsetRow(
                 partition: TopicPartition("lines", 2), committed: nil, start: nil, end: nil),
         ]
         #expect(
-            StreamsReport.offsets("counts", rows, verbose: false) == [
+            StreamsGroupReport.offsets("counts", rows, verbose: false) == [
                 "GROUP           TOPIC           PARTITION  OFFSET-LAG",
                 "counts          lines           0          3",
                 "counts          lines           1          6",
                 "counts          lines           2          -",
             ])
         #expect(
-            StreamsReport.offsets("counts", rows, verbose: true) == [
+            StreamsGroupReport.offsets("counts", rows, verbose: true) == [
                 "GROUP           TOPIC           PARTITION  CURRENT-OFFSET  LEADER-EPOCH    "
                     + "LOG-END-OFFSET  OFFSET-LAG     ",
                 "counts          lines           0          7               2               "
@@ -105,9 +105,9 @@ struct StreamsToolTests {
 }
 
 @Suite("Kafka script names")
-struct ScriptTests {
+struct KafkaScriptNameTests {
     /// All scripts in the `bin` directory of Apache Kafka 4.3.
-    static let kafkas = [
+    static let kafkaScripts = [
         "connect-distributed.sh", "connect-mirror-maker.sh", "connect-plugin-path.sh",
         "connect-standalone.sh", "kafka-acls.sh", "kafka-broker-api-versions.sh",
         "kafka-client-metrics.sh", "kafka-cluster.sh", "kafka-configs.sh",
@@ -126,19 +126,19 @@ struct ScriptTests {
     ]
 
     @Test func `every Kafka script name is installed and resolves to a tool`() {
-        #expect(Reference.names.sorted() == Self.kafkas)
-        for script in Self.kafkas where script != "kafka-run-class.sh" {
+        #expect(ReferenceCommand.names.sorted() == Self.kafkaScripts)
+        for script in Self.kafkaScripts where script != "kafka-run-class.sh" {
             let name = Tools.toolName(["/opt/kafka/bin/\(script)", "--version"])?.name
             #expect(name.map { script.contains($0) } ?? false, "\(script)")
         }
     }
 
     @Test func `a Java-only script prints how to run it from Kafka's image`() throws {
-        let program = try #require(JavaProgram.named("connect-standalone"))
+        let program = try #require(JavaOnlyProgram.named("connect-standalone"))
         #expect(
-            program.answer.hasSuffix(
+            program.errorMessage.hasSuffix(
                 " apache/kafka:\(Tools.kafkaVersion) /opt/kafka/bin/connect-standalone.sh "
                     + "/mnt/worker.properties /mnt/connector.properties"))
-        #expect(JavaProgram.named("topics") == nil)
+        #expect(JavaOnlyProgram.named("topics") == nil)
     }
 }

@@ -11,8 +11,8 @@ import Testing
 struct VerifiableTests {
     static let orders = TopicPartition("orders", 3)
 
-    func plan(_ words: String...) throws -> VerifiablePlan {
-        try VerifiablePlan(
+    func plan(_ words: String...) throws -> VerifiableProducerWorkload {
+        try VerifiableProducerWorkload(
             Arguments(["--topic", "orders"] + words, flags: VerifiableProducer.flags))
     }
 
@@ -35,7 +35,7 @@ struct VerifiableTests {
     }
 
     @Test func `the verifiable producer prints producer_send_error with the cause`() throws {
-        let error = ClientError.refused(.notEnoughReplicas, message: "too \"few\"")
+        let error = ClientError.rejected(.notEnoughReplicas, message: "too \"few\"")
         let (name, members) = VerifiableProducerRun.outcome(
             of: 7, .failure(error), try plan("--value-prefix", "9", "--repeating-keys", "5"))
         #expect(
@@ -48,7 +48,7 @@ struct VerifiableTests {
     @Test func `errors are reported with the Java client's exception class names`() {
         let errors = "org.apache.kafka.common.errors."
         #expect(
-            ClientError.refused(.invalidTopicException, message: nil).javaClass
+            ClientError.rejected(.invalidTopicException, message: nil).javaClass
                 == "class \(errors)InvalidTopicException")
         #expect(
             ClientError.recordTooLarge(size: 2, limit: 1).javaClass
@@ -87,7 +87,7 @@ struct VerifiableTests {
     ])
     func `the verifiable producer rejects out-of-range numeric options`(_ words: [String]) {
         #expect(throws: ToolFailure.self) {
-            try VerifiablePlan(
+            try VerifiableProducerWorkload(
                 Arguments(["--topic", "orders"] + words, flags: VerifiableProducer.flags))
         }
     }
@@ -95,8 +95,8 @@ struct VerifiableTests {
 
 @Suite("The end-to-end latency tool")
 struct EndToEndLatencyTests {
-    func load(_ words: String...) throws -> LatencyLoad {
-        try LatencyLoad(
+    func load(_ words: String...) throws -> LatencyWorkload {
+        try LatencyWorkload(
             Arguments(
                 ["--topic", "t", "--num-records", "5", "--record-size", "3"] + words,
                 flags: EndToEndLatency.flags))
@@ -121,12 +121,12 @@ struct EndToEndLatencyTests {
     @Test func `the latency tool fails unless it reads exactly the record that it sent`() throws {
         let sent = ProducerRecord(topic: "orders", value: SharedBytes(utf8: "7"))
         let found = VerifiableTests.record(VerifiableTests.orders, 3)
-        try LatencyLoad.check([found], against: sent)
+        try LatencyWorkload.check([found], against: sent)
         let others = [
             [], [found, found], [VerifiableTests.record(VerifiableTests.orders, 3, key: [1])],
         ]
         for read in others {
-            #expect(throws: ToolFailure.self) { try LatencyLoad.check(read, against: sent) }
+            #expect(throws: ToolFailure.self) { try LatencyWorkload.check(read, against: sent) }
         }
     }
 
@@ -135,7 +135,7 @@ struct EndToEndLatencyTests {
         latencies.add(1.5)
         latencies.add(2.5)
         #expect(
-            LatencyLoad.summary(latencies) == [
+            LatencyWorkload.summary(latencies) == [
                 "Avg latency: 2.0000 ms", "Percentiles: 50th = 1, 99th = 2, 99.9th = 2",
             ])
     }

@@ -17,7 +17,7 @@ struct CapturedRequestTests {
 
     private func captured() throws -> [Captured] {
         let text = try String(
-            contentsOfFile: Subjects.testDirectory + "/captured.txt", encoding: .utf8)
+            contentsOfFile: GeneratedMessageTypes.testDirectory + "/captured.txt", encoding: .utf8)
         return try text.split(separator: "\n").map { line in
             let parts = line.split(separator: "\t")
             return Captured(
@@ -27,7 +27,7 @@ struct CapturedRequestTests {
         }
     }
 
-    private func again<M: RequestMessage>(
+    private func reencode<M: RequestMessage>(
         _ type: M.Type, _ it: Captured
     ) throws -> SharedBytes {
         var reader = ByteReader(it.frame)
@@ -50,11 +50,11 @@ struct CapturedRequestTests {
                 MessageCatalogue.requests.first { $0.apiKey.rawValue == it.key })
             guard type.validVersions.contains(it.version) else {
                 #expect(throws: DecodeError.unsupportedVersion(Int(it.version))) {
-                    _ = try again(type, it)
+                    _ = try reencode(type, it)
                 }
                 continue
             }
-            let written = try again(type, it)
+            let written = try reencode(type, it)
             #expect(written == it.frame, "\(it.client) \(type.schemaName) v\(it.version)")
             keys.insert(it.key)
         }

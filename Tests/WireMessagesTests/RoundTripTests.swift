@@ -13,7 +13,7 @@ private func roundTrip<M: WireMessage>(_ message: M, _ version: Int16) throws ->
 
 private func recode<M: WireMessage>(
     _ type: M.Type, _ bytes: SharedBytes, _ version: Int16
-) throws -> (back: SharedBytes, left: Int, message: M) {
+) throws -> (back: SharedBytes, remaining: Int, message: M) {
     var reader = ByteReader(bytes)
     let message = try M(from: &reader, version: version)
     return (try message.encoded(version), reader.remaining, message)
@@ -22,7 +22,7 @@ private func recode<M: WireMessage>(
 @Suite("Message round trips")
 struct RoundTripTests {
     @Test func `a message with default values round-trips at every version`() throws {
-        for it in Subjects.cases {
+        for it in GeneratedMessageTypes.cases {
             let survives = try roundTrip(it.type.init(), it.version)
             #expect(survives, "\(it.name)")
         }
@@ -30,9 +30,9 @@ struct RoundTripTests {
 
     @Test func `a random message re-encodes to the same bytes at every version`() throws {
         var checked = 0
-        for it in Subjects.cases {
+        for it in GeneratedMessageTypes.cases {
             for seed in 0..<UInt64(12) {
-                let bytes = Subjects.random(it.schema, it.version, seed: seed)
+                let bytes = GeneratedMessageTypes.random(it.schema, it.version, seed: seed)
                 let (back, left, _) = try recode(it.type, bytes, it.version)
                 #expect(left == 0, "\(it.name) seed \(seed)")
                 #expect(back == bytes, "\(it.name) seed \(seed): \(bytes.hex) became \(back.hex)")
@@ -43,7 +43,7 @@ struct RoundTripTests {
     }
 
     @Test func `encoding and decoding reject an unsupported version`() {
-        for type in Subjects.types {
+        for type in GeneratedMessageTypes.types {
             for version in [type.validVersions.lowerBound - 1, type.validVersions.upperBound + 1] {
                 #expect(throws: EncodeError.unsupportedVersion(version)) {
                     _ = try type.init().encoded(version)
@@ -57,12 +57,12 @@ struct RoundTripTests {
     }
 
     @Test func `the independent codec's golden encodings round-trip for every message`() throws {
-        let path = Subjects.testDirectory + "/golden.txt"
+        let path = GeneratedMessageTypes.testDirectory + "/golden.txt"
         let golden = try String(contentsOfFile: path, encoding: .utf8)
         var checked: Set<String> = []
         for line in golden.split(separator: "\n") {
             let parts = line.split(separator: "\t")
-            let type = try #require(Subjects.types.first { $0.schemaName == parts[0] })
+            let type = try #require(GeneratedMessageTypes.types.first { $0.schemaName == parts[0] })
             let version = try #require(Int16(parts[1]))
             let bytes = try #require(parts.count == 3 ? SharedBytes(hex: parts[2]) : [])
             let (back, left, _) = try recode(type, bytes, version)
@@ -70,19 +70,19 @@ struct RoundTripTests {
             #expect(back.hex == bytes.hex)
             checked.insert("\(parts[0]) v\(version)")
         }
-        #expect(checked == Set(Subjects.cases.map(\.name)))
+        #expect(checked == Set(GeneratedMessageTypes.cases.map(\.name)))
     }
 
     /// Writes field values by name for `independent_codec.py check` if MARTLET_WIRE_DUMP names a file.
     @Test func `random messages are dumped for the independent codec when requested`() throws {
         guard let path = ProcessInfo.processInfo.environment["MARTLET_WIRE_DUMP"] else { return }
         var lines = ""
-        for it in Subjects.cases {
+        for it in GeneratedMessageTypes.cases {
             for seed in 100..<UInt64(106) {
-                let bytes = Subjects.random(it.schema, it.version, seed: seed)
+                let bytes = GeneratedMessageTypes.random(it.schema, it.version, seed: seed)
                 let (back, _, message) = try recode(it.type, bytes, it.version)
                 var json = JSONWriter()
-                MirrorDump.write(message, to: &json)
+                ReflectionJSONPrinter.write(message, to: &json)
                 lines += "\(it.type.schemaName)\t\(it.version)\t\(back.hex)\t\(json.text)\n"
             }
         }

@@ -104,7 +104,7 @@ struct FramingTests {
     {
         var reader = ByteReader([0x7f, 0, 0, 9, 0, 0, 0, 1, 0, 1, 0x61])
         let header = try RequestHeader(request: &reader)
-        #expect(header.apiKey.facts == nil)
+        #expect(header.apiKey.descriptor == nil)
         #expect(header.apiKey.description == "UNKNOWN(32512)")
         #expect(header.clientID == "a")
     }
@@ -113,27 +113,27 @@ struct FramingTests {
 @Suite("API key table")
 struct ApiKeyTests {
     @Test func `the API key table has each API's name, versions and listeners`() throws {
-        let facts = try #require(ApiKey.createTopics.facts)
+        let facts = try #require(ApiKey.createTopics.descriptor)
         #expect(facts.name == "CreateTopics")
         #expect(facts.versions == 2...7)
         #expect(facts.firstFlexibleVersion == 5)
         #expect(facts.isForwarded)
         #expect(facts.isOnBrokers)
         #expect(facts.isOnControllers)
-        #expect(ApiKey.vote.facts?.needsClusterAction == true)
-        #expect(ApiKey.vote.facts?.isOnBrokers == false)
-        #expect(ApiKey.initProducerId.facts?.versions == 0...6)
-        #expect(ApiKey.initProducerId.facts?.stableVersions == 0...5)
-        #expect(ApiKey(rawValue: 4).facts == nil)
-        #expect(ApiKey(rawValue: -1).facts == nil)
+        #expect(ApiKey.vote.descriptor?.needsClusterAction == true)
+        #expect(ApiKey.vote.descriptor?.isOnBrokers == false)
+        #expect(ApiKey.initProducerId.descriptor?.versions == 0...6)
+        #expect(ApiKey.initProducerId.descriptor?.stableVersions == 0...5)
+        #expect(ApiKey(rawValue: 4).descriptor == nil)
+        #expect(ApiKey(rawValue: -1).descriptor == nil)
     }
 
     @Test func `the API key table matches the generated request types`() {
         #expect(ApiKey.all.count == MessageCatalogue.requests.count)
         #expect(ApiKey.all.map(\.key) == ApiKey.all.map(\.key).sorted())
         for request in MessageCatalogue.requests {
-            #expect(request.apiKey.facts?.versions == request.validVersions)
-            #expect(request.apiKey.facts?.firstFlexibleVersion == request.firstFlexibleVersion)
+            #expect(request.apiKey.descriptor?.versions == request.validVersions)
+            #expect(request.apiKey.descriptor?.firstFlexibleVersion == request.firstFlexibleVersion)
             #expect(MessageCatalogue.request(request.apiKey) == request)
         }
     }

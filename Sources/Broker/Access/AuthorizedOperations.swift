@@ -7,30 +7,30 @@ enum AuthorizedOperations {
     static let cluster = bits(clusterOperations)
     static let group = bits(groupOperations)
 
-    private static let topicOperations: [AccessOperation] = [
+    private static let topicOperations: [AclOperation] = [
         .read, .write, .create, .delete, .alter, .describe, .describeConfigs, .alterConfigs,
     ]
-    private static let clusterOperations: [AccessOperation] = [
+    private static let clusterOperations: [AclOperation] = [
         .create, .alter, .describe, .clusterAction, .describeConfigs, .alterConfigs,
         .idempotentWrite,
     ]
-    private static let groupOperations: [AccessOperation] = [
+    private static let groupOperations: [AclOperation] = [
         .read, .delete, .describe, .describeConfigs, .alterConfigs,
     ]
 
-    static func topic(_ name: Identifier, _ access: Access) -> Int32 {
+    static func topic(_ name: Identifier, _ access: RequestAuthorizer) -> Int32 {
         bits(topicOperations.filter { access.isAllowed($0, .topic, name) })
     }
 
-    static func group(_ name: Identifier, _ access: Access) -> Int32 {
+    static func group(_ name: Identifier, _ access: RequestAuthorizer) -> Int32 {
         bits(groupOperations.filter { access.isAllowed($0, .group, name) })
     }
 
-    static func cluster(_ access: Access) -> Int32 {
+    static func cluster(_ access: RequestAuthorizer) -> Int32 {
         bits(clusterOperations.filter { access.isAllowed($0) })
     }
 
-    private static func bits(_ operations: [AccessOperation]) -> Int32 {
+    private static func bits(_ operations: [AclOperation]) -> Int32 {
         operations.reduce(0) { $0 | 1 << Int32($1.rawValue) }
     }
 }

@@ -9,15 +9,15 @@ struct Principal {
     let type: Identifier
     let name: Identifier
     /// True if the client authenticated with a delegation token.
-    let isByToken: Bool
+    let isTokenAuthenticated: Bool
 
-    init(_ text: Identifier, isByToken: Bool = false) {
-        self.isByToken = isByToken
+    init(_ text: Identifier, isTokenAuthenticated: Bool = false) {
+        self.isTokenAuthenticated = isTokenAuthenticated
         (type, name) = (text.principalType, text.principalName)
     }
 
     init(type: Identifier, name: Identifier) {
-        (self.type, self.name, isByToken) = (type, name, false)
+        (self.type, self.name, isTokenAuthenticated) = (type, name, false)
     }
 
     var text: Identifier { "\(type):\(name)" }
@@ -27,7 +27,7 @@ struct Principal {
         var reader = ByteReader(serialized)
         let version = try reader.int16()
         let data = try DefaultPrincipalData(from: &reader, version: version)
-        (type, name, isByToken) = (data.type, data.name, data.tokenAuthenticated)
+        (type, name, isTokenAuthenticated) = (data.type, data.name, data.tokenAuthenticated)
     }
 
     /// The form that `init(serialized:)` reads.
@@ -36,7 +36,7 @@ struct Principal {
     func serialized() throws(EncodeError) -> SharedBytes {
         var writer = ByteWriter()
         writer.int16(0)
-        try DefaultPrincipalData(type: type, name: name, tokenAuthenticated: isByToken)
+        try DefaultPrincipalData(type: type, name: name, tokenAuthenticated: isTokenAuthenticated)
             .encode(to: &writer, version: 0)
         return writer.finish()
     }

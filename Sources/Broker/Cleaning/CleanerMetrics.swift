@@ -8,7 +8,7 @@ struct CleanerMetrics {
     private let longest: Gauge
     private let uncleanable: [DirectoryID: Gauge]
     /// The highest dirty ratio and the longest compaction delay in each directory.
-    private var needs: [DirectoryID: (ratio: Double, delay: Duration)] = [:]
+    private var dirtinessByDirectory: [DirectoryID: (ratio: Double, delay: Duration)] = [:]
     private let recopied: Gauge
     private let slowest: Gauge
     private let runs: Histogram
@@ -16,30 +16,30 @@ struct CleanerMetrics {
     private let written: Counter
 
     init(registry: Metrics, directories: [LogDirectoryHandle]) {
-        dirtiest = registry.gauge(Catalogue.maxDirtyPercent)
-        longest = registry.gauge(Catalogue.maxCompactionDelay)
+        dirtiest = registry.gauge(MetricCatalog.maxDirtyPercent)
+        longest = registry.gauge(MetricCatalog.maxCompactionDelay)
         let cells = directories.map { directory in
-            (directory.id, registry.gauge(Catalogue.uncleanablePartitions, directory.path))
+            (directory.id, registry.gauge(MetricCatalog.uncleanablePartitions, directory.path))
         }
         uncleanable = Dictionary(cells) { first, _ in first }
-        recopied = registry.gauge(Catalogue.cleanerRecopyPercent)
-        slowest = registry.gauge(Catalogue.maxCleanTime)
-        runs = registry.histogram(Catalogue.cleanings)
-        read = registry.counter(Catalogue.cleanerBytes, "read")
-        written = registry.counter(Catalogue.cleanerBytes, "written")
+        recopied = registry.gauge(MetricCatalog.cleanerRecopyPercent)
+        slowest = registry.gauge(MetricCatalog.maxCleanTime)
+        runs = registry.histogram(MetricCatalog.cleanings)
+        read = registry.counter(MetricCatalog.cleanerBytes, "read")
+        written = registry.counter(MetricCatalog.cleanerBytes, "written")
     }
 
-    mutating func looked(
+    mutating func recordCheck(
         in directory: DirectoryID, dirtiest ratio: Double, longest delay: Duration,
         uncleanable count: Int
     ) {
-        needs[directory] = (ratio, delay)
-        dirtiest.set(Int64((needs.values.map(\.ratio).max() ?? 0) * 100))
-        longest.set((needs.values.map(\.delay).max() ?? .zero).inMilliseconds / 1000)
+        dirtinessByDirectory[directory] = (ratio, delay)
+        dirtiest.set(Int64((dirtinessByDirectory.values.map(\.ratio).max() ?? 0) * 100))
+        longest.set((dirtinessByDirectory.values.map(\.delay).max() ?? .zero).inMilliseconds / 1000)
         uncleanable[directory]?.set(Int64(count))
     }
 
-    func cleaned(_ outcome: CleaningOutcome, took: Duration, at now: Instant) {
+    func recordCompaction(_ outcome: CleanerStats, took: Duration, at now: Instant) {
         runs.record(took, at: now)
         slowest.set(took.inMilliseconds / 1000)
         read.add(Int64(outcome.bytesRead))

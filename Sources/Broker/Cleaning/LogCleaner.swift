@@ -12,25 +12,25 @@ internal import Telemetry
 /// compaction, it checks again after `log.cleaner.backoff.ms`.
 final class LogCleaner {
     /// One compaction in progress.
-    private final class Run {
+    private final class Compaction {
         let partition: Partition
         /// The directory of the log being compacted. The partition may move to another one in the meantime.
         let directory: LogDirectoryHandle
         private let log: PartitionLog
-        let job: CleaningJob
-        let need: Dirtiness
-        /// Bytes of the node's `CleaningMemory`.
+        let job: SegmentRewriteJob
+        let dirtiness: LogToClean
+        /// Bytes of the node's `CleanerMemoryPool`.
         let memory: Int
         let began: Instant
 
         init(
-            _ partition: Partition, _ job: CleaningJob, _ need: Dirtiness, memory: Int, now: Instant
+            _ partition: Partition, _ job: SegmentRewriteJob, _ dirtiness: LogToClean, memory: Int, now: Instant
         ) {
             self.partition = partition
             directory = partition.directory
             log = partition.log
             self.job = job
-            self.need = need
+            self.dirtiness = dirtiness
             self.memory = memory
             began = now
         }
@@ -44,7 +44,7 @@ final class LogCleaner {
 
     private unowned let shard: Shard
     private var metrics: CleanerMetrics
-    private var runs: [DirectoryID: Run] = [:]
+    private var runs: [DirectoryID: Compaction] = [:]
     /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired.
     private var uncleanable: [PartitionKey: DirectoryID] = [:]
 
@@ -56,125 +56,125 @@ final class LogCleaner {
 
     func start() {
         guard shard.node.configuration.settings.flag("log.cleaner.enable") else { return }
-        let pause = max(
+        let backoff = max(
             shard.brokerSettings.duration("log.cleaner.backoff.ms"), Self.backoffMin)
-        shard.loop.arm(at: shard.loop.now + pause) { [weak self] in
+        shard.loop.scheduleTimer(at: shard.loop.now + backoff) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
-            for directory in self.shard.storage.directories { self.look(in: directory) }
+            for directory in self.shard.storage.directories { self.cleanDirtiestLog(in: directory) }
             self.start()
         }
     }
 
     // MARK: Selecting a log
 
-    private func look(in directory: LogDirectoryHandle) {
+    private func cleanDirtiestLog(in directory: LogDirectoryHandle) {
         guard runs[directory.id] == nil, !shard.isClosed else { return }
         guard !directory.isOffline, !directory.isFull else { return }
         // Drop the entries of replicas that were deleted or moved.
         uncleanable = uncleanable.filter { shard.partitions[$0]?.directory.id == $1 }
-        var best: (partition: Partition, need: Dirtiness)?
+        var best: (partition: Partition, dirtiness: LogToClean)?
         var (dirtiest, longest) = (0.0, Duration.zero)
         for partition in shard.partitionsInOrder where partition.directory === directory {
-            guard let need = need(of: partition) else { continue }
-            dirtiest = max(dirtiest, need.ratio)
-            longest = max(longest, need.overdue)
-            guard let rules = partition.settings.cleaning, need.isDue(rules) else { continue }
-            if let known = best?.need, !Self.isMoreUrgent(need, than: known) { continue }
-            best = (partition, need)
+            guard let dirtiness = measureDirtiness(of: partition) else { continue }
+            dirtiest = max(dirtiest, dirtiness.ratio)
+            longest = max(longest, dirtiness.overdue)
+            guard let rules = partition.settings.cleaning, dirtiness.isDue(rules) else { continue }
+            if let known = best?.dirtiness, !Self.isMoreUrgent(dirtiness, than: known) { continue }
+            best = (partition, dirtiness)
         }
-        metrics.looked(
+        metrics.recordCheck(
             in: directory.id, dirtiest: dirtiest, longest: longest,
             uncleanable: uncleanable.values.count { $0 == directory.id })
-        if let best { begin(best.partition, best.need) }
+        if let best { begin(best.partition, best.dirtiness) }
     }
 
     /// Orders logs by how overdue their compaction is, then by dirty ratio.
-    private static func isMoreUrgent(_ a: Dirtiness, than b: Dirtiness) -> Bool {
+    private static func isMoreUrgent(_ a: LogToClean, than b: LogToClean) -> Bool {
         (a.overdue, a.ratio) > (b.overdue, b.ratio)
     }
 
-    private func need(of partition: Partition) -> Dirtiness? {
+    private func measureDirtiness(of partition: Partition) -> LogToClean? {
         guard let rules = partition.settings.cleaning, partition.role != .idle else { return nil }
         guard !partition.log.isCleaning, uncleanable[partition.key] == nil else { return nil }
         // Do not compact during a move. The copy could already contain a value whose tombstone would be dropped now.
         guard partition.future == nil else { return nil }
         do throws(LogError) {
             let log = partition.log
-            return try log.dirtiness(
+            return try log.logToClean(
                 rules,
                 lastStableOffset: log.lastStableOffset(highWatermark: partition.highWatermark),
                 now: shard.loop.wallTime)
         } catch {
-            failed(partition, error)
+            handleFailure(partition, error)
             return nil
         }
     }
 
-    private func begin(_ partition: Partition, _ need: Dirtiness) {
+    private func begin(_ partition: Partition, _ dirtiness: LogToClean) {
         guard let rules = partition.settings.cleaning else { return }
         let settings = shard.brokerSettings
         let entropy = shard.node.world.entropy
         let loadFactor = settings.number("log.cleaner.io.buffer.load.factor")
-        let share = shard.node.cleaningMemory.take(
-            need.mapBytes(loadFactor: loadFactor),
+        let share = shard.node.cleaningMemory.reserve(
+            dirtiness.mapBytes(loadFactor: loadFactor),
             of: settings.int("log.cleaner.dedupe.buffer.size"))
         // No memory is available. A later check selects the log again.
         guard let share else { return }
-        let means = CleaningMeans(
+        let resources = CleanerResources(
             mapBytes: share, loadFactor: loadFactor,
             secret: (entropy.next(), entropy.next()))
         do throws(LogError) {
             let job = try partition.log.beginCleaning(
-                need, rules, means, now: shard.loop.wallTime)
-            let run = Run(partition, job, need, memory: share, now: shard.loop.now)
+                dirtiness, rules, resources, now: shard.loop.wallTime)
+            let run = Compaction(partition, job, dirtiness, memory: share, now: shard.loop.now)
             runs[partition.directory.id] = run
             step(run)
         } catch {
-            shard.node.cleaningMemory.giveBack(share)
-            failed(partition, error)
+            shard.node.cleaningMemory.release(share)
+            handleFailure(partition, error)
         }
     }
 
     /// Allows a log to be compacted again after its corrupt segments were repaired.
-    func repaired(_ key: PartitionKey) { uncleanable[key] = nil }
+    func markRepaired(_ key: PartitionKey) { uncleanable[key] = nil }
 
     // MARK: Compacting
 
-    private func step(_ run: Run) {
+    private func step(_ run: Compaction) {
         let job = run.job
         let bound = LoopBound((self, run), on: shard.loop)
         run.directory.background.perform {
-            let outcome: Result<CleaningJob.Progress, LogError>
+            let outcome: Result<SegmentRewriteJob.Progress, LogError>
             do throws(LogError) {
                 outcome = .success(try job.step())
             } catch {
                 outcome = .failure(error)
             }
             let result = outcome
-            bound.post { cleaner, run in cleaner.stepped(run, result) }
+            bound.post { cleaner, run in cleaner.handleStepResult(run, result) }
         }
     }
 
-    private func stepped(_ run: Run, _ outcome: Result<CleaningJob.Progress, LogError>) {
+    private func handleStepResult(_ run: Compaction, _ outcome: Result<SegmentRewriteJob.Progress, LogError>) {
         guard !shard.isClosed else { return }
         switch outcome {
-        case .success(.more(let bytes)): goOn(run, after: bytes)
+        case .success(.inProgress(let bytes)): scheduleNextStep(run, after: bytes)
         case .success(.ready(let group, let bytes)):
-            guard adopt(group, run) else { return }
-            goOn(run, after: bytes)
+            guard swapIn(group, run) else { return }
+            scheduleNextStep(run, after: bytes)
         case .success(.done(let outcome)): finish(run, outcome)
-        case .success(.wants): preconditionFailure("compaction never fetches from replicas")
-        case .success(.closed): end(run)
+        case .success(.needsBatches): preconditionFailure("compaction never fetches from replicas")
+        case .success(.closed): abort(run)
         case .failure(let error):
             let isCurrent = run.isCurrent
-            end(run)
-            if isCurrent { failed(run.partition, error, at: run.job.reached) }
+            abort(run)
+            if isCurrent { handleFailure(run.partition, error, at: run.job.verifiedUpTo) }
         }
     }
 
-    private func goOn(_ run: Run, after bytes: Int) {
+    private func scheduleNextStep(_ run: Compaction, after bytes: Int) {
         guard !run.partition.isOffline, !run.directory.isOffline else {
-            end(run)
+            abort(run)
             return
         }
         let rate = shard.brokerSettings.number("log.cleaner.io.max.bytes.per.second")
@@ -183,63 +183,63 @@ final class LogCleaner {
             step(run)
             return
         }
-        shard.loop.arm(at: next) { [weak self] in
+        shard.loop.scheduleTimer(at: next) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
             self.step(run)
         }
     }
 
-    private func adopt(_ group: CleanedGroup, _ run: Run) -> Bool {
+    private func swapIn(_ group: CleanedSegment, _ run: Compaction) -> Bool {
         let partition = run.partition
         guard !partition.isOffline else {
-            end(run)
+            abort(run)
             return false
         }
         do throws(LogError) {
-            let removal = try partition.log.adopt(group, of: run.job, now: shard.loop.wallTime)
+            let removal = try partition.log.replaceSegments(group, of: run.job, now: shard.loop.wallTime)
             guard let removal else {
-                end(run)
+                abort(run)
                 return false
             }
             shard.remove(removal, of: partition)
             return true
         } catch {
-            end(run)
+            abort(run)
             partition.storageFailed(error)
             return false
         }
     }
 
-    private func finish(_ run: Run, _ outcome: CleaningOutcome) {
+    private func finish(_ run: Compaction, _ outcome: CleanerStats) {
         let partition = run.partition
         partition.log.cleaningEnded(run.job, outcome)
         runs[run.directory.id] = nil
-        shard.node.cleaningMemory.giveBack(run.memory)
+        shard.node.cleaningMemory.release(run.memory)
         let took = shard.loop.now - run.began
-        metrics.cleaned(outcome, took: took, at: shard.loop.now)
+        metrics.recordCompaction(outcome, took: took, at: shard.loop.now)
         shard.node.log.info(
             "logCompacted",
             [
-                "partition": partition.name, "from": run.need.firstDirty.rawValue,
+                "partition": partition.name, "from": run.dirtiness.firstDirty.rawValue,
                 "upTo": outcome.cleanedUpTo.rawValue, "keys": outcome.keys,
                 "bytesRead": outcome.bytesRead, "bytesWritten": outcome.bytesWritten,
                 "milliseconds": took.inMilliseconds,
             ])
-        shard.cluster?.run { $0.checkpointsWanted?() }
+        shard.controlPlane?.run { $0.requestCheckpoints?() }
         // Retention skips a log during compaction, so apply it now, before the next compaction can start.
         shard.removeOldSegments(of: partition)
-        look(in: run.directory)
+        cleanDirtiestLog(in: run.directory)
     }
 
     /// Aborts a compaction and deletes its output files.
-    private func end(_ run: Run) {
+    private func abort(_ run: Compaction) {
         do throws(LogError) {
             try run.partition.log.cleaningFailed(run.job)
         } catch {
             run.partition.storageFailed(error)
         }
         runs[run.directory.id] = nil
-        shard.node.cleaningMemory.giveBack(run.memory)
+        shard.node.cleaningMemory.release(run.memory)
         let (job, log) = (run.job, shard.node.log)
         let path = run.directory.path
         run.directory.background.perform {
@@ -252,8 +252,8 @@ final class LogCleaner {
         }
     }
 
-    /// - Parameter place: The offset up to which the log was read without error.
-    private func failed(_ partition: Partition, _ error: LogError, at place: Offset? = nil) {
+    /// - Parameter offset: The offset up to which the log was read without error.
+    private func handleFailure(_ partition: Partition, _ error: LogError, at offset: Offset? = nil) {
         switch error {
         case .closed: break
         case .file where error.isNoSpace:
@@ -265,8 +265,8 @@ final class LogCleaner {
             uncleanable[partition.key] = partition.directory.id
             shard.node.log.error(
                 "logCompactionFailed", ["partition": partition.name, "cause": error])
-            if let place, error.isDamage {
-                shard.damageRead(in: partition.key, place..<place.next)
+            if let offset, error.isCorruption {
+                shard.reportCorruption(in: partition.key, offset..<offset.next)
             }
         }
     }

@@ -14,23 +14,23 @@ internal import Telemetry
 /// leadership, all waiting requests fail with NOT_CONTROLLER. Their changes survive only if the next leader has them.
 final class ControllerDriver {
     /// The default and maximum time that a response waits for a commit.
-    static let patience = Duration.seconds(30)
+    static let commitTimeout = Duration.seconds(30)
     /// The most expired deadlines that the driver processes before it yields to other events on the loop.
     static let roundsMax = 100
     /// The backoff before the driver retries a deadline whose records could not be appended.
-    static let retryPause = Duration.milliseconds(50)
+    static let retryBackoff = Duration.milliseconds(50)
 
-    let loop: any Loop
+    let loop: any EventLoop
     /// Spreads the admin requests of clients over turns, so that they do not delay the quorum and heartbeats.
-    let turns: TurnScheduler
+    let turns: TimeSliceScheduler
     private let log: Log
     private let metrics: ControllerMetrics
     private let bootstrap: [MetadataRecord]
     /// The metadata log. Must be set before the first event.
-    weak var records: (any RecordLog)?
+    weak var records: (any MetadataLogWriter)?
     private var controller: Controller
     /// The error of the last operation whose records failed the controller's validation and were not appended.
-    private(set) var wrongDecision: ControllerError?
+    private(set) var lastValidationError: ControllerError?
     private var term: Term?
     /// True if the last append to the metadata log failed, typically because the disk is full.
     private var isUnwritable = false
@@ -39,18 +39,18 @@ final class ControllerDriver {
     /// Set if periodic no-op records are too rare to reveal that this controller was deposed. The quorum's own check
     /// cannot replace them, because its timeout backs off (decision 0077).
     var confirmsLeadershipOnDemand = false
-    private var parked = ParkedAnswers()
+    private var deferred = DeferredResponseQueue()
     private var deadlineTimer: (id: TimerID, at: Instant)?
-    private var parkedTimer: (id: TimerID, at: Instant)?
+    private var deferredTimer: (id: TimerID, at: Instant)?
 
     /// - Parameter bootstrap: The initial records of a new cluster's log, written when the storage was formatted.
     init(
-        _ settings: ControllerSettings, bootstrap: [MetadataRecord], loop: any Loop,
+        _ settings: ControllerSettings, bootstrap: [MetadataRecord], loop: any EventLoop,
         logging: Logging, metrics: Metrics, seed: UInt64
     ) {
         self.bootstrap = bootstrap
         self.loop = loop
-        turns = TurnScheduler(on: loop)
+        turns = TimeSliceScheduler(on: loop)
         log = logging.log("controller")
         self.metrics = ControllerMetrics(metrics, loop: loop)
         controller = Controller(settings, seed: seed)
@@ -77,7 +77,7 @@ extension ControllerDriver {
 
     /// Replays a committed batch and sends the responses that waited for it. `records` is empty for a control batch.
     func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
-        do throws(ReplayError) {
+        do throws(MetadataReplayError) {
             try controller.committed(records, endingAt: position)
         } catch {
             // Crash, because the controller's state would otherwise diverge from the log.
@@ -86,7 +86,7 @@ extension ControllerDriver {
             preconditionFailure("metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         metrics.committed(records, controller)
-        for answer in parked.committed(through: position.lastOffset) { answer(nil) }
+        for respond in deferred.removeCommitted(through: position.lastOffset) { respond(nil) }
     }
 
     /// Handles a change of the quorum's leader or term. An active controller resigns.
@@ -104,7 +104,7 @@ extension ControllerDriver {
     /// Activates the controller once this node leads the quorum and has replayed all records of earlier terms.
     ///
     /// - Parameter predecessor: How the previous leadership ended, if known.
-    func leadershipActive(in term: Term, after predecessor: LeaderEnd? = nil) {
+    func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit? = nil) {
         guard !controller.isActive else { return }
         self.term = term
         isUnwritable = false
@@ -117,13 +117,13 @@ extension ControllerDriver {
             resign(because: "the first records could not be written")
             return
         }
-        if let electedAt { controller.activationTook(loop.now - electedAt, now: loop.now) }
+        if let electedAt { controller.recordActivationLatency(loop.now - electedAt, now: loop.now) }
         electedAt = nil
         switch predecessor {
-        case .steppedDown(let instant): controller.predecessorResigned(at: instant)
+        case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader):
             log.info("predecessorLost", ["broker": leader.id.rawValue])
-            controller.predecessorLost(leader.id, since: leader.since, now: loop.now)
+            controller.previousControllerLost(leader.id, since: leader.since, now: loop.now)
         case nil: break
         }
         scheduleDeadline()
@@ -134,9 +134,9 @@ extension ControllerDriver {
         controller.resign()
         term = nil
         metrics.activityChanged(controller)
-        if let deadlineTimer { loop.disarm(deadlineTimer.id) }
+        if let deadlineTimer { loop.cancelTimer(deadlineTimer.id) }
         deadlineTimer = nil
-        for answer in parked.removeAll() { answer(Self.notController) }
+        for respond in deferred.removeAll() { respond(Self.notController) }
     }
 
     static let notController = ControllerError(
@@ -148,9 +148,9 @@ extension ControllerDriver {
     private func append(_ list: [MetadataRecord]) throws(ControllerError) {
         guard !list.isEmpty else { return }
         let versions = controller.image.recordVersions
-        let decision = try checked(controller.atomic(list.map(versions.told)))
+        let validated = try validate(controller.wrappedInTransactionIfNeeded(list.map(versions.strippingUnsupportedFields)))
         guard let term,
-            let last = records?.append(decision.records, versions: versions, in: term),
+            let last = records?.append(validated.records, versions: versions, in: term),
             controller.isActive, self.term == term
         else {
             isUnwritable = true
@@ -158,18 +158,18 @@ extension ControllerDriver {
         }
         isUnwritable = false
         controller.accept(
-            decision,
+            validated,
             endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
             now: loop.now)
     }
 
-    private func checked(_ list: [MetadataRecord]) throws(ControllerError) -> CheckedRecords {
+    private func validate(_ list: [MetadataRecord]) throws(ControllerError) -> ValidatedMetadataRecords {
         do throws(ControllerError) {
             return try controller.check(list)
         } catch {
             log.error("recordValidationFailed", ["records": list.count, "cause": error.message ?? ""])
-            metrics.decisionRefused()
-            wrongDecision = error
+            metrics.recordValidationError()
+            lastValidationError = error
             throw error
         }
     }
@@ -178,43 +178,43 @@ extension ControllerDriver {
 // MARK: - Requests
 
 extension ControllerDriver {
-    typealias Decision<Value: Sendable> =
+    typealias Operation<Value: Sendable> =
         (inout Controller, Instant) throws(ControllerError) -> ControllerResult<Value>
 
     /// Runs a controller operation and calls `completion` once its records are committed.
     ///
     /// - Parameters:
-    ///   - patience: How long to wait for the commit.
-    ///   - late: Builds the response after a timeout from the operation's response and the error. If nil, a timeout
+    ///   - commitTimeout: How long to wait for the commit.
+    ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a timeout
     ///     fails the whole request.
-    func decide<Value>(
-        patience: Duration = patience, late: ((Value, ControllerError) -> Value)? = nil,
-        _ decision: Decision<Value>,
+    func execute<Value>(
+        commitTimeout: Duration = commitTimeout, onTimeout: ((Value, ControllerError) -> Value)? = nil,
+        _ operation: Operation<Value>,
         completion: @escaping (Result<Value, ControllerError>) -> Void
     ) {
         guard controller.isActive else {
             completion(.failure(Self.notController))
             return
         }
-        guard !parked.isFull else {
+        guard !deferred.isFull else {
             completion(.failure(ControllerError(.requestTimedOut, "The controller is overloaded")))
             return
         }
         let began = loop.now
         metrics.operationBegan()
         do throws(ControllerError) {
-            let result = try decision(&controller, began)
+            let result = try operation(&controller, began)
             try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
             try append(result.records)
-            metrics.decided(result.records, controller)
+            metrics.recordAppend(result.records, controller)
             scheduleDeadline()
             let response = result.response
-            complete(after: patience) { error in
+            complete(after: commitTimeout) { error in
                 guard let error else { return completion(.success(response)) }
-                guard let late, error.code == .requestTimedOut else {
+                guard let onTimeout, error.code == .requestTimedOut else {
                     return completion(.failure(error))
                 }
-                completion(.success(late(response, error)))
+                completion(.success(onTimeout(response, error)))
             }
         } catch {
             completion(.failure(error))
@@ -223,29 +223,29 @@ extension ControllerDriver {
 
     /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit.
     func heartbeat(
-        _ beat: BrokerHeartbeat,
+        _ heartbeatRequest: BrokerHeartbeat,
         completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
     ) {
         let needsNoOp =
             confirmsLeadershipOnDemand && controller.lastPendingOffset == nil
-            && records?.isFollowed != true
+            && records?.hasMajorityContact != true
         var isComplete = false
         var isDelayed = false
-        decide { controller, now throws(ControllerError) in
-            let result = try controller.heartbeat(beat, now: now)
+        execute { controller, now throws(ControllerError) in
+            let result = try controller.heartbeat(heartbeatRequest, now: now)
             guard needsNoOp, result.records.isEmpty else { return result }
             return ControllerResult([.noOp(NoOpRecord())], result.response)
         } completion: { [weak self] outcome in
             isComplete = true
             if isDelayed, let self {
-                self.controller.delayedHeartbeatResponseSent(to: beat.broker, now: self.loop.now)
+                self.controller.delayedHeartbeatResponseSent(to: heartbeatRequest.broker, now: self.loop.now)
                 self.scheduleDeadline()
             }
             completion(outcome)
         }
         guard !isComplete else { return }
         isDelayed = true
-        controller.heartbeatResponseDelayed(to: beat.broker)
+        controller.heartbeatResponseDelayed(to: heartbeatRequest.broker)
     }
 
     /// The offset that the next appended record will get.
@@ -258,56 +258,56 @@ extension ControllerDriver {
 
     /// Upgrades `kraft.version` to `level` and calls `completion` once the change is committed.
     func raiseKRaftVersion(
-        to level: Int16, patience: Duration, completion: @escaping (ControllerError?) -> Void
+        to level: Int16, commitTimeout: Duration, completion: @escaping (ControllerError?) -> Void
     ) {
         guard controller.isActive, let records else { return completion(Self.notController) }
-        guard !parked.isFull else {
+        guard !deferred.isFull else {
             return completion(
                 ControllerError(.requestTimedOut, "The controller is overloaded"))
         }
         switch records.raiseKRaftVersion(to: level) {
         case .failure(let error): completion(error)
-        case .success(let offset): park(until: offset, patience: patience, completion)
+        case .success(let offset): deferResponse(until: offset, commitTimeout: commitTimeout, completion)
         }
     }
 
     private func complete(
-        after patience: Duration, _ answer: @escaping (ControllerError?) -> Void
+        after commitTimeout: Duration, _ respond: @escaping (ControllerError?) -> Void
     ) {
         guard let offset = controller.lastPendingOffset else {
             // A deposed controller normally finds out when its no-op record fails to commit. If it cannot write one, it
             // must reject heartbeats, or its responses would keep extending broker leases (decision 0010).
-            let mayBeDeposed = isUnwritable && records?.isFollowed != true
-            answer(mayBeDeposed ? Self.notController : nil)
+            let mayBeDeposed = isUnwritable && records?.hasMajorityContact != true
+            respond(mayBeDeposed ? Self.notController : nil)
             return
         }
-        park(until: offset, patience: patience, answer)
+        deferResponse(until: offset, commitTimeout: commitTimeout, respond)
     }
 
-    private func park(
-        until offset: Offset, patience: Duration, _ answer: @escaping (ControllerError?) -> Void
+    private func deferResponse(
+        until offset: Offset, commitTimeout: Duration, _ respond: @escaping (ControllerError?) -> Void
     ) {
-        let deadline = loop.now + min(patience, Self.patience)
-        parked.park(until: offset, deadline: deadline, answer)
+        let deadline = loop.now + min(commitTimeout, Self.commitTimeout)
+        deferred.add(until: offset, deadline: deadline, respond)
         scheduleExpiry(at: deadline)
     }
 
     private func scheduleExpiry(at deadline: Instant) {
-        if let parkedTimer {
-            guard deadline < parkedTimer.at else { return }
-            loop.disarm(parkedTimer.id)
+        if let deferredTimer {
+            guard deadline < deferredTimer.at else { return }
+            loop.cancelTimer(deferredTimer.id)
         }
-        let id = loop.arm(at: deadline) { [weak self] in self?.expire() }
-        parkedTimer = (id, deadline)
+        let id = loop.scheduleTimer(at: deadline) { [weak self] in self?.expire() }
+        deferredTimer = (id, deadline)
     }
 
     private func expire() {
-        parkedTimer = nil
-        for answer in parked.expired(at: loop.now) {
+        deferredTimer = nil
+        for respond in deferred.removeExpired(at: loop.now) {
             metrics.operationTimedOut()
-            answer(ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
+            respond(ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
         }
-        if let next = parked.nextDeadline { scheduleExpiry(at: next) }
+        if let next = deferred.nextDeadline { scheduleExpiry(at: next) }
     }
 }
 
@@ -331,13 +331,13 @@ extension ControllerDriver {
         guard let next = controller.nextDeadline else { return }
         if let deadlineTimer {
             guard next < deadlineTimer.at else { return }
-            loop.disarm(deadlineTimer.id)
+            loop.cancelTimer(deadlineTimer.id)
         }
         arm(at: next)
     }
 
     private func arm(at next: Instant) {
-        let id = loop.arm(at: next) { [weak self] in self?.deadlineReached() }
+        let id = loop.scheduleTimer(at: next) { [weak self] in self?.deadlineReached() }
         deadlineTimer = (id, next)
     }
 
@@ -350,17 +350,17 @@ extension ControllerDriver {
                 try append(result.records)
             } catch {
                 guard controller.isActive else { return }
-                arm(at: loop.now + Self.retryPause)
+                arm(at: loop.now + Self.retryBackoff)
                 return
             }
-            metrics.decided(result.records, controller)
+            metrics.recordAppend(result.records, controller)
             report(result.response)
         }
         scheduleDeadline()
     }
 
-    private func report(_ occasion: Controller.Occasion) {
-        switch occasion {
+    private func report(_ event: Controller.TimerTaskOutcome) {
+        switch event {
         case .nothing, .noOp: break
         case .fenced(let broker):
             metrics.heartbeatTimedOut()

@@ -10,7 +10,7 @@ final class ControllerMetrics {
     /// The minimum interval between recounts, each of which iterates over all partitions.
     static let countInterval = Duration.seconds(1)
 
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let isActive: Gauge
     private let activeBrokers: Gauge
     private let fencedBrokers: Gauge
@@ -30,37 +30,37 @@ final class ControllerMetrics {
     private let unclean: Counter
     private var image: MetadataImage?
 
-    init(_ registry: Metrics, loop: any Loop) {
+    init(_ registry: Metrics, loop: any EventLoop) {
         self.loop = loop
-        isActive = registry.gauge(Catalogue.activeControllerCount)
-        activeBrokers = registry.gauge(Catalogue.activeBrokers)
-        fencedBrokers = registry.gauge(Catalogue.fencedBrokers)
-        topics = registry.gauge(Catalogue.globalTopics)
-        partitions = registry.gauge(Catalogue.globalPartitions)
-        offline = registry.gauge(Catalogue.offlinePartitions)
-        imbalance = registry.gauge(Catalogue.preferredReplicaImbalance)
-        errors = registry.gauge(Catalogue.metadataErrors)
-        applied = registry.gauge(Catalogue.lastAppliedRecordOffset)
-        committed = registry.gauge(Catalogue.lastCommittedRecordOffset)
-        timestamp = registry.gauge(Catalogue.lastAppliedRecordTimestamp)
-        lag = registry.gauge(Catalogue.lastAppliedRecordLag)
-        timedOutHeartbeats = registry.gauge(Catalogue.timedOutHeartbeats)
-        newControllers = registry.gauge(Catalogue.newActiveControllers)
-        started = registry.gauge(Catalogue.controllerEventsStarted)
-        timedOut = registry.gauge(Catalogue.controllerEventsTimedOut)
-        unclean = registry.counter(Catalogue.uncleanElections)
+        isActive = registry.gauge(MetricCatalog.activeControllerCount)
+        activeBrokers = registry.gauge(MetricCatalog.activeBrokers)
+        fencedBrokers = registry.gauge(MetricCatalog.fencedBrokers)
+        topics = registry.gauge(MetricCatalog.globalTopics)
+        partitions = registry.gauge(MetricCatalog.globalPartitions)
+        offline = registry.gauge(MetricCatalog.offlinePartitions)
+        imbalance = registry.gauge(MetricCatalog.preferredReplicaImbalance)
+        errors = registry.gauge(MetricCatalog.metadataErrors)
+        applied = registry.gauge(MetricCatalog.lastAppliedRecordOffset)
+        committed = registry.gauge(MetricCatalog.lastCommittedRecordOffset)
+        timestamp = registry.gauge(MetricCatalog.lastAppliedRecordTimestamp)
+        lag = registry.gauge(MetricCatalog.lastAppliedRecordLag)
+        timedOutHeartbeats = registry.gauge(MetricCatalog.timedOutHeartbeats)
+        newControllers = registry.gauge(MetricCatalog.newActiveControllers)
+        started = registry.gauge(MetricCatalog.controllerEventsStarted)
+        timedOut = registry.gauge(MetricCatalog.controllerEventsTimedOut)
+        unclean = registry.counter(MetricCatalog.uncleanElections)
         errors.set(0)
     }
 
     func activityChanged(_ controller: Controller) { isActive.set(controller.isActive ? 1 : 0) }
     func leadershipChanged(to leader: BrokerID?) { if leader != nil { newControllers.add(1) } }
-    func decisionRefused() { errors.add(1) }
+    func recordValidationError() { errors.add(1) }
     func operationBegan() { started.add(1) }
     func operationTimedOut() { timedOut.add(1) }
     func heartbeatTimedOut() { timedOutHeartbeats.add(1) }
 
     /// Updates the metrics after the active controller has appended `records`.
-    func decided(_ records: [MetadataRecord], _ controller: Controller) {
+    func recordAppend(_ records: [MetadataRecord], _ controller: Controller) {
         for record in records {
             guard case .partitionChange(let change) = record else { continue }
             let isUnclean = change.leaderRecoveryState == LeaderRecoveryState.recovering.rawValue
@@ -81,7 +81,7 @@ final class ControllerMetrics {
         let isFirst = image == nil
         image = controller.committedImage
         guard isFirst else { return }
-        loop.arm(at: loop.now + Self.countInterval) { [weak self] in self?.count() }
+        loop.scheduleTimer(at: loop.now + Self.countInterval) { [weak self] in self?.count() }
     }
 
     private func count() {

@@ -15,22 +15,22 @@ enum MetadataWriteLimit {
     ///
     /// - Throws: RECORD_LIST_TOO_LARGE if the records exceed the limit, INVALID_REQUEST if one cannot be encoded.
     static func check(
-        _ records: [MetadataRecord], in versions: RecordVersions
+        _ records: [MetadataRecord], in versions: MetadataRecordVersions
     ) throws(ControllerError) {
         var bytes = 0
         for record in records {
             if case .partitionChange = record { continue }
             do throws(EncodeError) {
-                bytes += try versions.told(record).framed(version: versions.version(of: record))
+                bytes += try versions.strippingUnsupportedFields(record).framed(version: versions.version(of: record))
                     .count
             } catch {
                 throw ControllerError(
                     .invalidRequest, "The change cannot be stored in the metadata log: \(error).")
             }
-            guard bytes <= MetadataBatches.batchBytesMax else {
+            guard bytes <= MetadataBatchCodec.batchBytesMax else {
                 throw ControllerError(
                     .recordListTooLarge,
-                    "The change needs more than \(MetadataBatches.batchBytesMax) bytes of metadata "
+                    "The change needs more than \(MetadataBatchCodec.batchBytesMax) bytes of metadata "
                         + "records. Split it into smaller requests.")
             }
         }

@@ -21,7 +21,7 @@ struct SnapshotRetention {
     /// - Parameters:
     ///   - snapshots: The snapshots on disk, oldest first.
     ///   - logBytes: Returns the size of the retained metadata log if the snapshot at the given index were the oldest.
-    func removable(
+    func removableCount(
         of snapshots: [Snapshot], now: Timestamp, logBytes: (Int) -> Int64
     ) -> Int {
         guard snapshots.count > 1 else { return 0 }

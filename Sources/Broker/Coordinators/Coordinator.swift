@@ -5,8 +5,8 @@ internal import Ports
 protocol Coordinator: AnyObject, SendableMetatype {
     var shard: Shard { get }
     /// The error that requests currently receive, or nil if the coordinator serves them.
-    var refusal: ErrorCode? { get }
-    /// Calls `body` with `refusal` once the log is loaded, or earlier if loading takes too long.
+    var rejection: ErrorCode? { get }
+    /// Calls `body` with `rejection` once the log is loaded, or earlier if loading takes too long.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void)
     /// Loads the partition's log and then starts to serve requests.
     func load()
@@ -28,11 +28,11 @@ extension Coordinator {
 extension Coordinator {
     /// True if no other broker can have become the coordinator. The lease alone is not enough, because a replaced
     /// broker later obtains a new lease.
-    var isTrusted: Bool { refusal == nil && shard.node.lease.isHeld(at: shard.loop.now) }
+    var hasValidLease: Bool { rejection == nil && shard.node.lease.isHeld(at: shard.loop.now) }
 
-    /// Calls `body` once `isTrusted` is true, or with NOT_COORDINATOR if it does not become true.
-    func whenTrusted(_ body: @escaping (ErrorCode) -> Void) {
-        shard.whenLeased(unless: { [weak self] in self.map { $0.refusal != nil } ?? true }) {
+    /// Calls `body` once `hasValidLease` is true, or with NOT_COORDINATOR if it does not become true.
+    func whenLeaseIsValid(_ body: @escaping (ErrorCode) -> Void) {
+        shard.whenLeased(unless: { [weak self] in self.map { $0.rejection != nil } ?? true }) {
             body($0 ? .none : .notCoordinator)
         }
     }

@@ -20,7 +20,7 @@ final class CoordinatorLog {
         case batch(RecordBatchError)
         case record(Offset, DecodeError)
         /// Leadership was lost during the load.
-        case overtaken
+        case leadershipLost
     }
 
     /// The largest batch, whatever `max.message.bytes` allows. A small request can expand to gigabytes of records.
@@ -35,13 +35,13 @@ final class CoordinatorLog {
         self.epoch = epoch
     }
 
-    private var loop: any Loop { partition.shard.loop }
+    private var loop: any EventLoop { partition.shard.loop }
 
     /// True while the partition is online and this broker leads it in `epoch`.
     var isCurrent: Bool { !partition.isOffline && partition.leader?.leaderEpoch == epoch }
 
     /// Runs slow work on a background thread. Returns false if the work queue is full.
-    func inBackground(_ body: @escaping @Sendable () -> Void) -> Bool {
+    func runInBackground(_ body: @escaping @Sendable () -> Void) -> Bool {
         let node = partition.shard.node
         return node.coordinatorWork.perform(
             for: partition.key.partition, node.world.fileSystem, in: partition.directory.path,
@@ -53,7 +53,7 @@ final class CoordinatorLog {
     // MARK: Loading
 
     /// The size and the end offset of the loaded log.
-    struct Loaded {
+    struct LoadSummary {
         let bytes: Int
         let end: Offset
     }
@@ -69,7 +69,7 @@ final class CoordinatorLog {
     /// Reads the log up to its current end, one chunk per loop iteration. The records may not be committed yet.
     func load(
         each: @escaping (Entry) throws(DecodeError) -> Void,
-        done: @escaping (Result<Loaded, LoadError>) -> Void
+        done: @escaping (Result<LoadSummary, LoadError>) -> Void
     ) {
         step(
             from: partition.log.logStartOffset, to: partition.log.logEndOffset, bytes: 0, each,
@@ -79,16 +79,16 @@ final class CoordinatorLog {
     private func step(
         from: Offset, to end: Offset, bytes: Int,
         _ each: @escaping (Entry) throws(DecodeError) -> Void,
-        _ done: @escaping (Result<Loaded, LoadError>) -> Void
+        _ done: @escaping (Result<LoadSummary, LoadError>) -> Void
     ) {
         guard isCurrent else {
-            done(.failure(.overtaken))
+            done(.failure(.leadershipLost))
             return
         }
         do throws(LoadError) {
             let (next, count) = try read(from: from, to: end, each)
             guard let next, next < end else {
-                done(.success(Loaded(bytes: bytes + count, end: end)))
+                done(.success(LoadSummary(bytes: bytes + count, end: end)))
                 return
             }
             let again = LoopBound((self, each, done), on: loop)
@@ -128,12 +128,12 @@ final class CoordinatorLog {
         _ batch: RecordBatchView, from: Offset, _ each: (Entry) throws(DecodeError) -> Void
     ) throws(LoadError) {
         let producer = batch.header.isTransactional ? batch.header.producerID : nil
-        func tell(_ entry: Entry, at offset: Offset) throws(LoadError) {
+        func deliver(_ entry: Entry, at offset: Offset) throws(LoadError) {
             do throws(DecodeError) { try each(entry) } catch { throw .record(offset, error) }
         }
         guard !batch.header.isControl else {
             if let producer, let marker = try Self.marker(in: batch) {
-                try tell(.end(producer, isCommit: marker.isCommit), at: batch.header.baseOffset)
+                try deliver(.end(producer, isCommit: marker.isCommit), at: batch.header.baseOffset)
             }
             return
         }
@@ -141,7 +141,7 @@ final class CoordinatorLog {
         do { cursor = try batch.records() } catch { throw .batch(error) }
         while let record = try Self.next(&cursor) {
             guard record.offset >= from else { continue }
-            try tell(.record(record, in: producer), at: record.offset)
+            try deliver(.record(record, in: producer), at: record.offset)
         }
     }
 
@@ -170,7 +170,7 @@ final class CoordinatorLog {
     ///
     /// Encoding stops as soon as the batch exceeds the size limit. After any failure the log is unchanged.
     func append<Change>(
-        _ records: [Change], by producer: OffsetProducer?,
+        _ records: [Change], by producer: TransactionalOffsetProducer?,
         encode: (Change) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?)
     ) -> Result<Offset, CoordinatorError> {
         precondition(!records.isEmpty, "a write must contain records")
@@ -205,12 +205,12 @@ final class CoordinatorLog {
         } catch {
             preconditionFailure("an uncompressed batch cannot fail to compress")
         }
-        let part = ProducePart(
-            index: 0, key: partition.key, records: batch, isCoordinators: true)
+        let part = PartitionProduceRequest(
+            index: 0, key: partition.key, records: batch, isFromCoordinator: true)
         switch partition.append(part, acknowledgement: .all, version: 13) {
         case .appended(_, let required): return .success(required)
-        case .refused(let outcome): return .failure(CoordinatorError(ofAppend: outcome.error))
-        case .isLarge: return .failure(CoordinatorError(ofAppend: .messageTooLarge))
+        case .rejected(let outcome): return .failure(CoordinatorError(ofAppend: outcome.error))
+        case .needsBackgroundValidation: return .failure(CoordinatorError(ofAppend: .messageTooLarge))
         }
     }
 }
@@ -241,7 +241,7 @@ extension CoordinatorLog.LoadError: CustomStringConvertible {
         case .batch(let error): error.description
         case .record(let offset, let error):
             "the record at offset \(offset.rawValue) cannot be decoded: \(error)"
-        case .overtaken: "this broker is no longer the leader"
+        case .leadershipLost: "this broker is no longer the leader"
         }
     }
 }

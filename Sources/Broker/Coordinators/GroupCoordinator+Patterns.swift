@@ -8,35 +8,35 @@ internal import Telemetry
 
 /// Regular expression subscriptions, which are compiled and matched on a background thread.
 extension GroupCoordinator {
-    /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `refused` instead if the
+    /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `onRejection` instead if the
     /// coordinator has been unloaded in the meantime or the background queue is full.
     func check(
         _ pattern: Identifier, in group: Identifier,
-        refused: @escaping @Sendable (ErrorCode) -> Void,
+        onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator, PatternError?) -> Void
     ) {
-        guard !mind.knows(pattern, in: group) else {
+        guard !stateMachine.hasResolved(pattern, in: group) else {
             body(self, nil)
             return
         }
         let image = shard.image
         let home = LoopBound(self, on: shard.loop)
         let loop = shard.loop
-        let isTaken = log.inBackground {
-            let fault = Self.fault(of: pattern, image)
+        let isQueued = log.runInBackground {
+            let patternError = Self.validationError(of: pattern, image)
             loop.post {
                 let coordinator = home.take()
-                if let refusal = coordinator.refusal {
-                    refused(refusal)
+                if let rejection = coordinator.rejection {
+                    onRejection(rejection)
                 } else {
-                    body(coordinator, fault)
+                    body(coordinator, patternError)
                 }
             }
         }
-        if !isTaken { refused(.coordinatorNotAvailable) }
+        if !isQueued { onRejection(.coordinatorNotAvailable) }
     }
 
-    private static func fault(of pattern: Identifier, _ image: MetadataImage) -> PatternError? {
+    private static func validationError(of pattern: Identifier, _ image: MetadataImage) -> PatternError? {
         do throws(PatternError) {
             _ = try TopicPattern.compile(pattern.text).matching(names(in: image))
             return nil
@@ -46,7 +46,7 @@ extension GroupCoordinator {
     }
 
     /// The backoff before matching is retried when the background queue is full.
-    static let retryAfter = Duration.seconds(1)
+    static let retryBackoff = Duration.seconds(1)
 
     /// Matches the group's patterns against all topic names.
     func resolve(_ group: Identifier) {
@@ -55,13 +55,13 @@ extension GroupCoordinator {
     }
 
     /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
-    func heard(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
-        guard isSubscribing || subscribers.isLacking(group) else { return }
-        if subscribers.note(principal, in: group) { resolve(group) }
+    func recordHeartbeat(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
+        guard isSubscribing || subscribers.isAwaitingPrincipal(group) else { return }
+        if subscribers.record(principal, in: group) { resolve(group) }
     }
 
     private func match(_ group: Identifier) {
-        let patterns = mind.patterns(of: group)
+        let patterns = stateMachine.patterns(of: group)
         let image = shard.image
         let authorizer = shard.authorizer
         // After a failover the principal is unknown until a member sends a heartbeat.
@@ -69,7 +69,7 @@ extension GroupCoordinator {
         guard let subscriber = subscribers.subscriber(of: group, needed: isNeeded) else { return }
         let home = LoopBound(self, on: shard.loop)
         let loop = shard.loop
-        let isTaken = log.inBackground {
+        let isQueued = log.runInBackground {
             let names = Self.names(in: image)
             var found: [(pattern: Identifier, topics: [Identifier])] = []
             var failures: [(pattern: Identifier, error: PatternError)] = []
@@ -77,22 +77,22 @@ extension GroupCoordinator {
                 do throws(PatternError) {
                     let matching = try TopicPattern.compile(pattern.text).matching(names).map(
                         Identifier.init)
-                    let shown = matching.filter {
-                        authorizer.shows($0, to: subscriber, from: hosts)
+                    let authorized = matching.filter {
+                        authorizer.allowsDescribe($0, to: subscriber, from: hosts)
                     }
-                    found.append((pattern, shown))
+                    found.append((pattern, authorized))
                 } catch {
                     failures.append((pattern, error))
                 }
             }
             let done = (found, failures)
-            loop.post { home.take().matched(group, done.0, done.1, image) }
+            loop.post { home.take().handleMatches(group, done.0, done.1, image) }
         }
-        guard !isTaken else { return }
-        shard.loop.arm(at: shard.loop.now + Self.retryAfter) { [weak self] in self?.match(group) }
+        guard !isQueued else { return }
+        shard.loop.scheduleTimer(at: shard.loop.now + Self.retryBackoff) { [weak self] in self?.match(group) }
     }
 
-    private func matched(
+    private func handleMatches(
         _ group: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])],
         _ failures: [(pattern: Identifier, error: PatternError)], _ image: MetadataImage
     ) {
@@ -101,8 +101,8 @@ extension GroupCoordinator {
                 "patternMatchingFailed",
                 ["group": group, "pattern": failure.pattern, "cause": "\(failure.error)"])
         }
-        handle { mind, now, time in
-            mind.resolved(
+        handle { stateMachine, now, time in
+            stateMachine.resolved(
                 group, found, version: image.position.lastOffset.rawValue, now: now, time: time)
         }
     }
@@ -119,7 +119,7 @@ extension GroupCoordinator {
 
 extension Optional<Authorizer> {
     /// Returns true if `principal`, the latest subscriber, may describe `topic` from the host of every member.
-    fileprivate func shows(
+    fileprivate func allowsDescribe(
         _ topic: Identifier, to principal: Identifier, from hosts: Set<Identifier>
     ) -> Bool {
         guard let self else { return true }
@@ -138,22 +138,22 @@ struct PatternSubscribers {
 
     private var principals: [Identifier: Identifier] = [:]
     /// The groups whose pattern matching waits for a member's heartbeat to supply a principal.
-    private var lacking: Set<Identifier> = []
+    private var awaitingPrincipal: Set<Identifier> = []
 
-    func isLacking(_ group: Identifier) -> Bool { !lacking.isEmpty && lacking.contains(group) }
+    func isAwaitingPrincipal(_ group: Identifier) -> Bool { !awaitingPrincipal.isEmpty && awaitingPrincipal.contains(group) }
 
     /// Stores the group's principal. Returns true if pattern matching was waiting for it.
-    mutating func note(_ principal: Identifier, in group: Identifier) -> Bool {
+    mutating func record(_ principal: Identifier, in group: Identifier) -> Bool {
         if principals.count >= Self.countMax { principals.removeAll() }
         principals[group] = principal
-        return lacking.remove(group) != nil
+        return awaitingPrincipal.remove(group) != nil
     }
 
     /// Returns the group's principal. If it is needed but unknown, marks the group as waiting and returns nil.
     mutating func subscriber(of group: Identifier, needed isNeeded: Bool) -> Identifier? {
-        guard isNeeded else { return AccessRule.anonymous }
+        guard isNeeded else { return AclBinding.anonymous }
         if let known = principals[group] { return known }
-        lacking.insert(group)
+        awaitingPrincipal.insert(group)
         return nil
     }
 }

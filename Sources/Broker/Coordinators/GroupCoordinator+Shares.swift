@@ -6,7 +6,7 @@ internal import WireMessages
 /// Requests from the group coordinator to share coordinators, sent through the persister.
 extension GroupCoordinator {
     /// Initializes or deletes share partition state, and reports the result to the group state machine.
-    func changeStates(_ task: ShareStateTask) {
+    func changeShareState(_ task: ShareStateTask) {
         switch task.change {
         case .initialize(let epoch, let offsets):
             let partitions = task.partitions.keys
@@ -21,10 +21,10 @@ extension GroupCoordinator {
     }
 
     private func send(_ request: some ShareStateRequest, _ task: ShareStateTask) {
-        shard.sharePersister.send(request) { [weak self] in self?.statesChanged(task, $0) }
+        shard.sharePersister.send(request) { [weak self] in self?.handleShareStateResponse(task, $0) }
     }
 
-    private func statesChanged(_ task: ShareStateTask, _ response: some ShareStateResponse) {
+    private func handleShareStateResponse(_ task: ShareStateTask, _ response: some ShareStateResponse) {
         var failures: [PartitionKey: ErrorCode] = [:]
         for topic in response.results {
             for partition in topic.partitions where partition.errorCode != .none {
@@ -38,6 +38,6 @@ extension GroupCoordinator {
                 ["group": task.group, "partition": "\(key)", "cause": error.name])
         }
         let failed = failures
-        handle { mind, now, time in mind.statesChanged(task, failed, now: now, time: time) }
+        handle { stateMachine, now, time in stateMachine.shareStateChanged(task, failed, now: now, time: time) }
     }
 }

@@ -4,25 +4,25 @@ internal import Ports
 
 /// Target assignments of large consumer groups, which are computed on a background thread.
 extension GroupCoordinator {
-    func makeTarget(_ group: Identifier) {
+    func scheduleTargetAssignment(_ group: Identifier) {
         // Defer to the end of the loop iteration, because the records that the assignment is based on may follow this
         // effect.
-        shard.loop.atEndOfTurn { [weak self] in self?.beginTarget(group) }
+        shard.loop.atEndOfTurn { [weak self] in self?.computeTargetAssignment(group) }
     }
 
-    private func beginTarget(_ group: Identifier) {
-        guard let task = takeTarget(of: group) else { return }
+    private func computeTargetAssignment(_ group: Identifier) {
+        guard let task = takeAssignmentTask(of: group) else { return }
         let home = LoopBound(self, on: shard.loop)
         let loop = shard.loop
-        let isTaken = log.inBackground {
+        let isQueued = log.runInBackground {
             let target = task.run()
-            loop.post { home.take().targetMade(target) }
+            loop.post { home.take().applyTargetAssignment(target) }
         }
-        if !isTaken { targetRefused(task) }
+        if !isQueued { handleRejectedAssignmentTask(task) }
     }
 
-    private func targetMade(_ target: GroupTarget) {
-        shard.groupMetrics.madeTarget()
-        handle { mind, now, time in mind.targetMade(target, now: now, time: time) }
+    private func applyTargetAssignment(_ target: ComputedTargetAssignment) {
+        shard.groupMetrics.recordTargetAssignment()
+        handle { stateMachine, now, time in stateMachine.targetComputed(target, now: now, time: time) }
     }
 }

@@ -10,86 +10,86 @@ internal import Records
 internal import Telemetry
 internal import Wire
 
-/// The group coordinator for one partition of `__consumer_offsets` during one leader epoch. It drives the `GroupShard`
+/// The group coordinator for one partition of `__consumer_offsets` during one leader epoch. It drives the `GroupCoordinatorShard`
 /// state machine and executes its effects. Confined to the partition's loop.
 final class GroupCoordinator: Coordinator {
     let key: PartitionKey
     unowned let shard: Shard
-    private let desk: CoordinatorDesk<GroupReply>
-    private(set) var mind: GroupShard
-    let streamsTopics: StreamsTopicMaker
+    private let runtime: CoordinatorRuntime<GroupReply>
+    private(set) var stateMachine: GroupCoordinatorShard
+    let streamsTopics: StreamsTopicCreator
     var subscribers = PatternSubscribers()
 
     init(_ partition: Partition, epoch: LeaderEpoch, shard: Shard) {
         self.shard = shard
         key = partition.key
-        streamsTopics = StreamsTopicMaker(shard: shard)
-        desk = CoordinatorDesk(
+        streamsTopics = StreamsTopicCreator(shard: shard)
+        runtime = CoordinatorRuntime(
             partition, epoch: epoch,
-            patience: shard.brokerSettings.duration("offsets.commit.timeout.ms")
+            writeTimeout: shard.brokerSettings.duration("offsets.commit.timeout.ms")
         ) { .error($0) }
-        mind = GroupShard(
+        stateMachine = GroupCoordinatorShard(
             settings: GroupSettings(shard.brokerSettings), seed: shard.node.world.entropy.next())
     }
 
-    var log: CoordinatorLog { desk.log }
+    var log: CoordinatorLog { runtime.log }
     var epoch: LeaderEpoch { log.epoch }
-    var refusal: ErrorCode? { desk.refusal }
-    func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { desk.whenLoaded(body) }
+    var rejection: ErrorCode? { runtime.rejection }
+    func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { runtime.whenLoaded(body) }
 
-    var isLoading: Bool { desk.isLoading }
+    var isLoading: Bool { runtime.isLoading }
 
     // MARK: Lifecycle
 
     /// Loads the partition's log and then starts to serve requests.
     func load() {
-        desk.load { [weak self] (entry) throws(DecodeError) in
+        runtime.load { [weak self] (entry) throws(DecodeError) in
             switch entry {
             case .record(let record, let transaction):
                 guard let key = record.key,
                     let read = try GroupRecord(key: key, value: record.value)
                 else { return }
-                self?.mind.load(read, in: transaction)
+                self?.stateMachine.load(read, in: transaction)
             case .end(let producer, let isCommit):
-                self?.mind.transactionEnded(producer, isCommit: isCommit)
+                self?.stateMachine.transactionEnded(producer, isCommit: isCommit)
             }
         } failed: { [shard, key] error in
             shard.node.log.error(
                 "groupLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
-            self?.serve(bytes, took)
+            self?.activate(bytes, took)
         }
     }
 
-    private func serve(_ bytes: Int, _ took: Duration) {
+    private func activate(_ bytes: Int, _ took: Duration) {
         shard.groupMetrics.loaded(took: took)
-        let census = mind.census
+        let counts = stateMachine.groupCounts
         shard.node.log.info(
             "groupsLoaded",
             [
                 "partition": key.partition, "epoch": epoch.rawValue,
-                "groups": census.groupCount, "offsets": census.offsets, "bytes": bytes,
+                "groups": counts.groupCount, "offsets": counts.offsets, "bytes": bytes,
                 "took": took,
             ])
-        mind.image = shard.image
-        perform(mind.loaded(now: shard.loop.now, time: shard.loop.wallTime))
+        stateMachine.image = shard.image
+        perform(stateMachine.loaded(now: shard.loop.now, time: shard.loop.wallTime))
         metadataChanged(shard.image, topics: nil)
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
-    func close() { desk.close() }
+    func close() { runtime.close() }
 
     /// Applies changed broker configs.
-    func settingsChanged(_ settings: GroupSettings) { mind.settings = settings }
+    func settingsChanged(_ settings: GroupSettings) { stateMachine.settings = settings }
 
     /// Handles a metadata change that can affect assignments. `topics` lists the changed topics; nil means all topics.
     func metadataChanged(_ image: MetadataImage, topics: [Identifier]?) {
-        guard desk.isActive, topics?.isEmpty != true else {
-            mind.image = image
+        guard runtime.isActive, topics?.isEmpty != true else {
+            stateMachine.image = image
             return
         }
         perform(
-            mind.metadataChanged(
+            stateMachine.metadataChanged(
                 image, topics: topics, now: shard.loop.now, time: shard.loop.wallTime))
     }
 
@@ -97,49 +97,49 @@ final class GroupCoordinator: Coordinator {
 
     /// Calls `body` once the transaction coordinator confirms that this offsets partition is part of the transaction
     /// (KIP-890), or with the error.
-    func enlisted(_ wish: EnlistingWish, _ body: @escaping (ErrorCode) -> Void) {
+    func verifyTransaction(_ verification: TransactionVerificationRequest, _ body: @escaping (ErrorCode) -> Void) {
         guard let partition = shard.partitions[key] else {
             body(.notCoordinator)
             return
         }
-        let isHeld = shard.transactions.enlistments.hold(wish, for: partition) {
+        let isHeld = shard.transactions.verifier.hold(verification, for: partition) {
             [weak self] error in
-            body(error == .none ? self?.refusal ?? ErrorCode.none : error)
+            body(error == .none ? self?.rejection ?? ErrorCode.none : error)
         }
         if !isHeld { body(.none) }
     }
 
-    /// Passes a request to the state machine. `ask` receives the ticket that identifies the `answer` callback.
+    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
     func handle(
-        _ group: Identifier, _ answer: @escaping (GroupReply) -> Void,
-        _ ask: (inout GroupShard, Ticket, Instant, Timestamp) -> [GroupEffect]
+        _ group: Identifier, _ respond: @escaping (GroupReply) -> Void,
+        _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) -> [GroupEffect]
     ) {
-        guard let ticket = desk.take(group, answer) else { return }
-        perform(ask(&mind, ticket, shard.loop.now, shard.loop.wallTime))
+        guard let ticket = runtime.register(group, respond) else { return }
+        perform(operation(&stateMachine, ticket, shard.loop.now, shard.loop.wallTime))
     }
 
     /// Passes an event that needs no response to the state machine.
-    func handle(_ event: (inout GroupShard, Instant, Timestamp) -> [GroupEffect]) {
-        guard desk.isActive else { return }
-        perform(event(&mind, shard.loop.now, shard.loop.wallTime))
+    func handle(_ event: (inout GroupCoordinatorShard, Instant, Timestamp) -> [GroupEffect]) {
+        guard runtime.isActive else { return }
+        perform(event(&stateMachine, shard.loop.now, shard.loop.wallTime))
     }
 
     /// Returns the task that computes the group's target assignment, or nil if none is needed.
-    func takeTarget(of group: Identifier) -> TargetTask? {
-        guard desk.isActive else { return nil }
-        return mind.beginTarget(of: group)
+    func takeAssignmentTask(of group: Identifier) -> TargetAssignmentTask? {
+        guard runtime.isActive else { return nil }
+        return stateMachine.beginTargetTask(of: group)
     }
 
-    func targetRefused(_ task: TargetTask) {
+    func handleRejectedAssignmentTask(_ task: TargetAssignmentTask) {
         shard.node.log.write(
             .warn, "assignmentTaskRejected", peer: "\(key.partition)", ["group": task.group])
-        mind.targetRefused(task)
+        stateMachine.cancelTargetTask(task)
     }
 
     /// Calls `body` once all writes to `group` (to all groups if nil) are committed, or with an error after a timeout
     /// or the loss of leadership.
     func whenCommitted(_ group: Identifier?, _ body: @escaping (ErrorCode) -> Void) {
-        desk.commits.whenCommitted(group, body)
+        runtime.commits.whenCommitted(group, body)
     }
 
     // MARK: Effects
@@ -147,73 +147,73 @@ final class GroupCoordinator: Coordinator {
     private func perform(_ effects: [GroupEffect]) {
         for effect in effects {
             switch effect {
-            case .reply(let ticket, let reply): desk.deliver(ticket, reply)
+            case .reply(let ticket, let reply): runtime.completeWhenCommitted(ticket, reply)
             case .write(let records, let producer, let then): write(records, by: producer, then)
             case .resolve(let group): resolve(group)
-            case .makeTarget(let group): makeTarget(group)
-            case .changeStates(let task): changeStates(task)
+            case .computeTarget(let group): scheduleTargetAssignment(group)
+            case .changeShareState(let task): changeShareState(task)
             case .rebalanced(let group, let rebalance): report(group, rebalance)
             }
         }
-        desk.arm(at: mind.nextDeadline) { [weak self] in
-            self?.handle { mind, now, time in mind.timePassed(now: now, time: time) }
+        runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
+            self?.handle { stateMachine, now, time in stateMachine.timePassed(now: now, time: time) }
         }
     }
 
     private func write(
-        _ records: [GroupRecord], by producer: OffsetProducer?, _ then: GroupWrite
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer?, _ then: GroupWriteCompletion
     ) {
         guard !records.isEmpty else {
             preconditionFailure("a write must contain records")
         }
         switch append(records, by: producer) {
         case .success(let required):
-            mind.appended(records, by: producer)
+            stateMachine.appended(records, by: producer)
             shard.groupMetrics.wrote(records)
-            desk.commits.wrote(records[0].groupID, upTo: required)
-            desk.commits.wait(for: required) { [weak self] error in self?.settled(then, error) }
+            runtime.commits.recordWrite(records[0].groupID, upTo: required)
+            runtime.commits.wait(for: required) { [weak self] error in self?.completeWrite(then, error) }
         case .failure(let error):
             shard.node.log.write(
                 .warn, "groupWriteFailed", peer: "\(key.partition)",
                 ["group": records[0].groupID, "cause": error.code.name])
-            settled(then, error.code)
+            completeWrite(then, error.code)
         }
     }
 
     /// Reports to the state machine that a write was committed or has failed.
-    private func settled(_ write: GroupWrite, _ error: ErrorCode) {
-        guard desk.isActive else { return }
+    private func completeWrite(_ write: GroupWriteCompletion, _ error: ErrorCode) {
+        guard runtime.isActive else { return }
         let (now, time) = (shard.loop.now, shard.loop.wallTime)
         perform(
             error == .none
-                ? mind.committed(write, now: now, time: time)
-                : mind.failed(write, error, now: now, time: time))
+                ? stateMachine.committed(write, now: now, time: time)
+                : stateMachine.failed(write, error, now: now, time: time))
     }
 
     private func append(
-        _ records: [GroupRecord], by producer: OffsetProducer?
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer?
     ) -> Result<Offset, CoordinatorError> {
         log.append(records, by: producer) { (record) throws(EncodeError) in try record.framed() }
     }
 
     /// Applies an appended transaction marker. Reads of the affected groups wait until the marker is committed.
-    func transactionEnded(_ end: TransactionEnd, requiredOffset: Offset) {
-        let groups = mind.transactionEnded(end.producerID, isCommit: end.marker.isCommit)
-        for group in groups { desk.commits.wrote(group, upTo: requiredOffset) }
+    func transactionEnded(_ end: TransactionMarkerWrite, requiredOffset: Offset) {
+        let groups = stateMachine.transactionEnded(end.producerID, isCommit: end.marker.isCommit)
+        for group in groups { runtime.commits.recordWrite(group, upTo: requiredOffset) }
     }
 
-    private func report(_ group: Identifier, _ rebalance: Rebalance) {
+    private func report(_ group: Identifier, _ rebalance: RebalanceSummary) {
         shard.groupMetrics.rebalanced()
         shard.node.log.info(
             "groupRebalanced",
             [
                 "group": group, "generation": rebalance.generation,
                 "members": rebalance.members, "cause": rebalance.cause.text,
-                "member": rebalance.member, "took": rebalance.took,
+                "member": rebalance.member, "took": rebalance.duration,
                 "waitedFor": rebalance.waitedFor, "timedOut": rebalance.hasTimedOut,
             ])
     }
 
     /// Called by the partition.
-    func highWatermarkMoved() { desk.commits.highWatermarkMoved() }
+    func highWatermarkMoved() { runtime.commits.highWatermarkMoved() }
 }

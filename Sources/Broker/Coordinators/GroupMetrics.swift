@@ -25,34 +25,34 @@ final class GroupMetrics {
     private var longestLoad: Int64 = 0
 
     init(registry: Metrics) {
-        rebalances = registry.counter(Catalogue.groupRebalances)
-        commits = registry.counter(Catalogue.offsetCommits)
-        deletions = registry.counter(Catalogue.offsetDeletions)
-        targets = registry.counter(Catalogue.groupTargetsOffloaded)
-        work = registry.gauge(Catalogue.coordinatorWork)
-        loadTime = registry.gauge(Catalogue.groupLoadTime)
-        classicGroups = registry.gauge(Catalogue.groups, "classic")
-        consumerGroups = registry.gauge(Catalogue.groups, "consumer")
-        shareGroups = registry.gauge(Catalogue.groups, "share")
-        streamsGroups = registry.gauge(Catalogue.groups, "streams")
-        offsets = registry.gauge(Catalogue.groupOffsets)
-        loading = registry.gauge(Catalogue.groupPartitions, "loading")
-        active = registry.gauge(Catalogue.groupPartitions, "active")
+        rebalances = registry.counter(MetricCatalog.groupRebalances)
+        commits = registry.counter(MetricCatalog.offsetCommits)
+        deletions = registry.counter(MetricCatalog.offsetDeletions)
+        targets = registry.counter(MetricCatalog.groupTargetsOffloaded)
+        work = registry.gauge(MetricCatalog.coordinatorWork)
+        loadTime = registry.gauge(MetricCatalog.groupLoadTime)
+        classicGroups = registry.gauge(MetricCatalog.groups, "classic")
+        consumerGroups = registry.gauge(MetricCatalog.groups, "consumer")
+        shareGroups = registry.gauge(MetricCatalog.groups, "share")
+        streamsGroups = registry.gauge(MetricCatalog.groups, "streams")
+        offsets = registry.gauge(MetricCatalog.groupOffsets)
+        loading = registry.gauge(MetricCatalog.groupPartitions, "loading")
+        active = registry.gauge(MetricCatalog.groupPartitions, "active")
         classicStates = StateGauges(
-            registry, Catalogue.classicGroupStates,
+            registry, MetricCatalog.classicGroupStates,
             ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"])
         consumerStates = StateGauges(
-            registry, Catalogue.consumerGroupStates,
+            registry, MetricCatalog.consumerGroupStates,
             ["Empty", "Assigning", "Reconciling", "Stable"])
-        shareStates = StateGauges(registry, Catalogue.shareGroupStates, ["Empty", "Stable"])
+        shareStates = StateGauges(registry, MetricCatalog.shareGroupStates, ["Empty", "Stable"])
         streamsStates = StateGauges(
-            registry, Catalogue.streamsGroupStates,
+            registry, MetricCatalog.streamsGroupStates,
             ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"])
     }
 
     func rebalanced() { rebalances.add() }
 
-    func madeTarget() { targets.add() }
+    func recordTargetAssignment() { targets.add() }
 
     func loaded(took: Duration) {
         longestLoad = max(longestLoad, took.inMilliseconds)
@@ -67,7 +67,7 @@ final class GroupMetrics {
     }
 
     /// Recomputes the gauges. Called once a second.
-    func count(_ coordinators: [GroupCoordinator], work: Int) {
+    func updateGauges(_ coordinators: [GroupCoordinator], work: Int) {
         self.work.set(Int64(work))
         var classic: [String: Int] = [:]
         var consumer: [String: Int] = [:]
@@ -76,12 +76,12 @@ final class GroupMetrics {
         var offsets = 0
         var loading = 0
         for coordinator in coordinators {
-            let census = coordinator.mind.census
-            classic.merge(census.classic, uniquingKeysWith: +)
-            consumer.merge(census.consumer, uniquingKeysWith: +)
-            share.merge(census.share, uniquingKeysWith: +)
-            streams.merge(census.streams, uniquingKeysWith: +)
-            offsets += census.offsets
+            let counts = coordinator.stateMachine.groupCounts
+            classic.merge(counts.classic, uniquingKeysWith: +)
+            consumer.merge(counts.consumer, uniquingKeysWith: +)
+            share.merge(counts.share, uniquingKeysWith: +)
+            streams.merge(counts.streams, uniquingKeysWith: +)
+            offsets += counts.offsets
             if coordinator.isLoading { loading += 1 }
         }
         self.offsets.set(Int64(offsets))

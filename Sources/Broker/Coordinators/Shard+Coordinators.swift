@@ -34,18 +34,18 @@ extension Shard {
     }
 
     /// Removes the groups' offsets for deleted topics.
-    func forgetOffsets(inTopics topics: [TopicID: Identifier]) {
+    func removeOffsets(inTopics topics: [TopicID: Identifier]) {
         guard !topics.isEmpty else { return }
         for coordinator in coordinatorsInOrder {
-            coordinator.handle { mind, now, time in
-                mind.topicsDeleted(topics, now: now, time: time)
+            coordinator.handle { stateMachine, now, time in
+                stateMachine.topicsDeleted(topics, now: now, time: time)
             }
         }
     }
 
     /// Notifies group coordinators of changes to topics, replicas and broker racks, which can trigger a new assignment.
     /// Leader and ISR changes do not affect assignments and are ignored.
-    func tellGroups(_ image: MetadataImage, _ delta: MetadataDelta) {
+    func notifyGroupCoordinators(_ image: MetadataImage, _ delta: MetadataDelta) {
         guard !groupCoordinators.isEmpty else { return }
         var names: Set<Identifier> = []
         delta.deletedTopics.forEach { _, topic in names.insert(topic.name) }
@@ -62,10 +62,10 @@ extension Shard {
     }
 
     /// Installs a new authorizer. Changed ACLs can change the topics that pattern subscriptions match.
-    func accessChanged(_ authorizer: Authorizer) {
+    func updateAuthorizer(_ authorizer: Authorizer) {
         self.authorizer = authorizer
         for coordinator in coordinatorsInOrder {
-            coordinator.handle { mind, now, time in mind.accessChanged(now: now, time: time) }
+            coordinator.handle { stateMachine, now, time in stateMachine.aclsChanged(now: now, time: time) }
         }
     }
 
@@ -78,65 +78,65 @@ extension Shard {
         groupCoordinators.values.sorted { $0.key.partition < $1.key.partition }
     }
 
-    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `refused` instead, on any loop, if
+    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `onRejection` instead, on any loop, if
     /// this broker is not the coordinator or has not finished loading.
-    func coordinate(
-        _ group: Identifier, refused: @escaping @Sendable (ErrorCode) -> Void,
+    func withGroupCoordinator(
+        _ group: Identifier, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void
     ) {
-        reach(group, in: InternalTopics.offsets, refused, body) { $0.groupCoordinators[$1] }
+        withCoordinator(group, in: InternalTopics.offsets, onRejection, body) { $0.groupCoordinators[$1] }
     }
 
-    /// Like `coordinate(_:refused:_:)`, for the coordinator of a transactional ID.
+    /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a transactional ID.
     ///
-    /// - Parameter isPatient: Whether the request waits while the coordinator loads its log.
-    func coordinateTransaction(
-        _ id: Identifier, isPatient: Bool = true, refused: @escaping @Sendable (ErrorCode) -> Void,
+    /// - Parameter waitsForLoad: Whether the request waits while the coordinator loads its log.
+    func withTransactionCoordinator(
+        _ id: Identifier, waitsForLoad: Bool = true, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator) -> Void
     ) {
-        reach(id, in: InternalTopics.transactions, isPatient: isPatient, refused, body) {
+        withCoordinator(id, in: InternalTopics.transactions, waitsForLoad: waitsForLoad, onRejection, body) {
             $0.transactions.coordinators[$1]
         }
     }
 
-    /// Like `coordinate(_:refused:_:)`, for the coordinator of a share partition.
-    func coordinateShareState(
-        _ key: ShareStateKey, refused: @escaping @Sendable (ErrorCode) -> Void,
+    /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a share partition.
+    func withShareCoordinator(
+        _ key: ShareStateKey, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (ShareStateCoordinator) -> Void
     ) {
-        reach(key.coordinatorKey, in: InternalTopics.shareState, refused, body) {
+        withCoordinator(key.coordinatorKey, in: InternalTopics.shareState, onRejection, body) {
             $0.shareState.coordinators[$1]
         }
     }
 
-    private func reach<One: Coordinator>(
-        _ key: Identifier, in topic: Identifier, isPatient: Bool = true,
-        _ refused: @escaping @Sendable (ErrorCode) -> Void,
-        _ body: @escaping @Sendable (One) -> Void,
-        _ find: @escaping @Sendable (Shard, PartitionKey) -> One?
+    private func withCoordinator<Target: Coordinator>(
+        _ key: Identifier, in topic: Identifier, waitsForLoad: Bool = true,
+        _ onRejection: @escaping @Sendable (ErrorCode) -> Void,
+        _ body: @escaping @Sendable (Target) -> Void,
+        _ find: @escaping @Sendable (Shard, PartitionKey) -> Target?
     ) {
-        guard let place = image.place(of: key, in: topic) else {
-            refused(.notCoordinator)
+        guard let partitionKey = image.coordinatorPartition(of: key, in: topic) else {
+            onRejection(.notCoordinator)
             return
         }
-        peers[node.shardIndex(of: place)].runGathered { shard in
-            guard let coordinator = find(shard, place) else {
-                refused(.notCoordinator)
+        peers[node.shardIndex(of: partitionKey)].runCoalesced { shard in
+            guard let coordinator = find(shard, partitionKey) else {
+                onRejection(.notCoordinator)
                 return
             }
-            let begin = { (refusal: ErrorCode?) in
-                if let refusal { refused(refusal) } else { body(coordinator) }
+            let begin = { (rejection: ErrorCode?) in
+                if let rejection { onRejection(rejection) } else { body(coordinator) }
             }
-            if isPatient { coordinator.whenLoaded(begin) } else { begin(coordinator.refusal) }
+            if waitsForLoad { coordinator.whenLoaded(begin) } else { begin(coordinator.rejection) }
         }
     }
 }
 
 extension MetadataImage {
     /// Returns the partition of an internal topic that `key` maps to, or nil if the topic does not exist yet.
-    func place(of key: Identifier, in topic: Identifier) -> PartitionKey? {
+    func coordinatorPartition(of key: Identifier, in topic: Identifier) -> PartitionKey? {
         guard let topic = self.topic(named: topic), topic.partitionCount > 0 else { return nil }
         return PartitionKey(
-            topic.id, CoordinatedKey.partition(of: key, among: topic.partitionCount))
+            topic.id, CoordinatorPartitioner.partition(of: key, among: topic.partitionCount))
     }
 }

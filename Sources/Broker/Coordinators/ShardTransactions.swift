@@ -11,15 +11,15 @@ final class ShardTransactions {
     private unowned let shard: Shard
     private(set) var coordinators: [PartitionKey: TransactionCoordinator] = [:]
     let metrics: TransactionMetrics
-    let markers: MarkerSender
-    let enlistments: Enlistments
+    let markers: TransactionMarkerSender
+    let verifier: TransactionVerifier
     private let channels: BrokerChannels
 
     init(_ shard: Shard) {
         self.shard = shard
         metrics = TransactionMetrics(registry: shard.node.metrics)
-        markers = MarkerSender(shard)
-        enlistments = Enlistments(shard)
+        markers = TransactionMarkerSender(shard)
+        verifier = TransactionVerifier(shard)
         channels = BrokerChannels(shard, for: "transactions")
     }
 
@@ -29,7 +29,7 @@ final class ShardTransactions {
     }
 
     /// Called once a second.
-    func count() { metrics.count(inOrder, lostMarkers: markers.waitingCount) }
+    func updateGauges() { metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount) }
 
     func settingsChanged() {
         guard !coordinators.isEmpty else { return }
@@ -60,26 +60,26 @@ final class ShardTransactions {
 
     // MARK: Routing to a coordinator
 
-    /// Adds one partition to a transaction on its local or remote coordinator. If `isQuestion` is true,
+    /// Adds one partition to a transaction on its local or remote coordinator. If `verifyOnly` is true,
     /// the coordinator only verifies that the partition was added (KIP-890).
-    func enlist(
-        _ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void
+    func addPartitionsToTransaction(
+        _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
         precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
-        guard let place = shard.image.place(of: request.id, in: InternalTopics.transactions),
-            let leader = shard.image.partition(place)?.leader
+        guard let partitionKey = shard.image.coordinatorPartition(of: request.id, in: InternalTopics.transactions),
+            let leader = shard.image.partition(partitionKey)?.leader
         else {
             done(.coordinatorNotAvailable)
             return
         }
         if leader == shard.nodeID {
             let home = LoopBound(done, on: shard.loop)
-            shard.enlist(request, isQuestion: isQuestion, isByLeader: true) { codes in
+            shard.addPartitionsToTransaction(request, verifyOnly: verifyOnly, isByLeader: true) { codes in
                 home.run { done in done(codes[0]) }
             }
         } else if let channel = channels.channel(to: leader) {
             channel.send(
-                AddPartitionsToTxnRequest(request, isQuestion: isQuestion), versions: 4...5,
+                AddPartitionsToTxnRequest(request, verifyOnly: verifyOnly), versions: 4...5,
                 timeout: shard.brokerSettings.duration("request.timeout.ms")
             ) { result in
                 done(result.code)
@@ -91,29 +91,29 @@ final class ShardTransactions {
 }
 
 extension Shard {
-    /// Adds partitions to a transaction on this broker's coordinator, or only verifies them if `isQuestion` is true.
+    /// Adds partitions to a transaction on this broker's coordinator, or only verifies them if `verifyOnly` is true.
     /// `done` receives one error code per partition, on any loop.
     ///
     /// - Parameter isByLeader: True if the partition leader sent the request. Such a request never waits here, because
     ///   it would block other producers' requests on the same connection, and the leader retries soon.
-    func enlist(
-        _ request: EnlistRequest, isQuestion: Bool, isByLeader: Bool,
+    func addPartitionsToTransaction(
+        _ request: AddPartitionsParams, verifyOnly: Bool, isByLeader: Bool,
         _ done: @escaping @Sendable ([ErrorCode]) -> Void
     ) {
         let all: @Sendable (ErrorCode) -> Void = { code in
             done(request.partitions.map { _ in code })
         }
-        coordinateTransaction(request.id, isPatient: !isByLeader, refused: all) { coordinator in
-            coordinator.handle(request.id, isPatient: !isByLeader) { reply in
+        withTransactionCoordinator(request.id, waitsForLoad: !isByLeader, onRejection: all) { coordinator in
+            coordinator.handle(request.id, waitsForCompletion: !isByLeader) { reply in
                 switch reply {
                 case .partitions(let codes): done(codes)
                 case .error(let code): all(code)
                 case .producer, .needsProducerID:
                     preconditionFailure("AddPartitionsToTxn must return error codes")
                 }
-            } _: { mind, ticket, time in
-                isQuestion
-                    ? mind.verify(request, ticket) : mind.enlist(request, ticket, time: time)
+            } _: { stateMachine, ticket, time in
+                verifyOnly
+                    ? stateMachine.verify(request, ticket) : stateMachine.addPartitions(request, ticket, time: time)
             }
         }
     }
@@ -121,13 +121,13 @@ extension Shard {
 
 extension AddPartitionsToTxnRequest {
     /// Creates the request that a partition leader sends to the transaction coordinator.
-    fileprivate init(_ request: EnlistRequest, isQuestion: Bool) {
+    fileprivate init(_ request: AddPartitionsParams, verifyOnly: Bool) {
         self.init()
         var transaction = AddPartitionsToTxnTransaction()
         transaction.transactionalID = request.id
         transaction.producerID = request.producer.id.rawValue
         transaction.producerEpoch = request.producer.epoch
-        transaction.verifyOnly = isQuestion
+        transaction.verifyOnly = verifyOnly
         transaction.topics = request.partitions.byTopic.map { name, partitions in
             var topic = AddPartitionsToTxnTopic()
             topic.name = name
@@ -143,7 +143,7 @@ extension Result<AddPartitionsToTxnResponse, PeerError> {
     fileprivate var code: ErrorCode {
         guard case .success(let response) = self else { return .networkException }
         guard response.errorCode == .none else { return response.errorCode }
-        let told = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
-        return told.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
+        let partitionResult = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
+        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
     }
 }

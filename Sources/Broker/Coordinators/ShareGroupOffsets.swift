@@ -27,7 +27,7 @@ extension Shard {
         }
         sharePersister.send(request) { [unowned self] response in
             var found: [PartitionKey: ShareGroupOffset] = [:]
-            var doneWith: [PartitionKey: Int64] = [:]
+            var completedCounts: [PartitionKey: Int64] = [:]
             for topic in response.results {
                 for state in topic.partitions {
                     let key = PartitionKey(TopicID(topic.topicID), state.partition)
@@ -37,16 +37,16 @@ extension Shard {
                     found[key]?.leaderEpoch = state.leaderEpoch
                     guard state.startOffset >= 0, state.deliveryCompleteCount >= 0 else { continue }
                     // Delivery of some records after the start offset is already complete. They do not count as lag.
-                    let (sum, isBeyondAll) = state.startOffset.addingReportingOverflow(
+                    let (sum, didOverflow) = state.startOffset.addingReportingOverflow(
                         Int64(state.deliveryCompleteCount))
-                    doneWith[key] = isBeyondAll ? .max : sum
+                    completedCounts[key] = didOverflow ? .max : sum
                 }
             }
-            let begun = partitions.filter { doneWith[$0] != nil }
+            let begun = partitions.filter { completedCounts[$0] != nil }
             self.endOffsets.find(begun) { ends in
                 for (key, end) in ends {
                     if end.error == .none {
-                        found[key]?.lag = max(0, end.offset.rawValue - (doneWith[key] ?? 0))
+                        found[key]?.lag = max(0, end.offset.rawValue - (completedCounts[key] ?? 0))
                     } else {
                         found[key] = ShareGroupOffset(error: end.error)
                     }

@@ -12,8 +12,8 @@ internal import WireMessages
 final class SharePersister {
     /// The most requests that can be pending. Further requests are rejected.
     static let waitingMax = 10_000
-    static let pauseMin = Duration.milliseconds(20)
-    static let pauseMax = Duration.seconds(1)
+    static let backoffMin = Duration.milliseconds(20)
+    static let backoffMax = Duration.seconds(1)
 
     private unowned let shard: Shard
     private let channels: BrokerChannels
@@ -37,64 +37,64 @@ final class SharePersister {
         _ request: Request, _ done: @escaping (Request.Response) -> Void
     ) {
         guard waitingCount < Self.waitingMax else {
-            return done(Request.Response(refusing: request, .coordinatorNotAvailable))
+            return done(Request.Response(rejecting: request, .coordinatorNotAvailable))
         }
         waitingCount += 1
-        let errand = ShareErrand(request) { [weak self] response in
+        let pending = PersisterRequest(request) { [weak self] response in
             self?.waitingCount -= 1
             done(response)
         }
         // An empty request completes immediately.
-        guard !errand.parts.isEmpty else { return errand.giveUp() }
-        let timer = shard.loop.arm(at: shard.loop.now + patience) {
-            errand.finished = nil
-            errand.giveUp()
+        guard !pending.parts.isEmpty else { return pending.expire() }
+        let timer = shard.loop.scheduleTimer(at: shard.loop.now + requestTimeout) {
+            pending.finished = nil
+            pending.expire()
         }
-        errand.finished = { [loop = shard.loop] in loop.disarm(timer) }
-        seek(Array(errand.parts.indices), of: errand, failures: 0)
+        pending.finished = { [loop = shard.loop] in loop.cancelTimer(timer) }
+        dispatch(Array(pending.parts.indices), of: pending, failures: 0)
     }
 
-    private var patience: Duration { shard.brokerSettings.duration("request.timeout.ms") }
+    private var requestTimeout: Duration { shard.brokerSettings.duration("request.timeout.ms") }
 
     /// Sends the parts at `indices` to their coordinators. Creates `__share_group_state` first if it does not exist.
-    private func seek<Request: ShareStateRequest>(
-        _ indices: [Int], of errand: ShareErrand<Request>, failures: Int
+    private func dispatch<Request: ShareStateRequest>(
+        _ indices: [Int], of pending: PersisterRequest<Request>, failures: Int
     ) {
-        let bound = LoopBound((self, errand), on: shard.loop)
-        shard.whenMade(InternalTopics.shareState) { _ in
-            let (persister, errand) = bound.take()
-            persister.route(indices, of: errand, failures)
+        let bound = LoopBound((self, pending), on: shard.loop)
+        shard.ensureInternalTopic(InternalTopics.shareState) { _ in
+            let (persister, pending) = bound.take()
+            persister.route(indices, of: pending, failures)
         }
     }
 
     private func route<Request: ShareStateRequest>(
-        _ indices: [Int], of errand: ShareErrand<Request>, _ failures: Int
+        _ indices: [Int], of pending: PersisterRequest<Request>, _ failures: Int
     ) {
-        guard !errand.isDone else { return }
+        guard !pending.isDone else { return }
         var leaders: [BrokerID: [Int]] = [:]
         for index in indices {
-            let place = shard.image.place(
-                of: errand.parts[index].key.coordinatorKey, in: InternalTopics.shareState)
+            let place = shard.image.coordinatorPartition(
+                of: pending.parts[index].key.coordinatorKey, in: InternalTopics.shareState)
             let leader = place.flatMap { shard.image.partition($0)?.leader }
             leaders[leader ?? .none, default: []].append(index)
         }
         for (leader, indices) in leaders.sorted(by: { $0.key < $1.key }) {
-            ask(leader, Request(errand.group, indices.map { errand.parts[$0] })) {
+            sendToBroker(leader, Request(pending.group, indices.map { pending.parts[$0] })) {
                 [weak self] response in
-                self?.answered(indices, of: errand, response, failures)
+                self?.handleResponse(indices, of: pending, response, failures)
             }
         }
     }
 
     /// Sends `request` to one broker. `done` receives nil if the broker is unreachable or does not respond.
-    private func ask<Request: ShareStateRequest>(
+    private func sendToBroker<Request: ShareStateRequest>(
         _ leader: BrokerID, _ request: Request, _ done: @escaping (Request.Response?) -> Void
     ) {
         if leader == shard.nodeID {
-            shard.answer(request, done)
+            shard.handleShareStateRequest(request, done)
         } else if let channel = channels.channel(to: leader) {
             channel.send(
-                request, versions: Request.validVersions, timeout: patience + .seconds(1)
+                request, versions: Request.validVersions, timeout: requestTimeout + .seconds(1)
             ) { result in
                 if case .success(let response) = result { done(response) } else { done(nil) }
             }
@@ -103,11 +103,11 @@ final class SharePersister {
         }
     }
 
-    private func answered<Request: ShareStateRequest>(
-        _ indices: [Int], of errand: ShareErrand<Request>, _ response: Request.Response?,
+    private func handleResponse<Request: ShareStateRequest>(
+        _ indices: [Int], of pending: PersisterRequest<Request>, _ response: Request.Response?,
         _ failures: Int
     ) {
-        guard !errand.isDone else { return }
+        guard !pending.isDone else { return }
         // Other broker implementations may return results in any order.
         var results: [PartitionKey: Request.Result] = [:]
         for topic in response?.results ?? [] {
@@ -117,23 +117,23 @@ final class SharePersister {
         }
         var again: [Int] = []
         for index in indices {
-            let partition = errand.parts[index].key.partition
-            if let result = results[partition], !isPassing(result.errorCode, partition) {
-                errand.take(index, result)
+            let partition = pending.parts[index].key.partition
+            if let result = results[partition], !isRetriable(result.errorCode, partition) {
+                pending.setResult(index, result)
             } else {
                 again.append(index)
             }
         }
         guard !again.isEmpty else { return }
-        let pause = Self.pauseMin.doubled(failures, upTo: Self.pauseMax)
-        shard.loop.arm(at: shard.loop.now + pause) { [weak self] in
-            guard !errand.isDone else { return }
-            self?.seek(again, of: errand, failures: failures + 1)
+        let backoff = Self.backoffMin.doubled(failures, upTo: Self.backoffMax)
+        shard.loop.scheduleTimer(at: shard.loop.now + backoff) { [weak self] in
+            guard !pending.isDone else { return }
+            self?.dispatch(again, of: pending, failures: failures + 1)
         }
     }
 
     /// Returns true if `error` is retriable: the coordinator is moving or loading, or its metadata lacks the partition.
-    private func isPassing(_ error: ErrorCode, _ partition: PartitionKey) -> Bool {
+    private func isRetriable(_ error: ErrorCode, _ partition: PartitionKey) -> Bool {
         switch error {
         case .notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable: true
         case .unknownTopicOrPartition: shard.image.partition(partition) != nil
@@ -143,7 +143,7 @@ final class SharePersister {
 }
 
 /// A pending persister request and the results collected for it so far.
-private final class ShareErrand<Request: ShareStateRequest> {
+private final class PersisterRequest<Request: ShareStateRequest> {
     let group: Identifier
     let parts: [(key: ShareStateKey, part: Request.Topic.Part)]
     /// Called just before the response is delivered.
@@ -162,7 +162,7 @@ private final class ShareErrand<Request: ShareStateRequest> {
         self.done = done
     }
 
-    func take(_ index: Int, _ result: Request.Result) {
+    func setResult(_ index: Int, _ result: Request.Result) {
         precondition(results[index] == nil, "a partition received two results")
         results[index] = result
         missing -= 1
@@ -170,7 +170,7 @@ private final class ShareErrand<Request: ShareStateRequest> {
     }
 
     /// Completes the request. Outstanding parts fail with COORDINATOR_NOT_AVAILABLE.
-    func giveUp() {
+    func expire() {
         if !isDone { finish() }
     }
 
@@ -181,7 +181,7 @@ private final class ShareErrand<Request: ShareStateRequest> {
         done(
             Request.Response(
                 zip(parts, results).map { part, result in
-                    let late = Request.result(part.key, .refused(.coordinatorNotAvailable))
+                    let late = Request.result(part.key, .rejected(.coordinatorNotAvailable))
                     return (part.key.partition.topicID.uuid, result ?? late)
                 }))
     }

@@ -11,78 +11,78 @@ internal import Telemetry
 internal import Wire
 
 /// The share coordinator for one partition of `__share_group_state` during one leader epoch. It drives the
-/// `ShareStateShard` state machine and executes its effects. Confined to the partition's loop.
+/// `ShareCoordinatorShard` state machine and executes its effects. Confined to the partition's loop.
 final class ShareStateCoordinator: Coordinator {
     let key: PartitionKey
     unowned let shard: Shard
-    private let desk: CoordinatorDesk<ShareStateReply>
-    private(set) var mind: ShareStateShard
+    private let runtime: CoordinatorRuntime<ShareStateReply>
+    private(set) var stateMachine: ShareCoordinatorShard
 
     init(_ partition: Partition, epoch: LeaderEpoch, shard: Shard) {
         self.shard = shard
         key = partition.key
-        desk = CoordinatorDesk(
+        runtime = CoordinatorRuntime(
             partition, epoch: epoch,
-            patience: shard.brokerSettings.duration("share.coordinator.write.timeout.ms")
-        ) { .refused($0) }
-        mind = ShareStateShard(settings: ShareStateSettings(shard.brokerSettings))
+            writeTimeout: shard.brokerSettings.duration("share.coordinator.write.timeout.ms")
+        ) { .rejected($0) }
+        stateMachine = ShareCoordinatorShard(settings: ShareStateSettings(shard.brokerSettings))
     }
 
-    var isLoading: Bool { desk.isLoading }
-    var refusal: ErrorCode? { desk.refusal }
-    func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { desk.whenLoaded(body) }
+    var isLoading: Bool { runtime.isLoading }
+    var rejection: ErrorCode? { runtime.rejection }
+    func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { runtime.whenLoaded(body) }
 
     // MARK: Lifecycle
 
     /// Loads the partition's log and then starts to serve requests.
     func load() {
-        desk.load { [weak self] (entry) throws(DecodeError) in
+        runtime.load { [weak self] (entry) throws(DecodeError) in
             guard case .record(let record, _) = entry, let key = record.key,
                 let read = try ShareStateRecord(key: key, value: record.value)
             else { return }
-            self?.mind.load(read, at: record.offset)
+            self?.stateMachine.load(read, at: record.offset)
         } failed: { [shard, key] error in
             shard.node.log.error(
                 "shareStateLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
-            self?.serve(bytes, took)
+            self?.activate(bytes, took)
         }
     }
 
-    private func serve(_ bytes: Int, _ took: Duration) {
+    private func activate(_ bytes: Int, _ took: Duration) {
         shard.shareState.metrics.loaded(took: took)
         shard.node.log.info(
             "shareStateLoaded",
             [
-                "partition": key.partition, "epoch": desk.log.epoch.rawValue,
-                "sharePartitions": mind.count, "bytes": bytes, "took": took,
+                "partition": key.partition, "epoch": runtime.log.epoch.rawValue,
+                "sharePartitions": stateMachine.count, "bytes": bytes, "took": took,
             ])
-        mind.loaded(now: shard.loop.now)
+        stateMachine.loaded(now: shard.loop.now)
         perform([])
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
-    func close() { desk.close() }
+    func close() { runtime.close() }
 
     /// Called by the partition.
-    func highWatermarkMoved() { desk.commits.highWatermarkMoved() }
+    func highWatermarkMoved() { runtime.commits.highWatermarkMoved() }
 
     /// Schedules the removal of the state of deleted partitions.
     func partitionsDeleted() {
-        guard desk.isActive else { return }
-        mind.partitionsDeleted(now: shard.loop.now)
+        guard runtime.isActive else { return }
+        stateMachine.partitionsDeleted(now: shard.loop.now)
         perform([])
     }
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `ask` receives the ticket that identifies the `answer` callback.
+    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `answer` callback.
     func handle(
-        _ key: ShareStateKey, _ answer: @escaping (ShareStateReply) -> Void,
-        _ ask: (inout ShareStateShard, Ticket, Timestamp) -> [ShareStateEffect]
+        _ key: ShareStateKey, _ respond: @escaping (ShareStateReply) -> Void,
+        _ operation: (inout ShareCoordinatorShard, RequestTicket, Timestamp) -> [ShareStateEffect]
     ) {
-        guard let ticket = desk.take(key.coordinatorKey, answer) else { return }
-        perform(ask(&mind, ticket, shard.loop.wallTime))
+        guard let ticket = runtime.register(key.coordinatorKey, respond) else { return }
+        perform(operation(&stateMachine, ticket, shard.loop.wallTime))
     }
 
     /// Returns true if this broker's metadata contains `partition`.
@@ -95,52 +95,52 @@ final class ShareStateCoordinator: Coordinator {
     private func perform(_ effects: [ShareStateEffect]) {
         for effect in effects {
             switch effect {
-            case .reply(let ticket, let reply): tell(ticket, reply)
-            case .write(let changes, let answer): write(changes, answer)
+            case .reply(let ticket, let reply): respondFromMemory(ticket, reply)
+            case .write(let changes, let pendingReply): write(changes, pendingReply)
             case .prune(let offset): prune(below: offset)
             }
         }
-        desk.arm(at: mind.nextDeadline) { [weak self] in
-            guard let self, self.desk.isActive else { return }
+        runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
+            guard let self, self.runtime.isActive else { return }
             let (now, time) = (self.shard.loop.now, self.shard.loop.wallTime)
-            self.perform(self.mind.timePassed(now: now, time: time, exists: self.exists))
+            self.perform(self.stateMachine.timePassed(now: now, time: time, exists: self.exists))
         }
     }
 
     /// Responds from memory. This requires the lease, because another broker may have become the coordinator.
-    private func tell(_ ticket: Ticket, _ reply: ShareStateReply) {
-        guard !isTrusted else { return desk.deliver(ticket, reply) }
-        whenTrusted { [weak self] error in
+    private func respondFromMemory(_ ticket: RequestTicket, _ reply: ShareStateReply) {
+        guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
+        whenLeaseIsValid { [weak self] error in
             error == .none
-                ? self?.desk.deliver(ticket, reply)
-                : self?.desk.answer(ticket, reply, unless: error)
+                ? self?.runtime.completeWhenCommitted(ticket, reply)
+                : self?.runtime.complete(ticket, reply, unless: error)
         }
     }
 
-    private func write(_ changes: [ShareStateChange], _ answer: ShareStateAnswer?) {
+    private func write(_ changes: [ShareStateChange], _ pendingReply: PendingShareStateReply?) {
         switch append(changes) {
         case .success(let end):
-            mind.appended(changes, upTo: end)
+            stateMachine.appended(changes, upTo: end)
             shard.shareState.metrics.wrote(changes.count)
-            for change in changes { desk.commits.wrote(change.key.coordinatorKey, upTo: end) }
-            guard let answer else { return }
+            for change in changes { runtime.commits.recordWrite(change.key.coordinatorKey, upTo: end) }
+            guard let pendingReply else { return }
             let began = shard.loop.now
-            desk.commits.wait(for: end) { [weak self] error in
+            runtime.commits.wait(for: end) { [weak self] error in
                 guard let self else { return }
                 let now = self.shard.loop.now
                 self.shard.shareState.metrics.committed(after: now - began, at: now)
-                self.desk.answer(answer.ticket, answer.reply, unless: error)
+                self.runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error)
             }
         case .failure(let error):
             shard.node.log.write(
                 .warn, "shareStateWriteFailed", peer: "\(key.partition)",
                 ["key": changes[0].key, "cause": error.code.name])
-            if let answer { desk.answer(answer.ticket, answer.reply, unless: error.code) }
+            if let pendingReply { runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code) }
         }
     }
 
     private func append(_ changes: [ShareStateChange]) -> Result<Offset, CoordinatorError> {
-        desk.log.append(changes, by: nil) { (change) throws(EncodeError) in
+        runtime.log.append(changes, by: nil) { (change) throws(EncodeError) in
             try change.record.framed()
         }
     }
@@ -148,13 +148,13 @@ final class ShareStateCoordinator: Coordinator {
     /// Deletes the records below `offset`. Waits for all writes to commit first, because the records that supersede
     /// them may be uncommitted.
     private func prune(below offset: Offset) {
-        desk.commits.whenCommitted(nil) { [weak self] error in
-            guard let self, error == .none, self.desk.isActive else { return }
+        runtime.commits.whenCommitted(nil) { [weak self] error in
+            guard let self, error == .none, self.runtime.isActive else { return }
             let shard = self.shard
             // Ignore a failure, because the next prune deletes these records too.
-            let operation = DeletionOperation(count: 1) { _ in }
+            let operation = DeleteRecordsOperation(count: 1) { _ in }
             shard.deleteRecords(
-                [DeletionPart(index: 0, key: self.key, offset: offset)],
+                [DeleteRecordsPartition(index: 0, key: self.key, offset: offset)],
                 until: shard.loop.now + shard.brokerSettings.duration("request.timeout.ms"),
                 for: LoopBound(operation, on: shard.loop))
         }

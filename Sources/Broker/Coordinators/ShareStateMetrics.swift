@@ -13,12 +13,12 @@ final class ShareStateMetrics {
     private var longestLoad: Int64 = 0
 
     init(registry: Metrics) {
-        loadTime = registry.gauge(Catalogue.shareStateLoadTime)
-        writes = registry.counter(Catalogue.shareStateWrites)
-        writeTime = registry.histogram(Catalogue.shareStateWriteTime)
-        loading = registry.gauge(Catalogue.shareStatePartitions, "loading")
-        active = registry.gauge(Catalogue.shareStatePartitions, "active")
-        states = registry.gauge(Catalogue.shareStates)
+        loadTime = registry.gauge(MetricCatalog.shareStateLoadTime)
+        writes = registry.counter(MetricCatalog.shareStateWrites)
+        writeTime = registry.histogram(MetricCatalog.shareStateWriteTime)
+        loading = registry.gauge(MetricCatalog.shareStatePartitions, "loading")
+        active = registry.gauge(MetricCatalog.shareStatePartitions, "active")
+        states = registry.gauge(MetricCatalog.shareStates)
     }
 
     func loaded(took: Duration) {
@@ -31,10 +31,10 @@ final class ShareStateMetrics {
     func committed(after time: Duration, at now: Instant) { writeTime.record(time, at: now) }
 
     /// Recomputes the gauges. Called once a second.
-    func count(_ coordinators: [ShareStateCoordinator]) {
+    func updateGauges(_ coordinators: [ShareStateCoordinator]) {
         let waiting = coordinators.count { $0.isLoading }
         loading.set(Int64(waiting))
         active.set(Int64(coordinators.count - waiting))
-        states.set(Int64(coordinators.reduce(0) { $0 + $1.mind.count }))
+        states.set(Int64(coordinators.reduce(0) { $0 + $1.stateMachine.count }))
     }
 }

@@ -6,39 +6,39 @@ internal import Wire
 /// The common interface of the five share state requests (KIP-932). Each lists one group's partitions by topic and
 /// returns one result per partition, so one code path handles them all.
 protocol ShareStateRequest: RequestMessage where Response: ShareStateResponse {
-    associatedtype Topic: ShareStateTopic
+    associatedtype Topic: ShareStateTopicData
     var groupID: Identifier { get set }
     var topics: [Topic] { get set }
 
     /// True if the request is valid only for partitions that exist.
     static var needsPartition: Bool { get }
     /// Passes one partition of the request to the coordinator's state machine.
-    static func ask(
-        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: Topic.Part, _ ticket: Ticket,
+    static func apply(
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: Topic.Part, _ ticket: RequestTicket,
         _ time: Timestamp
     ) -> [ShareStateEffect]
     /// Copies a partition's stored state into its result.
-    static func tell(_ state: StoredShareState, in result: inout Response.Topic.Part)
+    static func copyState(_ state: StoredShareState, in result: inout Response.Topic.Part)
 }
 
 protocol ShareStateResponse: ResponseMessage {
-    associatedtype Topic: ShareStateTopic where Topic.Part: ShareStateResult
+    associatedtype Topic: ShareStateTopicData where Topic.Part: ShareStatePartitionResult
     var results: [Topic] { get set }
 }
 
-protocol ShareStateTopic: Sendable {
-    associatedtype Part: ShareStatePart
+protocol ShareStateTopicData: Sendable {
+    associatedtype Part: ShareStatePartitionData
     var topicID: UUID { get set }
     var partitions: [Part] { get set }
     init()
 }
 
-protocol ShareStatePart: Sendable {
+protocol ShareStatePartitionData: Sendable {
     var partition: Int32 { get set }
     init()
 }
 
-protocol ShareStateResult: ShareStatePart {
+protocol ShareStatePartitionResult: ShareStatePartitionData {
     var errorCode: ErrorCode { get set }
 }
 
@@ -48,7 +48,7 @@ extension ShareStateRequest {
     static var needsPartition: Bool { true }
 
     /// Does nothing by default, because most requests return no state.
-    static func tell(_ state: StoredShareState, in result: inout Result) {}
+    static func copyState(_ state: StoredShareState, in result: inout Result) {}
 
     /// The partitions of the request, in order.
     var parts: [(key: ShareStateKey, part: Topic.Part)] {
@@ -87,8 +87,8 @@ extension ShareStateRequest {
         result.partition = key.partition.partition
         switch reply {
         case .done: break
-        case .state(let state): tell(state, in: &result)
-        case .refused(let error): result.errorCode = error
+        case .state(let state): copyState(state, in: &result)
+        case .rejected(let error): result.errorCode = error
         }
         return result
     }
@@ -102,18 +102,18 @@ extension ShareStateResponse {
     }
 
     /// Creates a response in which every partition of `request` fails with `error`.
-    init<Request: ShareStateRequest>(refusing request: Request, _ error: ErrorCode)
+    init<Request: ShareStateRequest>(rejecting request: Request, _ error: ErrorCode)
     where Request.Response == Self {
         self.init(
             request.parts.map { key, _ in
-                (key.partition.topicID.uuid, Request.result(key, .refused(error)))
+                (key.partition.topicID.uuid, Request.result(key, .rejected(error)))
             })
     }
 }
 
 extension Array {
     /// Groups consecutive elements that have the same topic ID.
-    fileprivate func byShareTopic<Topic: ShareStateTopic>() -> [Topic]
+    fileprivate func byShareTopic<Topic: ShareStateTopicData>() -> [Topic]
     where Element == (UUID, Topic.Part) {
         var topics: [Topic] = []
         for (id, part) in self {

@@ -10,12 +10,12 @@ internal import Transactions
 internal import Wire
 
 /// The transaction coordinator for one partition of `__transaction_state` during one leader epoch. It drives the
-/// `TransactionShard` state machine and executes its effects. Confined to the partition's loop.
+/// `TransactionCoordinatorShard` state machine and executes its effects. Confined to the partition's loop.
 final class TransactionCoordinator: Coordinator {
     let key: PartitionKey
     unowned let shard: Shard
-    private let desk: CoordinatorDesk<TransactionReply>
-    private(set) var mind: TransactionShard
+    private let runtime: CoordinatorRuntime<TransactionReply>
+    private(set) var stateMachine: TransactionCoordinatorShard
     /// The requests for transactional IDs whose previous transaction is still completing, in arrival order.
     private var held: [Identifier: [HeldRequest]] = [:]
 
@@ -26,85 +26,85 @@ final class TransactionCoordinator: Coordinator {
     }
 
     /// How long a request waits for markers. It then fails with CONCURRENT_TRANSACTIONS, and the client retries.
-    static let markerPatience = Duration.milliseconds(200)
+    static let markerTimeout = Duration.milliseconds(200)
 
     init(_ partition: Partition, epoch: LeaderEpoch, shard: Shard) {
         self.shard = shard
         key = partition.key
-        desk = CoordinatorDesk(
-            partition, epoch: epoch, patience: shard.brokerSettings.duration("request.timeout.ms")
+        runtime = CoordinatorRuntime(
+            partition, epoch: epoch, writeTimeout: shard.brokerSettings.duration("request.timeout.ms")
         ) { .error($0) }
-        mind = TransactionShard(settings: shard.transactions.settings)
+        stateMachine = TransactionCoordinatorShard(settings: shard.transactions.settings)
     }
 
-    var epoch: LeaderEpoch { desk.log.epoch }
-    var refusal: ErrorCode? { desk.refusal }
-    func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { desk.whenLoaded(body) }
+    var epoch: LeaderEpoch { runtime.log.epoch }
+    var rejection: ErrorCode? { runtime.rejection }
+    func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { runtime.whenLoaded(body) }
 
     // MARK: Lifecycle
 
     /// Loads the partition's log and then starts to serve requests.
     func load() {
-        desk.load { [weak self] (entry) throws(DecodeError) in
+        runtime.load { [weak self] (entry) throws(DecodeError) in
             guard case .record(let record, _) = entry, let key = record.key,
                 let read = try TransactionRecord(key: key, value: record.value)
             else { return }
-            self?.mind.load(read)
+            self?.stateMachine.load(read)
         } failed: { [shard, key] error in
             shard.node.log.error(
                 "transactionLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
-            self?.serve(bytes, took)
+            self?.activate(bytes, took)
         }
     }
 
-    private func serve(_ bytes: Int, _ took: Duration) {
+    private func activate(_ bytes: Int, _ took: Duration) {
         shard.transactions.metrics.loaded(took: took)
         shard.node.log.info(
             "transactionsLoaded",
             [
                 "partition": key.partition, "epoch": epoch.rawValue,
-                "ids": mind.transactions.count, "bytes": bytes,
+                "ids": stateMachine.transactions.count, "bytes": bytes,
                 "took": took,
             ])
-        perform(mind.loaded(now: shard.loop.now, time: shard.loop.wallTime))
+        perform(stateMachine.loaded(now: shard.loop.now, time: shard.loop.wallTime))
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
     func close() {
-        desk.close()
+        runtime.close()
         held = [:]
     }
 
-    func settingsChanged(_ settings: TransactionSettings) { mind.settings = settings }
+    func settingsChanged(_ settings: TransactionSettings) { stateMachine.settings = settings }
 
     /// Called by the partition.
-    func highWatermarkMoved() { desk.commits.highWatermarkMoved() }
+    func highWatermarkMoved() { runtime.commits.highWatermarkMoved() }
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `ask` receives the ticket that identifies the `answer` callback.
+    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `answer` callback.
     ///
     /// - Parameter isPatient: Whether the request waits for a completing transaction to finish.
     func handle(
-        _ id: Identifier, isPatient: Bool = true, _ answer: @escaping (TransactionReply) -> Void,
-        _ ask: @escaping (inout TransactionShard, Ticket, Timestamp) -> [TransactionEffect]
+        _ id: Identifier, waitsForCompletion: Bool = true, _ respond: @escaping (TransactionReply) -> Void,
+        _ operation: @escaping (inout TransactionCoordinatorShard, RequestTicket, Timestamp) -> [TransactionEffect]
     ) {
-        guard let ticket = desk.take(id, answer) else { return }
+        guard let ticket = runtime.register(id, respond) else { return }
         let begin = { [weak self] in
             guard let self else { return }
-            self.perform(ask(&self.mind, ticket, self.shard.loop.wallTime))
+            self.perform(operation(&self.stateMachine, ticket, self.shard.loop.wallTime))
         }
-        guard isPatient, held[id] != nil || mind.isEnding(id) else { return begin() }
-        let deadline = shard.loop.now + Self.markerPatience
+        guard waitsForCompletion, held[id] != nil || stateMachine.isCompleting(id) else { return begin() }
+        let deadline = shard.loop.now + Self.markerTimeout
         held[id, default: []].append(HeldRequest(deadline: deadline, begin: begin))
-        shard.loop.arm(at: deadline) { [weak self] in self?.goOn(id) }
+        shard.loop.scheduleTimer(at: deadline) { [weak self] in self?.resumeHeldRequests(id) }
     }
 
     /// Resumes the held requests for `id` if its transaction has completed or their wait has timed out.
-    private func goOn(_ id: Identifier) {
-        while desk.isActive, let next = held[id]?.first {
-            guard !mind.isEnding(id) || next.deadline <= shard.loop.now else { return }
+    private func resumeHeldRequests(_ id: Identifier) {
+        while runtime.isActive, let next = held[id]?.first {
+            guard !stateMachine.isCompleting(id) || next.deadline <= shard.loop.now else { return }
             held[id]?.removeFirst()
             next.begin()
         }
@@ -113,40 +113,40 @@ final class TransactionCoordinator: Coordinator {
 
     /// Calls `body` once all writes to `id` are committed.
     func whenCommitted(_ id: Identifier, _ body: @escaping (ErrorCode) -> Void) {
-        desk.commits.whenCommitted(id, body)
+        runtime.commits.whenCommitted(id, body)
     }
 
-    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `ask` again with it.
+    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `operation` again with it.
     func handle(
         _ id: Identifier, fresh: ProducerID? = nil,
-        _ answer: @escaping @Sendable (TransactionReply) -> Void,
-        _ ask:
-            @escaping @Sendable (inout TransactionShard, ProducerID?, Ticket, Timestamp) ->
+        _ respond: @escaping @Sendable (TransactionReply) -> Void,
+        _ operation:
+            @escaping @Sendable (inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp) ->
             [TransactionEffect]
     ) {
         handle(id) { [weak self] reply in
             guard case .needsProducerID = reply else {
-                answer(reply)
+                respond(reply)
                 return
             }
-            self?.takeProducerID(answer) { coordinator, fresh in
-                coordinator.handle(id, fresh: fresh, answer, ask)
+            self?.allocateProducerID(respond) { coordinator, fresh in
+                coordinator.handle(id, fresh: fresh, respond, operation)
             }
-        } _: { mind, ticket, time in
-            ask(&mind, fresh, ticket, time)
+        } _: { stateMachine, ticket, time in
+            operation(&stateMachine, fresh, ticket, time)
         }
     }
 
-    private func takeProducerID(
-        _ answer: @escaping @Sendable (TransactionReply) -> Void,
+    private func allocateProducerID(
+        _ respond: @escaping @Sendable (TransactionReply) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator, ProducerID) -> Void
     ) {
         let home = LoopBound(self, on: shard.loop)
-        shard.cluster?.run { cluster in
-            cluster.producerIDs.take { error, id in
+        shard.controlPlane?.run { cluster in
+            cluster.producerIDs.allocate { error, id in
                 home.run { coordinator in
-                    if let refusal = error == .none ? coordinator.refusal : error {
-                        answer(.error(refusal))
+                    if let rejection = error == .none ? coordinator.rejection : error {
+                        respond(.error(rejection))
                     } else {
                         body(coordinator, id)
                     }
@@ -160,70 +160,70 @@ final class TransactionCoordinator: Coordinator {
     private func perform(_ effects: [TransactionEffect]) {
         for effect in effects {
             switch effect {
-            case .reply(let ticket, let reply): tell(ticket, reply)
-            case .write(let changes, let answer): write(changes, answer)
-            case .mark(let order): shard.transactions.markers.send(order, for: self)
+            case .reply(let ticket, let reply): respondFromMemory(ticket, reply)
+            case .write(let changes, let pendingReply): write(changes, pendingReply)
+            case .writeMarkers(let order): shard.transactions.markers.send(order, for: self)
             }
         }
-        desk.arm(at: mind.nextDeadline) { [weak self] in
-            guard let self, self.desk.isActive else { return }
+        runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
+            guard let self, self.runtime.isActive else { return }
             self.perform(
-                self.mind.timePassed(now: self.shard.loop.now, time: self.shard.loop.wallTime))
+                self.stateMachine.timePassed(now: self.shard.loop.now, time: self.shard.loop.wallTime))
         }
     }
 
     /// Responds from memory. If another coordinator has taken over and begun a new transaction, a "committed" response
     /// could refer to the previous one. Without a lease, this method therefore rewrites the state first, which a
     /// replaced coordinator cannot commit. Transactions thus keep working without a controller.
-    private func tell(_ ticket: Ticket, _ reply: TransactionReply) {
-        guard !isTrusted else { return desk.deliver(ticket, reply) }
-        if let id = desk.subject(of: ticket), let write = mind.confirm(id, ticket, reply) {
+    private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
+        guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
+        if let id = runtime.requestKey(of: ticket), let write = stateMachine.confirmOwnership(id, ticket, reply) {
             return perform([write])
         }
-        whenTrusted { [weak self] error in
+        whenLeaseIsValid { [weak self] error in
             error == .none
-                ? self?.desk.deliver(ticket, reply)
-                : self?.desk.answer(ticket, reply, unless: error)
+                ? self?.runtime.completeWhenCommitted(ticket, reply)
+                : self?.runtime.complete(ticket, reply, unless: error)
         }
     }
 
-    private func write(_ changes: [TransactionChange], _ answer: TransactionAnswer?) {
+    private func write(_ changes: [TransactionChange], _ pendingReply: PendingTransactionReply?) {
         switch append(changes) {
         case .success(let required):
-            mind.appended(changes)
+            stateMachine.appended(changes)
             for change in changes {
-                desk.commits.wrote(change.id, upTo: required)
-                guard held[change.id] != nil, !mind.isEnding(change.id) else { continue }
-                shard.loop.atEndOfTurn { [weak self] in self?.goOn(change.id) }
+                runtime.commits.recordWrite(change.id, upTo: required)
+                guard held[change.id] != nil, !stateMachine.isCompleting(change.id) else { continue }
+                shard.loop.atEndOfTurn { [weak self] in self?.resumeHeldRequests(change.id) }
             }
-            if let answer {
-                desk.commits.wait(for: required) { [weak self] error in
-                    self?.desk.answer(answer.ticket, answer.reply, unless: error)
+            if let pendingReply {
+                runtime.commits.wait(for: required) { [weak self] error in
+                    self?.runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error)
                 }
             }
             guard changes.contains(where: \.isDecision) else { return }
-            desk.commits.wait(for: required, isPatient: true) { [weak self] error in
+            runtime.commits.wait(for: required, waitsIndefinitely: true) { [weak self] error in
                 guard error == .none, let self else { return }
-                self.perform(self.mind.committed(changes, time: self.shard.loop.wallTime))
+                self.perform(self.stateMachine.committed(changes, time: self.shard.loop.wallTime))
             }
         case .failure(let error):
             shard.node.log.write(
                 .warn, "transactionWriteFailed", peer: "\(key.partition)",
                 ["id": changes[0].id, "cause": error.code.name])
-            mind.failed(changes, now: shard.loop.now)
-            if let answer { desk.answer(answer.ticket, answer.reply, unless: error.code) }
+            stateMachine.failed(changes, now: shard.loop.now)
+            if let pendingReply { runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code) }
         }
     }
 
     private func append(_ changes: [TransactionChange]) -> Result<Offset, CoordinatorError> {
-        desk.log.append(changes, by: nil) { (change) throws(EncodeError) in
+        runtime.log.append(changes, by: nil) { (change) throws(EncodeError) in
             try change.record.framed(version: change.recordVersion)
         }
     }
 
     /// Reports that `partitions` have written the marker of `order` or have been deleted.
-    func marked(_ order: MarkerOrder, in partitions: [TopicPartition]) {
-        guard desk.isActive else { return }
-        perform(mind.marked(order, in: partitions, time: shard.loop.wallTime))
+    func markersWritten(_ order: TransactionMarkerRequest, in partitions: [TopicPartition]) {
+        guard runtime.isActive else { return }
+        perform(stateMachine.markersWritten(order, in: partitions, time: shard.loop.wallTime))
     }
 }

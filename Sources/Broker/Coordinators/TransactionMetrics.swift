@@ -6,16 +6,16 @@ internal import Transactions
 final class TransactionMetrics {
     private let loadTime: Gauge
     private let failures: Counter
-    private let lostMarkers: Gauge
-    private let states: [(state: Transaction.State, gauge: Gauge)]
+    private let markersAwaitingRetry: Gauge
+    private let states: [(state: TransactionMetadata.State, gauge: Gauge)]
     private var longestLoad: Int64 = 0
 
     init(registry: Metrics) {
-        loadTime = registry.gauge(Catalogue.transactionLoadTime)
-        failures = registry.counter(Catalogue.verificationFailures)
-        lostMarkers = registry.gauge(Catalogue.lostMarkers)
-        states = Transaction.State.stored.map {
-            ($0, registry.gauge(Catalogue.transactions, $0.name))
+        loadTime = registry.gauge(MetricCatalog.transactionLoadTime)
+        failures = registry.counter(MetricCatalog.verificationFailures)
+        markersAwaitingRetry = registry.gauge(MetricCatalog.markersAwaitingRetry)
+        states = TransactionMetadata.State.stored.map {
+            ($0, registry.gauge(MetricCatalog.transactions, $0.name))
         }
     }
 
@@ -24,14 +24,14 @@ final class TransactionMetrics {
         loadTime.set(longestLoad)
     }
 
-    func notVerified() { failures.add() }
+    func recordVerificationFailure() { failures.add() }
 
     /// Recomputes the gauges. Called once a second.
-    func count(_ coordinators: [TransactionCoordinator], lostMarkers: Int) {
-        self.lostMarkers.set(Int64(lostMarkers))
-        var counts: [Transaction.State: Int64] = [:]
+    func updateGauges(_ coordinators: [TransactionCoordinator], markersAwaitingRetry: Int) {
+        self.markersAwaitingRetry.set(Int64(markersAwaitingRetry))
+        var counts: [TransactionMetadata.State: Int64] = [:]
         for coordinator in coordinators {
-            for (state, count) in coordinator.mind.counts {
+            for (state, count) in coordinator.stateMachine.counts {
                 counts[state, default: 0] += Int64(count)
             }
         }

@@ -8,8 +8,8 @@ internal import Telemetry
 extension Shard {
     /// Deletes records from this shard's partitions and waits for their followers until `deadline`.
     func deleteRecords(
-        _ parts: [DeletionPart], until deadline: Instant,
-        for operation: LoopBound<DeletionOperation>
+        _ parts: [DeleteRecordsPartition], until deadline: Instant,
+        for operation: LoopBound<DeleteRecordsOperation>
     ) {
         afterAcknowledgedWrites(to: parts.map(\.key)) {
             self.advanceLogStarts(parts, until: deadline, for: operation)
@@ -17,23 +17,23 @@ extension Shard {
     }
 
     private func advanceLogStarts(
-        _ parts: [DeletionPart], until deadline: Instant,
-        for operation: LoopBound<DeletionOperation>
+        _ parts: [DeleteRecordsPartition], until deadline: Instant,
+        for operation: LoopBound<DeleteRecordsOperation>
     ) {
         var waiting: [Partition] = []
         for part in parts {
-            let outcome: DeletionOutcome?
+            let outcome: DeleteRecordsResult?
             if let partition = partitions[part.key] {
                 outcome = partition.deleteRecords(part, until: deadline, operation)
                 if outcome == nil { waiting.append(partition) }
             } else {
-                outcome = DeletionOutcome(error: absence(of: part.key).error)
+                outcome = DeleteRecordsResult(error: missingPartitionResult(of: part.key).error)
             }
             guard let outcome else { continue }
-            operation.run { $0.take(part.index, outcome) }
+            operation.run { $0.record(part.index, outcome) }
         }
         guard !waiting.isEmpty else { return }
-        loop.arm(at: deadline) {
+        loop.scheduleTimer(at: deadline) {
             for partition in waiting { partition.expireDeletions(at: deadline) }
         }
     }
@@ -42,32 +42,32 @@ extension Shard {
 extension Partition {
     /// Advances the log start offset. Returns nil if the request must wait for the followers to do the same.
     func deleteRecords(
-        _ part: DeletionPart, until deadline: Instant, _ operation: LoopBound<DeletionOperation>
-    ) -> DeletionOutcome? {
-        if let refusal = refusal(currentLeaderEpoch: .none) {
-            return DeletionOutcome(error: refusal.error)
+        _ part: DeleteRecordsPartition, until deadline: Instant, _ operation: LoopBound<DeleteRecordsOperation>
+    ) -> DeleteRecordsResult? {
+        if let rejection = rejection(currentLeaderEpoch: .none) {
+            return DeleteRecordsResult(error: rejection.error)
         }
-        guard settings.mayDeleteRecords else { return DeletionOutcome(error: .policyViolation) }
+        guard settings.mayDeleteRecords else { return DeleteRecordsResult(error: .policyViolation) }
         let offset = part.offset == .none ? highWatermark : part.offset
         guard offset >= .zero, offset <= highWatermark else {
-            return DeletionOutcome(error: .offsetOutOfRange)
+            return DeleteRecordsResult(error: .offsetOutOfRange)
         }
         do throws(LogError) {
             if try log.advanceLogStart(to: offset) {
                 shard.node.log.info(
                     "recordsDeleted", ["partition": name, "logStart": offset.rawValue])
                 shard.removeSegmentsBelowStart(of: self)
-                fetchWatches.noteChange()
+                fetchWatches.recordChange()
                 // Wake parked follower fetches so that their responses carry the new log start offset.
                 fetchWatches.fireFollowers()
             }
         } catch {
             storageFailed(error)
-            return DeletionOutcome(error: .kafkaStorageError)
+            return DeleteRecordsResult(error: .kafkaStorageError)
         }
         let low = lowWatermark
-        if low >= offset { return DeletionOutcome(lowWatermark: low) }
-        deletionWaiters.append(DeletionWaiter(part, upTo: offset, until: deadline, operation))
+        if low >= offset { return DeleteRecordsResult(lowWatermark: low) }
+        deletionWaiters.append(DelayedDeleteRecords(part, upTo: offset, until: deadline, operation))
         return nil
     }
 
@@ -85,14 +85,14 @@ extension Partition {
         guard !deletionWaiters.isEmpty else { return }
         let low = lowWatermark
         for waiter in deletionWaiters where waiter.offset <= low {
-            waiter.finish(DeletionOutcome(lowWatermark: low))
+            waiter.finish(DeleteRecordsResult(lowWatermark: low))
         }
         deletionWaiters.removeAll { $0.isDone }
     }
 
     /// Fails the deletions whose deadline has passed with REQUEST_TIMED_OUT.
     func expireDeletions(at now: Instant) {
-        let outcome = DeletionOutcome(error: .requestTimedOut, lowWatermark: lowWatermark)
+        let outcome = DeleteRecordsResult(error: .requestTimedOut, lowWatermark: lowWatermark)
         for waiter in deletionWaiters where waiter.deadline <= now { waiter.finish(outcome) }
         deletionWaiters.removeAll { $0.isDone }
     }
@@ -101,6 +101,6 @@ extension Partition {
     func failDeletions(_ error: ErrorCode) {
         let waiters = deletionWaiters
         deletionWaiters = []
-        for waiter in waiters { waiter.finish(DeletionOutcome(error: error)) }
+        for waiter in waiters { waiter.finish(DeleteRecordsResult(error: error)) }
     }
 }

@@ -5,10 +5,10 @@ struct ConnectionUsage {
     /// The most topics that are tracked. A connection that uses more counts as using all topics.
     static let topicsMax = 64
 
-    /// The progress of a forced metadata refresh (`ClientRefresher`).
+    /// The progress of a forced metadata refresh (`ClientMetadataRefresher`).
     ///
     ///     none ◀──▶ pending ──▶ closing
-    enum Refresh {
+    enum MetadataRefreshState {
         case none
         /// The connection will be closed unless the client requests metadata first.
         case pending
@@ -16,8 +16,8 @@ struct ConnectionUsage {
         case closing
     }
 
-    var refresh = Refresh.none
-    /// The connection's key in the shard's `ClientRefresher`, or nil before it has used a topic.
+    var refresh = MetadataRefreshState.none
+    /// The connection's key in the shard's `ClientMetadataRefresher`, or nil before it has used a topic.
     var registration: UInt64?
     /// The broker that replicates over this connection, if any.
     var follower: BrokerID?

@@ -5,17 +5,17 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// The driver of `LeaderIsolation`. It runs on the metadata loop and publishes each new status to the shards.
+/// The driver of `LeaderIsolationDetector`. It runs on the metadata loop and publishes each new status to the shards.
 final class IsolationMonitor {
     private static let checkInterval = Duration.milliseconds(200)
     /// An idle follower fetches once per `replica.fetch.wait.max.ms`. The timeout is at least this many intervals.
     private static let fetchIntervalsMin = 3
 
     private let node: Node
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let shards: [LoopBound<Shard>]
     private let image: () -> MetadataImage
-    private var detector: LeaderIsolation
+    private var detector: LeaderIsolationDetector
     /// The result of `successors()` and the metadata offset for which it was computed.
     private var cached: (offset: Offset, brokers: Set<BrokerID>)?
 
@@ -28,14 +28,14 @@ final class IsolationMonitor {
         self.shards = shards
         self.image = image
         loop = node.world.metadataLoop
-        detector = LeaderIsolation(
-            timeout: max(.milliseconds(timeout), node.fetching.waitMax * Self.fetchIntervalsMin),
+        detector = LeaderIsolationDetector(
+            timeout: max(.milliseconds(timeout), node.fetchSettings.waitMax * Self.fetchIntervalsMin),
             timeoutMax: configuration.replicaLagTimeMax)
     }
 
     /// Starts the periodic check.
     func start() {
-        loop.arm(at: loop.now + Self.checkInterval) { [weak self] in
+        loop.scheduleTimer(at: loop.now + Self.checkInterval) { [weak self] in
             self?.evaluate()
             self?.start()
         }
@@ -71,7 +71,7 @@ final class IsolationMonitor {
         }
     }
 
-    private func log(_ status: LeaderIsolation.Status) {
+    private func log(_ status: LeaderIsolationDetector.Status) {
         let followers = status.unreachable.union(status.disconnected).sorted()
         node.log.write(
             .warn, "leaderIsolated", peer: "followers",

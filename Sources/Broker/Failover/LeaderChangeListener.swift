@@ -6,7 +6,7 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// Logs leader changes, and starts a `ClientRefresher` round when the previous leader is unresponsive. It runs on the
+/// Logs leader changes, and starts a `ClientMetadataRefresher` round when the previous leader is unresponsive. It runs on the
 /// metadata loop.
 ///
 /// The listener probes a leader that was fenced without a controlled shutdown. If the leader refuses the connection,
@@ -40,7 +40,7 @@ struct LeaderChangeListener {
         let probe = PeerConnection(
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(node.configuration.nodeID.rawValue)-probe", loop: loop,
-            transport: node.world.transport, security: node.securityAmongBrokers)
+            transport: node.world.transport, security: node.interBrokerSecurity)
         probe.send(ApiVersionsRequest(), versions: 0...2, timeout: Self.probeTimeout) {
             [weak probe, shards] result in
             probe?.close()

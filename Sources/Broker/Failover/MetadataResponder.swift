@@ -16,14 +16,14 @@ final class MetadataResponder {
     /// How often held responses are checked.
     private static let checkInterval = Duration.milliseconds(10)
 
-    private struct Held {
-        let exchange: Exchange
+    private struct HeldResponse {
+        let context: RequestContext
         let leaders: Set<BrokerID>
         let build: () -> MetadataResponse
     }
 
     private unowned let shard: Shard
-    private var held: [Held] = []
+    private var held: [HeldResponse] = []
 
     init(_ shard: Shard) { self.shard = shard }
 
@@ -39,23 +39,23 @@ final class MetadataResponder {
         if let connection = scope.connection {
             if connection.usage.lastMetadataAt != nil, mustRedirect(connection, response) {
                 connection.usage.refresh = .closing
-                scope.exchange.closeConnection()
+                scope.context.closeConnection()
                 return
             }
             connection.usage.metadataRequested(now: shard.loop.now)
             for topic in response.topics where namesTopics && topic.errorCode == .none {
-                connection.uses(TopicID(topic.topicID))
+                connection.recordTopicUse(TopicID(topic.topicID))
             }
         }
         let leaders = shard.node.disconnectedLeaders.current(at: shard.loop.now).filter { leader in
             response.topics.contains { $0.partitions.contains { $0.leaderID == leader.rawValue } }
         }
         guard !leaders.isEmpty, held.count < Self.heldMax else {
-            scope.exchange.respond(response)
+            scope.context.respond(response)
             return
         }
         if held.isEmpty { scheduleCheck() }
-        held.append(Held(exchange: scope.exchange, leaders: leaders, build: build))
+        held.append(HeldResponse(context: scope.context, leaders: leaders, build: build))
     }
 
     /// Drops the held responses when a simulated process ends.
@@ -74,7 +74,7 @@ final class MetadataResponder {
     }
 
     private func scheduleCheck() {
-        shard.loop.arm(at: shard.loop.now + Self.checkInterval) { self.check() }
+        shard.loop.scheduleTimer(at: shard.loop.now + Self.checkInterval) { self.check() }
     }
 
     private func check() {
@@ -85,6 +85,6 @@ final class MetadataResponder {
         let ready = held.filter { $0.leaders.isDisjoint(with: undecided) }
         held.removeAll { $0.leaders.isDisjoint(with: undecided) }
         if !held.isEmpty { scheduleCheck() }
-        for request in ready { request.exchange.respond(request.build()) }
+        for request in ready { request.context.respond(request.build()) }
     }
 }

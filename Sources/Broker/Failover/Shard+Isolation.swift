@@ -4,7 +4,7 @@ internal import Ports
 internal import Replication
 internal import WireMessages
 
-/// The behaviour of a leader that has lost both its lease and its followers (`LeaderIsolation`, decision 0066).
+/// The behaviour of a leader that has lost both its lease and its followers (`LeaderIsolationDetector`, decision 0066).
 extension Shard {
     /// Returns true if this broker leads the partition according to its own metadata, but has probably been replaced.
     func isIsolatedLeader(of key: PartitionKey) -> Bool {
@@ -29,7 +29,7 @@ extension Shard {
     }
 
     /// Returns the error for a write that the broker must not append, or nil if it may.
-    func isolationError(for key: PartitionKey, acks: Acknowledgement) -> ProduceOutcome? {
+    func isolationError(for key: PartitionKey, acks: RequiredAcks) -> ProducePartitionResult? {
         guard !isolation.isEmpty else { return nil }
         // With acks=0 the client does not retry, so the records are better kept unless they will be truncated.
         guard acks == .none ? isIsolatedLeader(of: key) : cannotCommit(to: key) else { return nil }
@@ -41,7 +41,7 @@ extension Shard {
 
     /// Replaces OUT_OF_ORDER_SEQUENCE_NUMBER with a retriable error while the broker has no lease. The missing
     /// sequence numbers may have gone to a new leader, and the original error is fatal for some producers.
-    func maskingSequenceError(_ outcome: ProduceOutcome, of partition: Partition) -> ProduceOutcome
+    func maskingSequenceError(_ outcome: ProducePartitionResult, of partition: Partition) -> ProducePartitionResult
     {
         guard outcome.error == .outOfOrderSequenceNumber, partition.assigned.replicas.count > 1,
             !node.lease.isHeld(at: loop.clock)
@@ -53,7 +53,7 @@ extension Shard {
     }
 
     /// Applies a new status, and completes the delayed requests that can no longer succeed.
-    func isolationChanged(to status: LeaderIsolation.Status) {
+    func isolationChanged(to status: LeaderIsolationDetector.Status) {
         isolation = status
         guard !status.isEmpty else { return }
         for partition in partitionsInOrder where cannotCommit(to: partition.key) {
@@ -67,20 +67,20 @@ extension Shard {
 
 extension RequestScope {
     /// Records a Fetch request for failover handling: which follower is alive, or which topics a consumer reads.
-    func trackFetch(_ request: FetchRequest, by reader: FetchReader) {
+    func trackFetch(_ request: FetchRequest, by reader: FetchClient) {
         guard let connection else { return }
         switch reader {
         case .follower(let id, _):
-            guard connection.isNodes == true else { return }
+            guard connection.isFromNode == true else { return }
             connection.usage.follower = id
             guard !shard.node.lease.isHeld(at: shard.loop.now) else { return }
-            shard.cluster?.run { $0.isolationMonitor?.followerFetched(id) }
+            shard.controlPlane?.run { $0.isolationMonitor?.followerFetched(id) }
         case .consumer:
             for topic in request.topics {
                 let id =
-                    exchange.version >= 13
+                    context.version >= 13
                     ? TopicID(topic.topicID) : shard.image.topicID(named: topic.topic)
-                if let id { connection.uses(id) }
+                if let id { connection.recordTopicUse(id) }
             }
         }
     }

@@ -3,8 +3,8 @@ internal import Model
 internal import Ports
 
 /// The request-level parameters of a fetch, like Kafka's `FetchParams`.
-struct FetchTerms: Sendable {
-    let reader: FetchReader
+struct FetchParams: Sendable {
+    let reader: FetchClient
     /// True if the request comes from a node with a node's privileges, even if it only reads. A consumer sends no
     /// broker epoch.
     let isByNode: Bool
@@ -14,24 +14,24 @@ struct FetchTerms: Sendable {
 
     /// The `maxBytes` that a follower with a full disk sends (decision 0053). The leader still returns the whole first
     /// batch, which the follower uses to test whether it has space again.
-    static let fullFollowersBytes = 1
+    static let fullDiskMaxBytes = 1
 
     /// True if the request comes from a follower whose disk is full.
-    var isForFull: Bool { reader.isFollower && maxBytes <= Self.fullFollowersBytes }
+    var isFollowerDiskFull: Bool { reader.isFollower && maxBytes <= Self.fullDiskMaxBytes }
 }
 
 /// The resolved partitions of a fetch and their current results.
 struct FetchPlan {
     /// Parts by owning shard.
-    var partsByShard: [(shard: Int, parts: [FetchPart])]
+    var partsByShard: [(shard: Int, parts: [ResolvedFetchPartition])]
     /// One result per target. Targets that could not be resolved to a part keep their initial result.
-    var answers: [FetchAnswer]
+    var results: [FetchPartitionResult]
     /// True if idle partitions of the fetch session may join the fetch later.
-    let mayGrow: Bool
+    let mayGainTargets: Bool
 }
 
 /// One resolved partition of a fetch, which is passed to that partition's event loop.
-struct FetchPart: Sendable {
+struct ResolvedFetchPartition: Sendable {
     /// Position in the operation's list of targets.
     let index: Int
     let key: PartitionKey
@@ -48,103 +48,103 @@ final class FetchOperation: ParkedFetch {
     private enum Phase {
         case reading(missing: Int)
         case waiting
-        case answered
+        case completed
     }
 
-    private struct Steps {
+    private struct Callbacks {
         /// Resolves the partitions just before they are read.
         let plan: () -> FetchPlan
-        let finish: ([FetchAnswer]) -> Void
+        let finish: ([FetchPartitionResult]) -> Void
     }
 
     private let home: Shard
-    private let terms: FetchTerms
+    private let params: FetchParams
     /// Nil after completion. The connection retains the operation a little longer, and must not retain the request with
     /// it.
-    private var steps: Steps?
+    private var callbacks: Callbacks?
     private var plan: FetchPlan?
-    private var phase = Phase.answered
+    private var phase = Phase.completed
     private var round = 0
     private var isOverdue = false
     private var timer: TimerID?
     private var watches: [LoopBound<FetchWatch>] = []
     /// True if targets have joined since the plan was built.
-    private var hasGrown = false
+    private var hasNewTargets = false
     /// The charge for the records that the fetch has copied and keeps while it waits for `minBytes`.
     private var copies: ResponseReservation?
 
     /// - Parameter finish: Called once, with a result for each target that was read.
     init(
-        home: Shard, terms: FetchTerms, plan: @escaping () -> FetchPlan,
-        finish: @escaping ([FetchAnswer]) -> Void
+        home: Shard, params: FetchParams, plan: @escaping () -> FetchPlan,
+        finish: @escaping ([FetchPartitionResult]) -> Void
     ) {
         self.home = home
-        self.terms = terms
-        steps = Steps(plan: plan, finish: finish)
+        self.params = params
+        callbacks = Callbacks(plan: plan, finish: finish)
     }
 
-    var isAnswered: Bool {
-        if case .answered = phase, round > 0 { true } else { false }
+    var isCompleted: Bool {
+        if case .completed = phase, round > 0 { true } else { false }
     }
 
     func begin() {
-        isOverdue = terms.deadline <= home.loop.now
+        isOverdue = params.deadline <= home.loop.now
         read()
     }
 
     /// Notifies the operation that an idle partition of the session has joined the fetch.
     func targetJoined() {
-        guard !hasGrown else { return }
-        hasGrown = true
+        guard !hasNewTargets else { return }
+        hasNewTargets = true
         if case .waiting = phase { wakeSoon() }
     }
 
     /// Posts the wakeup, so that one read covers all partitions that join in this loop iteration.
     private func wakeSoon() {
-        LoopBound(self, on: home.loop).postGathered { [round] in $0.woken(round: round) }
+        LoopBound(self, on: home.loop).postCoalesced { [round] in $0.wake(round: round) }
     }
 
     private func read() {
-        let isArrival = plan == nil
-        if isArrival || hasGrown, let steps { plan = steps.plan() }
-        hasGrown = false
+        let isFirstRead = plan == nil
+        if isFirstRead || hasNewTargets, let callbacks { plan = callbacks.plan() }
+        hasNewTargets = false
         let partsByShard = plan?.partsByShard ?? []
         round += 1
         guard !partsByShard.isEmpty else {
-            decide()
+            completeOrWait()
             return
         }
         phase = .reading(missing: partsByShard.count)
-        let reader = terms.reader
-        let limit = terms.maxBytes
+        let reader = params.reader
+        let limit = params.maxBytes
         for (shard, parts) in partsByShard {
             guard shard != home.index else {
-                gathered(home.read(parts, for: reader, limit: limit, isArrival: isArrival))
+                handleReadResults(home.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead))
                 continue
             }
             let me = LoopBound(self, on: home.loop)
-            home.peers[shard].runGathered { shard in
-                let results = shard.read(parts, for: reader, limit: limit, isArrival: isArrival)
-                me.runGathered { $0.gathered(results) }
+            home.peers[shard].runCoalesced { shard in
+                let indexedResults = shard.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead)
+                me.runCoalesced { $0.handleReadResults(indexedResults) }
             }
         }
     }
 
-    private func gathered(_ results: [(Int, FetchAnswer)]) {
+    private func handleReadResults(_ indexedResults: [(Int, FetchPartitionResult)]) {
         guard case .reading(let missing) = phase else {
             preconditionFailure("read results arrived outside the reading phase")
         }
-        for (index, answer) in results { plan?.answers[index] = answer }
+        for (index, result) in indexedResults { plan?.results[index] = result }
         phase = .reading(missing: missing - 1)
-        if missing == 1 { decide() }
+        if missing == 1 { completeOrWait() }
     }
 
-    private func decide() {
+    private func completeOrWait() {
         if round == 1, needsReadBarrier {
             awaitAcknowledgedWrites()
-        } else if isOverdue || isEnough {
-            answer()
-        } else if hasGrown {
+        } else if isOverdue || isSatisfied {
+            complete()
+        } else if hasNewTargets {
             read()
         } else {
             wait()
@@ -154,23 +154,23 @@ final class FetchOperation: ParkedFetch {
     /// True if the response would reach the end of its partitions without records that were already acknowledged. A
     /// consumer that is catching up is not delayed: it needs another fetch anyway.
     private var needsReadBarrier: Bool {
-        guard let answers = plan?.answers else { return false }
-        return answers.contains { $0.lacksAcknowledged } && !answers.contains { $0.hasMore }
+        guard let results = plan?.results else { return false }
+        return results.contains { $0.omitsAcknowledgedRecords } && !results.contains { $0.hasMore }
     }
 
     /// Reads again once the acknowledged records are visible.
     private func awaitAcknowledgedWrites() {
         guard let plan else { preconditionFailure("a fetch must read before it waits") }
         let parts = plan.partsByShard.flatMap(\.parts).filter {
-            plan.answers[$0.index].lacksAcknowledged
+            plan.results[$0.index].omitsAcknowledgedRecords
         }
         let partsByShard = home.node.byShard(parts, \.key)
         phase = .reading(missing: partsByShard.count)
         let me = LoopBound(self, on: home.loop)
         for (shard, parts) in partsByShard {
-            home.peers[shard].runGathered { shard in
+            home.peers[shard].runCoalesced { shard in
                 shard.afterAcknowledgedWrites(to: parts.map(\.key)) {
-                    me.runGathered { $0.barrierPassed() }
+                    me.runCoalesced { $0.barrierPassed() }
                 }
             }
         }
@@ -185,25 +185,25 @@ final class FetchOperation: ParkedFetch {
     }
 
     /// True if the results read so far are enough to send the response.
-    private var isEnough: Bool {
+    private var isSatisfied: Bool {
         guard let plan else { preconditionFailure("a fetch must read before it completes") }
         // A fetch without partitions has nothing to wait for.
-        return plan.answers.isEmpty && !plan.mayGrow
-            || plan.answers.contains { $0.isUrgent || $0.isFull }
-            || plan.answers.reduce(0) { $0 + $1.recordBytes } >= terms.minBytes
+        return plan.results.isEmpty && !plan.mayGainTargets
+            || plan.results.contains { $0.isUrgent || $0.isResponseFull }
+            || plan.results.reduce(0) { $0 + $1.recordBytes } >= params.minBytes
     }
 
     private func wait() {
         phase = .waiting
         // Capture `self` strongly. If no partition is watched, only this timer keeps the parked fetch alive.
-        timer = timer ?? home.loop.arm(at: terms.deadline) { self.deadlineReached() }
+        timer = timer ?? home.loop.scheduleTimer(at: params.deadline) { self.deadlineReached() }
         watches = []
         let me = LoopBound(self, on: home.loop)
         let round = self.round
-        let reader = terms.reader
+        let reader = params.reader
         guard let plan else { preconditionFailure("a fetch must read before it waits") }
-        let seen = plan.answers
-        if terms.minBytes > 1 {
+        let seen = plan.results
+        if params.minBytes > 1 {
             let memory = seen.reduce(0) {
                 $0 + ($1.records.isEmpty ? 0 : UnreadResponses.memory(of: $1.records))
             }
@@ -214,23 +214,23 @@ final class FetchOperation: ParkedFetch {
                 watches.append(home.watch(parts, past: seen, for: reader, me, round: round))
                 continue
             }
-            home.peers[shard].runGathered { shard in
+            home.peers[shard].runCoalesced { shard in
                 let watch = shard.watch(parts, past: seen, for: reader, me, round: round)
-                me.runGathered { $0.watched(by: watch, round: round) }
+                me.runCoalesced { $0.addWatch(by: watch, round: round) }
             }
         }
     }
 
-    private func watched(by watch: LoopBound<FetchWatch>, round: Int) {
+    private func addWatch(by watch: LoopBound<FetchWatch>, round: Int) {
         guard case .waiting = phase, round == self.round else {
-            watch.runGathered { $0.cancel() }
+            watch.runCoalesced { $0.cancel() }
             return
         }
         watches.append(watch)
     }
 
     /// Starts the next round after a watched partition has changed.
-    func woken(round: Int) {
+    func wake(round: Int) {
         guard case .waiting = phase, round == self.round else { return }
         cancelWatches()
         read()
@@ -239,53 +239,53 @@ final class FetchOperation: ParkedFetch {
     func interrupt() {
         isOverdue = true
         guard case .waiting = phase else { return }
-        answer()
+        complete()
     }
 
     private func deadlineReached() {
         timer = nil
         isOverdue = true
         guard case .waiting = phase else { return }
-        home.metrics.fetchExpired(isFollower: terms.reader.isFollower)
-        answer()
+        home.metrics.fetchExpired(isFollower: params.reader.isFollower)
+        complete()
     }
 
     func processEnded() {
         watches = []
-        steps = nil
+        callbacks = nil
     }
 
     private func cancelWatches() {
-        for watch in watches { watch.runGathered { $0.cancel() } }
+        for watch in watches { watch.runCoalesced { $0.cancel() } }
         watches = []
     }
 
-    private func answer() {
-        phase = .answered
+    private func complete() {
+        phase = .completed
         cancelWatches()
-        if let timer { home.loop.disarm(timer) }
+        if let timer { home.loop.cancelTimer(timer) }
         timer = nil
         limitTotal()
-        let answers = plan?.answers ?? []
+        let results = plan?.results ?? []
         plan = nil
         copies = nil
-        steps.take()?.finish(answers)
+        callbacks.take()?.finish(results)
     }
 
     /// Trims the results to `maxBytes`, because each loop read with the full limit. The first non-empty result is kept
     /// whole, even if it is one oversized batch (KIP-74).
     private func limitTotal() {
-        guard var answers = plan?.answers else { return }
-        plan?.answers = []
-        defer { plan?.answers = answers }
-        var room = terms.maxBytes
+        guard var results = plan?.results else { return }
+        plan?.results = []
+        defer { plan?.results = results }
+        var remainingBytes = params.maxBytes
         var isFirst = true
-        for index in answers.indices where !answers[index].records.isEmpty {
-            if !isFirst, answers[index].recordBytes > room {
-                answers[index].limitRecords(to: max(room, 0))
+        for index in results.indices where !results[index].records.isEmpty {
+            if !isFirst, results[index].recordBytes > remainingBytes {
+                results[index].limitRecords(to: max(remainingBytes, 0))
             }
             isFirst = false
-            room -= answers[index].recordBytes
+            remainingBytes -= results[index].recordBytes
         }
     }
 }

@@ -4,11 +4,11 @@ internal import Model
 /// requests and responses carry only changes.
 ///
 /// A partition is either active and read by every fetch, or idle and skipped until its
-/// `SessionWatch` fires. A partition becomes idle only between fetches. When it wakes, it can therefore join every
+/// `IdlePartitionWatch` fires. A partition becomes idle only between fetches. When it wakes, it can therefore join every
 /// fetch in flight without appearing twice in any of them.
 final class FetchSession {
     /// The offsets last sent to the client for a partition.
-    struct Told: Equatable {
+    struct SentOffsets: Equatable {
         var highWatermark: Offset = .none
         var logStartOffset: Offset = .none
     }
@@ -18,22 +18,22 @@ final class FetchSession {
     /// True if topics are identified by ID rather than by name. A session never mixes the two.
     let usesTopicIDs: Bool
     /// The principal that owns the session. Other principals get FETCH_SESSION_ID_NOT_FOUND.
-    var principal = AccessRule.anonymous
+    var principal = AclBinding.anonymous
     private(set) var epoch: Int32 = 1
     var lastUsed: Instant
     private(set) var targets: [FetchTarget] = []
-    private(set) var told: [Told] = []
+    private(set) var sentOffsets: [SentOffsets] = []
     private var positions: [FetchKey: Int] = [:]
     /// The watch of each idle partition, by position. Nil for an active partition.
-    private var watches: [SessionWatch?] = []
+    private var watches: [IdlePartitionWatch?] = []
     /// The positions of the active partitions.
-    private var awake: Set<Int> = []
+    private var activePositions: Set<Int> = []
     /// The fetches in flight, usually at most one.
-    private var underWay: [FetchSessionUse] = []
+    private var inFlight: [FetchContext] = []
     /// The reader of the most recent fetch, or nil before the first fetch.
-    private var reader: FetchReader?
+    private var reader: FetchClient?
     /// When a fetch last read all partitions.
-    private(set) var lastWhole: Instant
+    private(set) var lastFullRead: Instant
     /// The position at which the next response starts. It rotates so that full responses do not starve any partition.
     private var cursor = 0
 
@@ -42,7 +42,7 @@ final class FetchSession {
         self.isFollower = isFollower
         self.usesTopicIDs = usesTopicIDs
         lastUsed = now
-        lastWhole = now
+        lastFullRead = now
     }
 
     /// Increments the session epoch, which wraps from 2,147,483,647 to 1.
@@ -56,33 +56,33 @@ final class FetchSession {
             return
         }
         positions[target.key] = targets.count
-        awake.insert(targets.count)
+        activePositions.insert(targets.count)
         targets.append(target)
-        told.append(Told())
+        sentOffsets.append(SentOffsets())
         watches.append(nil)
     }
 
-    func forget(_ key: FetchKey) {
+    func remove(_ key: FetchKey) {
         guard let position = positions.removeValue(forKey: key) else { return }
         let last = targets.count - 1
         watches[position]?.cancel()
-        awake.remove(position)
+        activePositions.remove(position)
         if position != last {
-            if awake.remove(last) != nil { awake.insert(position) }
+            if activePositions.remove(last) != nil { activePositions.insert(position) }
             watches.swapAt(position, last)
             targets.swapAt(position, last)
-            told.swapAt(position, last)
+            sentOffsets.swapAt(position, last)
             positions[targets[position].key] = position
         }
         targets.removeLast()
-        told.removeLast()
+        sentOffsets.removeLast()
         watches.removeLast()
     }
 
-    /// Returns the positions of the active partitions, or of all partitions if `isWhole` is true, starting at `cursor`.
-    func order(isWhole: Bool = false) -> [Int] {
+    /// Returns the positions of the active partitions, or of all partitions if `readsAll` is true, starting at `cursor`.
+    func order(readsAll: Bool = false) -> [Int] {
         let listed =
-            isWhole || awake.count == targets.count ? Array(targets.indices) : awake.sorted()
+            readsAll || activePositions.count == targets.count ? Array(targets.indices) : activePositions.sorted()
         let first = listed.firstIndexAfter { $0 >= cursor }
         guard first > 0, first < listed.count else { return listed }
         return Array(listed[first...]) + listed[..<first]
@@ -90,82 +90,82 @@ final class FetchSession {
 
     // MARK: Fetches
 
-    /// - Parameter isWhole: True if the fetch also reads the idle partitions.
-    func beginFetch(by reader: FetchReader, isWhole: Bool, now: Instant) -> FetchSessionUse {
+    /// - Parameter readsAll: True if the fetch also reads the idle partitions.
+    func beginFetch(by reader: FetchClient, readsAll: Bool, now: Instant) -> FetchContext {
         // A partition that was idle for the previous reader may have data for this one.
         if reader != self.reader { targets.indices.forEach(wake) }
-        let use = FetchSessionUse(self, order(isWhole: isWhole), isIncremental: self.reader != nil)
+        let context = FetchContext(self, order(readsAll: readsAll), isIncremental: self.reader != nil)
         self.reader = reader
-        if !use.isPartial { lastWhole = now }
-        underWay.append(use)
-        return use
+        if !context.isPartial { lastFullRead = now }
+        inFlight.append(context)
+        return context
     }
 
     /// Ends a fetch. Returns true if its caught-up partitions may become idle, which requires that no later request has
     /// arrived and no other fetch is in flight.
-    func endFetch(_ use: FetchSessionUse) -> Bool {
-        underWay.removeAll { $0 === use }
-        return underWay.isEmpty && use.epoch == epoch
+    func endFetch(_ context: FetchContext) -> Bool {
+        inFlight.removeAll { $0 === context }
+        return inFlight.isEmpty && context.epoch == epoch
     }
 
     /// Closes the session. A parked fetch of this session continues with all partitions.
     func close() { targets.indices.forEach(wake) }
 
     fileprivate func processEnded() {
-        for use in underWay { use.operation?.processEnded() }
+        for context in inFlight { context.operation?.processEnded() }
     }
 
     // MARK: Idle partitions
 
     /// Returns the watch of an idle partition, or nil if the partition is active.
-    func watch(at position: Int) -> SessionWatch? { watches[position] }
+    func watch(at position: Int) -> IdlePartitionWatch? { watches[position] }
 
-    func rest(_ position: Int, behind watch: SessionWatch) {
-        precondition(underWay.isEmpty, "a partition may become idle only between fetches")
+    func markIdle(_ position: Int, with watch: IdlePartitionWatch) {
+        precondition(inFlight.isEmpty, "a partition may become idle only between fetches")
         precondition(watches[position] == nil, "an idle partition must have only one watch")
         watches[position] = watch
-        awake.remove(position)
+        activePositions.remove(position)
     }
 
     /// Wakes the watch's partition. Ignores a watch that was cancelled while it was firing.
-    func fired(_ watch: SessionWatch) {
+    func handleFiredWatch(_ watch: IdlePartitionWatch) {
         if let position = positions[watch.key], watches[position] === watch { wake(position) }
     }
 
     func wake(_ position: Int) {
         guard let watch = watches[position].take() else { return }
         watch.cancel()
-        awake.insert(position)
-        for use in underWay { use.woke(targets[position], at: position) }
+        activePositions.insert(position)
+        for context in inFlight { context.addTarget(targets[position], at: position) }
     }
 
     // MARK: Responses
 
     /// Records the last partition that returned data, so that the next response starts after it.
-    func servedLast(_ position: Int) { cursor = position + 1 }
+    func recordLastServed(_ position: Int) { cursor = position + 1 }
 
-    /// Marks a partition as diverged, unless the client has sent a different position since `asked`.
-    func diverged(_ asked: FetchTarget, at position: Int) {
-        guard targets[position].fetchOffset == asked.fetchOffset,
-            targets[position].lastFetchedEpoch == asked.lastFetchedEpoch
+    /// Marks a partition as diverged, unless the client has sent a different position since `requested`.
+    func markDiverged(_ requested: FetchTarget, at position: Int) {
+        guard targets[position].fetchOffset == requested.fetchOffset,
+            targets[position].lastFetchedEpoch == requested.lastFetchedEpoch
         else { return }
         targets[position].hasDiverged = true
     }
 
-    /// Records `answer` as sent and returns true if it contains anything new for the partition at `position`.
-    func tell(_ answer: FetchAnswer, at position: Int) -> Bool {
-        let news = Told(
-            highWatermark: answer.highWatermark, logStartOffset: answer.logStartOffset)
-        let isNews =
-            news != told[position] || answer.error != .none || !answer.records.isEmpty
-            || answer.divergingEpoch != nil || answer.preferredReplica != nil
-            || answer.tellsHighWatermark
+    /// Records `result` as sent and returns true if it contains anything new for the partition at `position`.
+    func recordSent(_ result: FetchPartitionResult, at position: Int) -> Bool {
+        let offsets = SentOffsets(
+            highWatermark: result.highWatermark, logStartOffset: result.logStartOffset)
+        let hasChanges =
+            offsets != sentOffsets[position] || result.error != .none || !result.records.isEmpty
+            || result.divergingEpoch != nil || result.preferredReplica != nil
+            || result.hasNewHighWatermark
         // After an error, the next response must include the partition even if nothing has changed.
-        told[position] = answer.error == .none ? news : Told()
-        if targets[position].knownHighWatermark != Offset(.max), answer.error == .none {
-            targets[position].knownHighWatermark = answer.highWatermark
+        sentOffsets[position] = result.error == .none ? offsets : SentOffsets()
+        if targets[position].knownHighWatermark != Offset(.max), result.error == .none {
+            targets[position].knownHighWatermark = result.highWatermark
         }
-        return isNews
+        return hasChanges
     }
 }
 
@@ -205,14 +205,14 @@ struct FetchSessionCache {
 
     mutating func remove(_ id: Int32) { sessions.removeValue(forKey: id)?.close() }
 
-    /// Opens a session with an unused random ID drawn from `chance`. Returns nil if no slot is available.
+    /// Opens a session with an unused random ID drawn from `random`. Returns nil if no slot is available.
     mutating func open(
-        isFollower: Bool, usesTopicIDs: Bool, now: Instant, chance: () -> UInt64
+        isFollower: Bool, usesTopicIDs: Bool, now: Instant, random: () -> UInt64
     ) -> FetchSession? {
         if sessions.count >= slots, !evict(for: isFollower, now: now) { return nil }
         var id: Int32
         repeat {
-            let multiple = Int(chance() % UInt64(Int(Int32.max) / shardCount))
+            let multiple = Int(random() % UInt64(Int(Int32.max) / shardCount))
             id = Int32(multiple * shardCount + shardIndex)
         } while id == 0 || sessions[id] != nil
         let session = FetchSession(

@@ -15,10 +15,10 @@ struct FetchSettings: Sendable {
     let responseMaxBytes: Int32
     /// The longest time that a session skips idle partitions: a sixth of `replica.lag.time.max.ms`. The leader
     /// refreshes a follower's last caught-up time only when a fetch reads the partition.
-    let restMax: Duration
+    let idleMax: Duration
     /// This broker's rack, and whether consumers are redirected to replicas in their own rack (KIP-392).
     let rack: Identifier?
-    let sendsConsumersNear: Bool
+    let usesRackAwareReplicas: Bool
 
     init(_ configuration: NodeConfiguration) {
         waitMax = configuration.replicaFetchWaitMax
@@ -26,8 +26,8 @@ struct FetchSettings: Sendable {
         receiveBufferBytes = configuration.replicaSocketReceiveBufferBytes
         partitionMaxBytes = Int32(clamping: configuration.replicaFetchMaxBytes)
         responseMaxBytes = Int32(clamping: configuration.replicaFetchResponseMaxBytes)
-        restMax = configuration.replicaLagTimeMax / 6
+        idleMax = configuration.replicaLagTimeMax / 6
         rack = configuration.rack
-        sendsConsumersNear = configuration.sendsConsumersNear
+        usesRackAwareReplicas = configuration.usesRackAwareSelector
     }
 }

@@ -38,20 +38,20 @@ struct FetchTarget: Sendable {
     /// `.max`.
     var knownHighWatermark = Offset(.max)
     /// True if the request comes from a follower whose disk is full.
-    var isForFull = false
+    var isFollowerDiskFull = false
     /// True once the session has returned a diverging epoch for this fetch offset. The offset then never counts as an
     /// acknowledgement, even if retention deletes the point at which the logs diverge.
     var hasDiverged = false
 
     /// Returns true if `highWatermark` would advance the follower's high watermark, which is capped at its log end
     /// offset.
-    func lacks(_ highWatermark: Offset) -> Bool {
+    func needsHighWatermark(_ highWatermark: Offset) -> Bool {
         min(highWatermark, fetchOffset) > knownHighWatermark
     }
 }
 
 /// A consumer's location, used to choose a preferred read replica (KIP-392).
-struct ClientPlace: Equatable, Sendable {
+struct ClientLocation: Equatable, Sendable {
     /// The client's rack, or empty if it sent none.
     let rack: Identifier
     /// The name of the listener that the client connected to.
@@ -61,10 +61,10 @@ struct ClientPlace: Equatable, Sendable {
 }
 
 /// The kind of client that sent a fetch, which determines how far it may read.
-enum FetchReader: Equatable, Sendable {
+enum FetchClient: Equatable, Sendable {
     /// Reads up to the high watermark, or up to the last stable offset with `read_committed`. A consumer without a
-    /// `ClientPlace` is served only by leaders.
-    case consumer(readCommitted: Bool, at: ClientPlace?)
+    /// `ClientLocation` is served only by leaders.
+    case consumer(readCommitted: Bool, at: ClientLocation?)
     /// Reads up to the log end offset. Its fetch offset acknowledges all earlier offsets.
     case follower(BrokerID, BrokerEpoch)
 
@@ -74,8 +74,8 @@ enum FetchReader: Equatable, Sendable {
 }
 
 /// The result of a fetch for one partition.
-struct FetchAnswer: Sendable {
-    struct Aborted: Sendable, Equatable {
+struct FetchPartitionResult: Sendable {
+    struct AbortedTransaction: Sendable, Equatable {
         let producerID: ProducerID
         let firstOffset: Offset
     }
@@ -95,78 +95,78 @@ struct FetchAnswer: Sendable {
     /// The replica that the consumer should fetch from next. If set, the result has no records.
     var preferredReplica: BrokerID?
     /// True if the result carries a newer high watermark that the follower must receive immediately.
-    var tellsHighWatermark = false
+    var hasNewHighWatermark = false
     /// Nil if the response has no such list, as with `read_uncommitted`.
-    var abortedTransactions: [Aborted]?
+    var abortedTransactions: [AbortedTransaction]?
     /// Whole batches, in order.
-    var records: [OutgoingPiece] = []
+    var records: [OutgoingChunk] = []
     /// True if the records were trimmed to fit the response's size limit.
-    private(set) var isCut = false
+    private(set) var isTrimmed = false
     /// True if the response's size limit, rather than the partition's, excluded batches. Waiting for more is then
     /// pointless.
-    var isFull = false
+    var isResponseFull = false
     /// True if a size limit left out records that the reader may see.
     var hasMore = false
     /// True if acknowledged records become visible with the leader's next syncs (see `ReadBarrier`).
-    var lacksAcknowledged = false
+    var omitsAcknowledgedRecords = false
     /// The offset up to which the reader could read at that time. A parked fetch is woken when it changes.
     var readableEnd: Offset = .none
     /// Set if another read would return nothing and have no effect until the partition changes.
-    var settled: Settled?
+    var caughtUpState: CaughtUpState?
 
     var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
 
     /// True if the response must be sent immediately, regardless of `minBytes`.
     var isUrgent: Bool {
-        error != .none || divergingEpoch != nil || preferredReplica != nil || tellsHighWatermark
+        error != .none || divergingEpoch != nil || preferredReplica != nil || hasNewHighWatermark
     }
 
     /// True if the error counts as a failed fetch in the metrics. Client errors and those expected in normal operation
     /// do not.
-    var isFailure: Bool { error != .none && !Self.refusals.contains(error) }
+    var isFailure: Bool { error != .none && !Self.expectedErrors.contains(error) }
 
-    private static let refusals: Set<ErrorCode> = [
+    private static let expectedErrors: Set<ErrorCode> = [
         .offsetOutOfRange, .unknownTopicOrPartition, .unknownTopicId, .inconsistentTopicId,
         .notLeaderOrFollower, .replicaNotAvailable, .unknownLeaderEpoch, .fencedLeaderEpoch,
         .kafkaStorageError,
     ]
 
-    static func failure(_ error: ErrorCode, leader: Leader? = nil) -> FetchAnswer {
-        var answer = FetchAnswer()
-        answer.error = error
-        answer.currentLeader = leader
-        return answer
+    static func failure(_ error: ErrorCode, leader: Leader? = nil) -> FetchPartitionResult {
+        var result = FetchPartitionResult()
+        result.error = error
+        result.currentLeader = leader
+        return result
     }
 
     /// Trims the records to `limit` bytes. A partial last batch is valid, and clients ignore it. If the first batch
     /// does not fit, all records are dropped, because a client would treat a partial first batch as too large and fail.
     mutating func limitRecords(to limit: Int) {
-        isCut = true
+        isTrimmed = true
         guard let first = records.first, let size = Self.firstBatchBytes(of: first), size <= limit
         else {
             records = []
             return
         }
-        var room = limit
-        var kept: [OutgoingPiece] = []
-        for piece in records where room > 0 {
-            if piece.count <= room {
+        var remainingBytes = limit
+        var kept: [OutgoingChunk] = []
+        for piece in records where remainingBytes > 0 {
+            if piece.count <= remainingBytes {
                 kept.append(piece)
-                room -= piece.count
+                remainingBytes -= piece.count
                 continue
             }
             switch piece {
-            case .bytes(let bytes): kept.append(.bytes(bytes[0..<room]))
+            case .bytes(let bytes): kept.append(.bytes(bytes[0..<remainingBytes]))
             case .file(let file, let offset, _, let check):
-                kept.append(.file(file, offset: offset, count: room, check: check))
+                kept.append(.file(file, offset: offset, count: remainingBytes, check: check))
             }
-            room = 0
+            remainingBytes = 0
         }
         records = kept
     }
 
     /// Returns the size of the first batch in `piece`, or nil if it cannot be read. The next read reports that error.
-    private static func firstBatchBytes(of piece: OutgoingPiece) -> Int? {
+    private static func firstBatchBytes(of piece: OutgoingChunk) -> Int? {
         let head: SharedBytes
         switch piece {
         case .bytes(let bytes): head = bytes
@@ -179,6 +179,6 @@ struct FetchAnswer: Sendable {
         }
         guard head.count >= RecordBatchHeader.lengthPrefix else { return nil }
         return RecordBatchHeader.lengthPrefix
-            + Int(head.integer(at: RecordBatchHeader.At.batchLength, as: Int32.self))
+            + Int(head.integer(at: RecordBatchHeader.FieldOffset.batchLength, as: Int32.self))
     }
 }

@@ -11,7 +11,7 @@ final class ForwardedFetch: ParkedFetch {
         var operation: FetchOperation?
     }
 
-    private(set) var isAnswered = false
+    private(set) var isCompleted = false
     private let remote: LoopBound<Remote>
 
     /// Starts a fetch on `owner`.
@@ -19,7 +19,7 @@ final class ForwardedFetch: ParkedFetch {
     /// - Parameter begin: runs on the loop of `owner` and returns the operation if it has to wait. It calls `completed`
     ///   once, with the throttle time of the response.
     init(
-        to owner: LoopBound<Shard>, from connection: ClientConnection?, on loop: any Loop,
+        to owner: LoopBound<Shard>, from connection: ClientConnection?, on loop: any EventLoop,
         begin:
             @escaping @Sendable (Shard, _ completed: @escaping (Duration) -> Void) ->
             FetchOperation?
@@ -27,10 +27,10 @@ final class ForwardedFetch: ParkedFetch {
         let remote = LoopBound(Remote(), on: owner.loop)
         self.remote = remote
         let local = LoopBound((self, connection), on: loop)
-        owner.postGathered { shard in
+        owner.postCoalesced { shard in
             remote.take().operation = begin(shard) { throttleTime in
-                local.postGathered { fetch, connection in
-                    fetch.isAnswered = true
+                local.postCoalesced { fetch, connection in
+                    fetch.isCompleted = true
                     connection?.mute(for: throttleTime)
                 }
             }
@@ -38,8 +38,8 @@ final class ForwardedFetch: ParkedFetch {
     }
 
     func interrupt() {
-        guard !isAnswered else { return }
-        remote.postGathered { $0.operation?.interrupt() }
+        guard !isCompleted else { return }
+        remote.postCoalesced { $0.operation?.interrupt() }
     }
 
     /// The session's cache ends the operation, on its own loop.

@@ -7,7 +7,7 @@ internal import Wire
 struct FrameWriter: ~Copyable {
     var writer: ByteWriter
     /// The runs of records, each with the number of bytes written before it.
-    private var gaps: [(position: Int, records: [OutgoingPiece])] = []
+    private var gaps: [(position: Int, records: [OutgoingChunk])] = []
 
     /// Starts a frame with a length placeholder and the response header.
     init(correlationID: Int32, isFlexible: Bool, capacity: Int) {
@@ -17,14 +17,14 @@ struct FrameWriter: ~Copyable {
         if isFlexible { writer.unsignedVarint(0) }
     }
 
-    mutating func add(_ records: [OutgoingPiece]) {
+    mutating func add(_ records: [OutgoingChunk]) {
         if !records.isEmpty { gaps.append((writer.count, records)) }
     }
 
     /// Returns the complete frame, including the length prefix.
-    consuming func finish() throws(EncodeError) -> [OutgoingPiece] {
+    consuming func finish() throws(EncodeError) -> [OutgoingChunk] {
         let written = writer.finish()
-        var pieces: [OutgoingPiece] = []
+        var pieces: [OutgoingChunk] = []
         pieces.reserveCapacity(2 * gaps.count + 1)
         var start = 0
         for (position, records) in gaps {

@@ -42,7 +42,7 @@ final class ReplicaFetcher {
     var isWithoutSession = false
     var inFlight = 0
     var requestNumber: UInt64 = 0
-    var members: [PartitionKey: Member] = [:]
+    var members: [PartitionKey: PartitionFetchState] = [:]
     /// The partitions whose state must be sent to the leader in the next request, in order.
     var changed: [PartitionKey] = []
     /// The partitions to remove from the session in the next request.
@@ -50,28 +50,28 @@ final class ReplicaFetcher {
     /// The number of partitions waiting for a sync. No request is sent until they are durable.
     var syncing = 0
     var failures = 0
-    private var isPumpArmed = false
+    private var isFetchScheduled = false
     /// True if a connection to the leader was established and its end has not been reported.
     private var wasConnected = false
     /// The end of the current backoff. No request is sent before this time.
-    var pausedUntil = Instant.zero
+    var backoffUntil = Instant.zero
 
-    final class Member {
+    final class PartitionFetchState {
         let partition: Partition
         var isChanged = false
         var isSyncing = false
         /// True if the partition is in the leader's session.
-        var isTold = false
+        var isInSession = false
         /// The state last sent to the leader, and the number of that request. Responses to earlier requests are stale.
-        var toldOffset = Offset.none
-        var toldStart = Offset.none
-        var toldEpoch = LeaderEpoch.none
-        var toldIn = UInt64.max
+        var sentFetchOffset = Offset.none
+        var sentLogStartOffset = Offset.none
+        var sentLeaderEpoch = LeaderEpoch.none
+        var sentRequestNumber = UInt64.max
         var failures = 0
         /// The number of offsets by which the log lagged behind the leader's high watermark in the last response.
         var lag: Int64 = 0
         /// The end of this partition's backoff, during which it is left out of requests.
-        var pausedUntil = Instant.zero
+        var backoffUntil = Instant.zero
 
         init(_ partition: Partition) { self.partition = partition }
     }
@@ -88,50 +88,50 @@ final class ReplicaFetcher {
     // MARK: Members
 
     func add(_ partition: Partition) {
-        let member = Member(partition)
+        let member = PartitionFetchState(partition)
         if let old = members[partition.key] {
             if old.isSyncing { syncing -= 1 }
-            member.isTold = old.isTold
+            member.isInSession = old.isInSession
         }
         members[partition.key] = member
         markChanged(member)
-        pumpSoon()
+        scheduleFetch()
     }
 
     func remove(_ key: PartitionKey) {
         guard let member = members.removeValue(forKey: key) else { return }
         if member.isSyncing { syncing -= 1 }
-        if member.isTold { forgotten.append(key) }
-        pumpSoon()
+        if member.isInSession { forgotten.append(key) }
+        scheduleFetch()
     }
 
     /// Resumes fetching a partition after a sync, if its log is now durable up to its end.
-    func ready(_ partition: Partition) {
+    func resumeAfterSync(_ partition: Partition) {
         guard syncing > 0, let member = members[partition.key], member.partition === partition
         else { return }
-        guard member.isSyncing, partition.mayPromiseEnd else { return }
+        guard member.isSyncing, partition.canAcknowledgeLogEnd else { return }
         member.isSyncing = false
         syncing -= 1
         markChanged(member)
-        pumpSoon()
+        scheduleFetch()
     }
 
     /// Sends the partition again because its log start or end offset differs from what the leader last received.
-    func again(_ partition: Partition) {
+    func offsetsChanged(_ partition: Partition) {
         guard members[partition.key]?.partition === partition else { return }
-        askAgain(partition.key)
+        refetch(partition.key)
     }
 
-    func askAgain(_ key: PartitionKey, at time: Instant) {
-        shard.loop.arm(at: time) { self.askAgain(key) }
+    func refetch(_ key: PartitionKey, at time: Instant) {
+        shard.loop.scheduleTimer(at: time) { self.refetch(key) }
     }
 
-    private func askAgain(_ key: PartitionKey) {
+    private func refetch(_ key: PartitionKey) {
         if let member = members[key] { markChanged(member) }
-        pumpSoon()
+        scheduleFetch()
     }
 
-    func markChanged(_ member: Member) {
+    func markChanged(_ member: PartitionFetchState) {
         guard !member.isChanged else { return }
         member.isChanged = true
         changed.append(member.partition.key)
@@ -142,11 +142,11 @@ final class ReplicaFetcher {
         if let connection, let endpoint = leaderEndpoint,
             connection.host != endpoint.host || connection.port != endpoint.port
         {
-            failed("the leader moved to \(endpoint)")
+            handleRequestFailure("the leader moved to \(endpoint)")
         }
-        pausedUntil = .zero
+        backoffUntil = .zero
         failures = 0
-        pumpSoon()
+        scheduleFetch()
     }
 
     private var leaderEndpoint: Endpoint? {
@@ -156,12 +156,12 @@ final class ReplicaFetcher {
     // MARK: Requests
 
     /// Schedules a request for the end of this loop iteration, so that it includes all changes made until then.
-    func pumpSoon() {
-        guard !isPumpArmed else { return }
-        isPumpArmed = true
+    func scheduleFetch() {
+        guard !isFetchScheduled else { return }
+        isFetchScheduled = true
         shard.loop.atEndOfTurn {
-            self.isPumpArmed = false
-            self.pump()
+            self.isFetchScheduled = false
+            self.sendFetchIfReady()
         }
     }
 
@@ -169,48 +169,48 @@ final class ReplicaFetcher {
     /// like that of a full disk (decision 0053), so the leader removes the lagging replicas from the ISR at once.
     func reportStall() {
         isStallReportDue = true
-        pumpSoon()
+        scheduleFetch()
     }
 
     /// False if a log was truncated below the offset that the fetch session would repeat.
     private var areSessionOffsetsValid: Bool {
-        members.values.allSatisfy { !$0.isTold || $0.toldOffset <= $0.partition.log.logEndOffset }
+        members.values.allSatisfy { !$0.isInSession || $0.sentFetchOffset <= $0.partition.log.logEndOffset }
     }
 
-    private func pump() {
+    private func sendFetchIfReady() {
         let reportsStall = isStallReportDue && areSessionOffsetsValid
         isStallReportDue = false
         guard syncing == 0 || reportsStall else { return }
         guard inFlight < Self.inFlightMax, shard.brokerEpoch != .none else { return }
-        guard shard.loop.now >= pausedUntil else { return }
+        guard shard.loop.now >= backoffUntil else { return }
         // A second request is sent only if partitions changed. The first may be empty, to keep polling the leader.
         guard inFlight == 0 || !changed.isEmpty else { return }
         // Only one request may open a session. Two would open two sessions and split the partitions between them.
         guard inFlight == 0 || sessionID != 0 else { return }
         guard !members.isEmpty || !forgotten.isEmpty else { return }
         guard let connection = connectionToLeader() else {
-            pause()
+            backOff()
             return
         }
         requestNumber += 1
         let number = requestNumber
         let request = nextRequest()
         // Skip a request with no partitions to poll, because the leader would respond immediately.
-        let isNews = !request.topics.isEmpty || !request.forgottenTopicsData.isEmpty
-        guard isNews || (sessionID != 0 && members.values.contains { $0.isTold }) else {
-            takeBackEpoch()
+        let hasChanges = !request.topics.isEmpty || !request.forgottenTopicsData.isEmpty
+        guard hasChanges || (sessionID != 0 && members.values.contains { $0.isInSession }) else {
+            rollBackSessionEpoch()
             return
         }
         inFlight += 1
         connection.send(request, versions: Self.versions, timeout: timeout) { result in
-            self.answered(result, to: number)
+            self.handleResponse(result, to: number)
         }
     }
 
-    var timeout: Duration { shard.node.fetching.socketTimeout }
+    var timeout: Duration { shard.node.fetchSettings.socketTimeout }
 
     /// Rolls back the session epoch after a request was built but not sent.
-    private func takeBackEpoch() {
+    private func rollBackSessionEpoch() {
         guard sessionID != 0 else { return }
         sessionEpoch = sessionEpoch == 1 ? .max : sessionEpoch - 1
     }
@@ -222,8 +222,8 @@ final class ReplicaFetcher {
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(shard.nodeID.rawValue)-fetcher-\(shard.index)", loop: shard.loop,
             transport: shard.node.world.transport,
-            security: shard.node.securityAmongBrokers.expecting(leader),
-            receiveBufferBytes: shard.node.fetching.receiveBufferBytes)
+            security: shard.node.interBrokerSecurity.expecting(leader),
+            receiveBufferBytes: shard.node.fetchSettings.receiveBufferBytes)
         connection?.backoff = peerBackoff
         reportDisconnects()
         return connection

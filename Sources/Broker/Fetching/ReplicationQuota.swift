@@ -7,23 +7,23 @@ internal import Synchronization
 /// The byte rate limit for this node's throttled replicas in one direction (KIP-73), like Kafka's
 /// `ReplicationQuotaManager`. All event loops share it.
 final class ReplicationQuota: Sendable {
-    private let bucket = Mutex(RateBucket())
+    private let bucket = Mutex(TokenBucket())
 
     /// Whether throttled replicas must wait. A new `rate` begins with a full bucket.
     func isExceeded(at now: Instant, rate: Int) -> Bool {
         guard rate < .max else { return false }
         return bucket.withLock { bucket in
-            bucket.fill(at: now, rate: Double(rate), seconds: 1)
-            return bucket.left <= 0
+            bucket.refill(at: now, rate: Double(rate), seconds: 1)
+            return bucket.tokens <= 0
         }
     }
 
     /// Records that throttled replicas transferred `bytes`.
-    func copied(_ bytes: Int, at now: Instant) {
+    func record(_ bytes: Int, at now: Instant) {
         bucket.withLock { bucket in
             guard bucket.rate < .infinity else { return }
-            bucket.fill(at: now, rate: bucket.rate, seconds: 1)
-            bucket.left -= Double(bytes)
+            bucket.refill(at: now, rate: bucket.rate, seconds: 1)
+            bucket.tokens -= Double(bytes)
         }
     }
 }
@@ -31,7 +31,7 @@ final class ReplicationQuota: Sendable {
 extension Partition {
     /// Returns true if records for `follower` must wait because the leader quota is exceeded. In-sync replicas are
     /// exempt.
-    func isHeldBack(for follower: BrokerID) -> Bool {
+    func isOverReplicationQuota(for follower: BrokerID) -> Bool {
         guard isThrottled(for: follower) else { return false }
         return shard.node.leaderQuota.isExceeded(
             at: shard.loop.now, rate: shard.brokerSettings.int("leader.replication.throttled.rate"))
@@ -52,7 +52,7 @@ extension Partition {
     }
 
     /// True if this follower must wait because the follower quota is exceeded.
-    var isHeldBack: Bool {
+    var isOverReplicationQuota: Bool {
         guard isThrottledFollower else { return false }
         return shard.node.followerQuota.isExceeded(
             at: shard.loop.now,

@@ -6,9 +6,9 @@ internal import Telemetry
 internal import WireMessages
 
 extension Shard {
-    enum SessionVerdict {
-        case granted(FetchSessionUse)
-        case refused(ErrorCode)
+    enum FetchSessionLookup {
+        case granted(FetchContext)
+        case rejected(ErrorCode)
     }
 
     /// Returns the shard that owns all partitions of a request that opens a session, or nil if there is no such shard.
@@ -40,58 +40,58 @@ extension Shard {
         peers[owner].run { shard in
             guard shard.sessions[id]?.principal == principal else { return }
             shard.sessions.remove(id)
-            shard.noteSessions()
+            shard.updateSessionGauge()
         }
     }
 
     /// Finds, opens or closes the session a request names (KIP-227).
-    func useSession(
-        _ request: FetchRequest, version: Int16, by reader: FetchReader,
-        as principal: Identifier = AccessRule.anonymous
-    ) -> SessionVerdict {
-        let asked = Self.targets(of: request, version: version)
+    func resolveSession(
+        _ request: FetchRequest, version: Int16, by reader: FetchClient,
+        as principal: Identifier = AclBinding.anonymous
+    ) -> FetchSessionLookup {
+        let requested = Self.targets(of: request, version: version)
         let isOwn = sessions[request.sessionID]?.principal == principal
         guard version >= 7, request.sessionEpoch != -1 || request.sessionID != 0 else {
-            return .granted(FetchSessionUse(asked))
+            return .granted(FetchContext(requested))
         }
         if request.sessionEpoch == -1 {
             closeSession(request.sessionID, as: principal)
-            return .granted(FetchSessionUse(asked))
+            return .granted(FetchContext(requested))
         }
         if request.sessionEpoch == 0 {
             closeSession(request.sessionID, as: principal)
-            let use = open(asked, usesTopicIDs: version >= 13, by: reader)
-            sessions[use.sessionID]?.principal = principal
-            return .granted(use)
+            let context = open(requested, usesTopicIDs: version >= 13, by: reader)
+            sessions[context.sessionID]?.principal = principal
+            return .granted(context)
         }
-        guard isOwn else { return .refused(.fetchSessionIdNotFound) }
-        return advance(request, asked, version: version, by: reader)
+        guard isOwn else { return .rejected(.fetchSessionIdNotFound) }
+        return advance(request, requested, version: version, by: reader)
     }
 
     private func open(
-        _ targets: [FetchTarget], usesTopicIDs: Bool, by reader: FetchReader
-    ) -> FetchSessionUse {
+        _ targets: [FetchTarget], usesTopicIDs: Bool, by reader: FetchClient
+    ) -> FetchContext {
         guard !targets.isEmpty,
             sessionMayCache(targets, besides: [], isFollower: reader.isFollower),
             let session = sessions.open(
                 isFollower: reader.isFollower, usesTopicIDs: usesTopicIDs, now: loop.now,
-                chance: { node.world.entropy.next() })
-        else { return FetchSessionUse(targets) }
+                random: { node.world.entropy.next() })
+        else { return FetchContext(targets) }
         for target in targets { session.update(target) }
-        noteSessions()
-        return session.beginFetch(by: reader, isWhole: true, now: loop.now)
+        updateSessionGauge()
+        return session.beginFetch(by: reader, readsAll: true, now: loop.now)
     }
 
     private func advance(
-        _ request: FetchRequest, _ asked: [FetchTarget], version: Int16, by reader: FetchReader
-    ) -> SessionVerdict {
+        _ request: FetchRequest, _ requested: [FetchTarget], version: Int16, by reader: FetchClient
+    ) -> FetchSessionLookup {
         let id = request.sessionID
-        guard let session = sessions[id] else { return .refused(.fetchSessionIdNotFound) }
+        guard let session = sessions[id] else { return .rejected(.fetchSessionIdNotFound) }
         guard session.epoch == request.sessionEpoch else {
-            return .refused(.invalidFetchSessionEpoch)
+            return .rejected(.invalidFetchSessionEpoch)
         }
         guard session.usesTopicIDs == (version >= 13) else {
-            return .refused(.fetchSessionTopicIdError)
+            return .rejected(.fetchSessionTopicIdError)
         }
         session.advanceEpoch()
         session.lastUsed = loop.now
@@ -99,69 +99,69 @@ extension Shard {
             for partition in topic.partitions {
                 let reference: TopicReference =
                     version >= 13 ? .id(TopicID(topic.topicID)) : .name(topic.topic)
-                session.forget(FetchKey(topic: reference, partition: partition))
+                session.remove(FetchKey(topic: reference, partition: partition))
             }
         }
         let countBefore = session.targets.count
-        for target in asked { session.update(target) }
+        for target in requested { session.update(target) }
         if session.targets.count > countBefore,
             !sessionMayCache(
                 Array(session.targets[countBefore...]), besides: session.targets[..<countBefore],
                 isFollower: session.isFollower)
         {
             sessions.remove(id)
-            noteSessions()
-            return .refused(.fetchSessionIdNotFound)
+            updateSessionGauge()
+            return .rejected(.fetchSessionIdNotFound)
         }
         guard !session.targets.isEmpty else {
             // The session is empty. Free its slot and report that with session ID 0 in the response.
             sessions.remove(id)
-            noteSessions()
-            return .granted(FetchSessionUse(asked))
+            updateSessionGauge()
+            return .granted(FetchContext(requested))
         }
-        noteSessions()
+        updateSessionGauge()
         // A fetch that does not wait reads all partitions, because it could miss a watch that is firing on another
         // loop.
-        let isWhole =
+        let readsAll =
             request.minBytes <= 0 || request.maxWaitMs <= 0
-            || loop.now - session.lastWhole >= node.fetching.restMax
-        return .granted(session.beginFetch(by: reader, isWhole: isWhole, now: loop.now))
+            || loop.now - session.lastFullRead >= node.fetchSettings.idleMax
+        return .granted(session.beginFetch(by: reader, readsAll: readsAll, now: loop.now))
     }
 
     /// Updates the session after a fetch has completed. Caught-up partitions become idle, and the others become active.
-    func endFetch(_ use: FetchSessionUse, _ answers: [FetchAnswer], isFollower: Bool) {
-        guard let session = sessions[use.sessionID], session.endFetch(use) else { return }
-        var resting: [(watch: SessionWatch, since: Settled)] = []
-        for (answer, position) in zip(answers, use.positions) {
+    func endFetch(_ context: FetchContext, _ results: [FetchPartitionResult], isFollower: Bool) {
+        guard let session = sessions[context.sessionID], session.endFetch(context) else { return }
+        var idle: [(watch: IdlePartitionWatch, since: CaughtUpState)] = []
+        for (result, position) in zip(results, context.positions) {
             let known = session.watch(at: position)
             assert(
-                answer.records.isEmpty || known?.isDead != false, "new records must wake an idle partition")
-            guard let settled = answer.settled else {
+                result.records.isEmpty || known?.isDead != false, "new records must wake an idle partition")
+            guard let caughtUpState = result.caughtUpState else {
                 session.wake(position)
                 continue
             }
             guard known == nil else { continue }
-            let watch = SessionWatch(
+            let watch = IdlePartitionWatch(
                 session.targets[position].key, in: session.id, isFollower: isFollower,
                 on: peers[index])
-            session.rest(position, behind: watch)
-            resting.append((watch, settled))
+            session.markIdle(position, with: watch)
+            idle.append((watch, caughtUpState))
         }
-        for (owner, resting) in node.byShard(resting, \.since.partition) {
-            peers[owner].runGathered { shard in
-                for (watch, since) in resting { shard.place(watch, since) }
+        for (owner, idle) in node.byShard(idle, \.since.partition) {
+            peers[owner].runCoalesced { shard in
+                for (watch, since) in idle { shard.registerWatch(watch, since) }
             }
         }
     }
 
-    private func place(_ watch: SessionWatch, _ since: Settled) {
+    private func registerWatch(_ watch: IdlePartitionWatch, _ since: CaughtUpState) {
         guard let partition = partitions[since.partition],
             partition.fetchWatches.changeCount == since.changeCount
         else { return watch.fire() }
         partition.fetchWatches.add(watch)
     }
 
-    private func noteSessions() {
+    private func updateSessionGauge() {
         metrics.sessions.set(Int64(sessions.count))
     }
 
@@ -194,8 +194,8 @@ extension Shard {
     }
 
     /// Records a topic's fetch results in the metrics.
-    func count(_ topic: FetchResponseRenderer.Topic, isFollower: Bool) {
-        let bytes = topic.partitions.reduce(0) { $0 + $1.answer.recordBytes }
+    func recordFetchMetrics(_ topic: FetchResponseEncoder.Topic, isFollower: Bool) {
+        let bytes = topic.partitions.reduce(0) { $0 + $1.result.recordBytes }
         // For followers, only bytes are counted.
         guard bytes > 0 || !isFollower, let name = self.topic(topic.reference)?.name else { return }
         metrics.read(
@@ -203,16 +203,16 @@ extension Shard {
     }
 
     /// Returns true if a partition's result belongs in the response, and records it as sent in the session.
-    func tell(_ answer: FetchAnswer, of index: Int, in use: FetchSessionUse) -> Bool {
-        guard use.sessionID != 0 else { return true }
-        let position = use.positions[index]
+    func recordSent(_ result: FetchPartitionResult, of index: Int, in context: FetchContext) -> Bool {
+        guard context.sessionID != 0 else { return true }
+        let position = context.positions[index]
         // The session may have been evicted, or changed by a later request, in the meantime.
-        guard let session = sessions[use.sessionID], position < session.targets.count,
-            session.targets[position].key == use.targets[index].key
+        guard let session = sessions[context.sessionID], position < session.targets.count,
+            session.targets[position].key == context.targets[index].key
         else { return true }
         // Trimmed records may be unusable for the client, so that partition keeps its turn.
-        if !answer.records.isEmpty, !answer.isCut { session.servedLast(position) }
-        if answer.divergingEpoch != nil { session.diverged(use.targets[index], at: position) }
-        return session.tell(answer, at: position) || !use.isIncremental
+        if !result.records.isEmpty, !result.isTrimmed { session.recordLastServed(position) }
+        if result.divergingEpoch != nil { session.markDiverged(context.targets[index], at: position) }
+        return session.recordSent(result, at: position) || !context.isIncremental
     }
 }

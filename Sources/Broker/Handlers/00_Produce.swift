@@ -17,60 +17,60 @@ internal import WireMessages
 enum ProduceHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ProduceRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let shard = scope.shard
         let connection = scope.connection
         guard connection?.usage.admitProduce(expectsResponse: request.acks != 0) != false else {
-            exchange.closeConnection()
+            context.closeConnection()
             return
         }
         let plan = ProducePlan(
-            request, version: exchange.version, image: shard.image, connection: connection)
-        let acknowledgement = Acknowledgement(rawValue: request.acks)
+            request, version: context.version, image: shard.image, connection: connection)
+        let acknowledgement = RequiredAcks(rawValue: request.acks)
         // Charge the quota before the append, so that the connection stops reading as soon as the client exceeds it.
-        let pause = shard.charge(exchange.frame.count, to: exchange, .producerByteRate)
-        let pauseEnd = shard.loop.now + pause
-        connection?.mute(for: pause)
+        let throttleTime = shard.charge(context.frame.count, to: context, .producerByteRate)
+        let throttleEnd = shard.loop.now + throttleTime
+        connection?.mute(for: throttleTime)
         let operation = ProduceOperation(partCount: plan.count) { outcomes in
-            for (position, first) in plan.firsts where outcomes[position].error == .none {
+            for (position, first) in plan.firstBatches where outcomes[position].error == .none {
                 connection?.firstBatches.acknowledged(first)
             }
-            let left = max(pauseEnd - shard.loop.now, .zero)
-            answer(exchange, shard, plan, outcomes, acknowledgement, pause: left)
+            let remainingThrottle = max(throttleEnd - shard.loop.now, .zero)
+            respond(context, shard, plan, outcomes, acknowledgement, throttleTime: remainingThrottle)
         }
         guard let acknowledgement else {
             operation.finished(
                 plan.positions.map { ($0, .failure(.invalidRequiredAcks)) })
             return
         }
-        if !plan.refused.isEmpty { operation.finished(plan.refused) }
+        if !plan.rejected.isEmpty { operation.finished(plan.rejected) }
         let timeout = Duration.milliseconds(max(Int64(request.timeoutMs), 0))
         shard.produce(
-            plan.parts, acknowledgement, version: exchange.version,
+            plan.parts, acknowledgement, version: context.version,
             deadline: shard.loop.now + timeout, for: operation)
     }
 
-    private static func answer(
-        _ exchange: Exchange, _ shard: Shard, _ plan: ProducePlan, _ outcomes: [ProduceOutcome],
-        _ acknowledgement: Acknowledgement?, pause: Duration
+    private static func respond(
+        _ context: RequestContext, _ shard: Shard, _ plan: ProducePlan, _ outcomes: [ProducePartitionResult],
+        _ acknowledgement: RequiredAcks?, throttleTime: Duration
     ) {
-        guard acknowledgement != Acknowledgement.none else {
+        guard acknowledgement != RequiredAcks.none else {
             // With acks=0 there is no response, so closing the connection is the only way to signal an error.
             if outcomes.contains(where: { $0.error != .none }) {
-                exchange.closeConnection()
+                context.closeConnection()
             } else {
-                exchange.finishSilently()
+                context.completeWithoutResponse()
             }
             return
         }
-        var response = plan.response(outcomes, exchange, image: shard.image)
-        response.throttleTimeMs = Int32(clamping: pause.inMilliseconds)
-        exchange.respond(response)
+        var response = plan.response(outcomes, context, image: shard.image)
+        response.throttleTimeMs = Int32(clamping: throttleTime.inMilliseconds)
+        context.respond(response)
     }
 }
 
 /// The first version whose response includes the current leader (KIP-951).
-private let leadersToldFrom: Int16 = 10
+private let currentLeaderFrom: Int16 = 10
 
 /// The partitions of a Produce request as a flat list, each with its position in the request.
 private struct ProducePlan {
@@ -78,11 +78,11 @@ private struct ProducePlan {
     /// The number of partition entries in the request.
     private(set) var count = 0
     /// The entries to append.
-    private(set) var parts: [ProducePart] = []
+    private(set) var parts: [PartitionProduceRequest] = []
     /// The positions and keys of the entries that hold a producer's first batch (sequence number 0).
-    private(set) var firsts: [(Int, FirstBatches.Key)] = []
+    private(set) var firstBatches: [(Int, UnackedFirstBatches.Key)] = []
     /// The positions and errors of the entries that are rejected before the append, such as those of unknown topics.
-    private(set) var refused: [(Int, ProduceOutcome)] = []
+    private(set) var rejected: [(Int, ProducePartitionResult)] = []
 
     init(
         _ request: ProduceRequest, version: Int16, image: MetadataImage,
@@ -93,41 +93,41 @@ private struct ProducePlan {
         for topic in request.topicData {
             let id = version >= 13 ? TopicID(topic.topicID) : image.topicID(named: topic.name)
             let known = id.flatMap { image.topic($0) }
-            if let id { connection?.uses(id) }
+            if let id { connection?.recordTopicUse(id) }
             for partition in topic.partitionData {
                 let position = count
                 count += 1
                 let records = partition.records ?? .empty
-                let header = RecordBatchHeader.numbered(records)
-                var mustBeKnown = false
+                let header = RecordBatchHeader.idempotentHeader(records)
+                var requiresProducerState = false
                 if let header {
-                    mustBeKnown = note(position, topic, partition.index, header, connection)
+                    requiresProducerState = trackFirstBatch(position, topic, partition.index, header, connection)
                 }
                 guard let known else {
                     let error =
                         version >= 13 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
-                    refused.append((position, .failure(error)))
+                    rejected.append((position, .failure(error)))
                     continue
                 }
                 guard !InternalTopics.contains(known.name) else {
-                    refused.append((position, .failure(.invalidTopicException)))
+                    rejected.append((position, .failure(.invalidTopicException)))
                     continue
                 }
-                var part = ProducePart(
+                var part = PartitionProduceRequest(
                     index: position, key: PartitionKey(known.id, partition.index),
-                    records: records, mustBeKnown: mustBeKnown)
+                    records: records, requiresProducerState: requiresProducerState)
                 if let header, header.isTransactional {
                     guard let id = request.transactionalID, !id.isEmpty else {
-                        refused.append((position, .failure(.transactionalIdAuthorizationFailed)))
+                        rejected.append((position, .failure(.transactionalIdAuthorizationFailed)))
                         continue
                     }
-                    part.wish = EnlistingWish(
+                    part.verification = TransactionVerificationRequest(
                         transactionalID: id,
-                        producer: ProducerClaim(header.producerID, epoch: header.producerEpoch),
-                        isLeaders: version >= Shard.enlistingProduce)
+                        producer: TransactionalProducerIdentity(header.producerID, epoch: header.producerEpoch),
+                        addsPartition: version >= Shard.implicitAddProduceVersion)
                     // From v12 the producer epoch distinguishes a new transaction from one whose first batches were
                     // lost.
-                    if version >= Shard.enlistingProduce { part.mustBeKnown = true }
+                    if version >= Shard.implicitAddProduceVersion { part.requiresProducerState = true }
                 }
                 parts.append(part)
             }
@@ -136,41 +136,41 @@ private struct ProducePlan {
 
     /// Tracks a batch of an idempotent producer. Returns true if the log must already have state for that producer in
     /// order to accept the batch.
-    private mutating func note(
+    private mutating func trackFirstBatch(
         _ position: Int, _ topic: ProduceRequest.TopicProduceData, _ partition: Int32,
         _ header: RecordBatchHeader, _ connection: ClientConnection?
     ) -> Bool {
         guard let connection else { return false }
-        let key = FirstBatches.Key(
+        let key = UnackedFirstBatches.Key(
             topic: topic.name, topicID: topic.topicID, partition: partition,
             producer: header.producerID)
-        if header.baseSequence == 0 { firsts.append((position, key)) }
-        return connection.firstBatches.mustBeKnown(key, sequence: header.baseSequence)
+        if header.baseSequence == 0 { firstBatches.append((position, key)) }
+        return connection.firstBatches.requiresProducerState(key, sequence: header.baseSequence)
     }
 
     var positions: Range<Int> { 0..<count }
 
     func response(
-        _ outcomes: [ProduceOutcome], _ exchange: Exchange, image: MetadataImage
+        _ outcomes: [ProducePartitionResult], _ context: RequestContext, image: MetadataImage
     ) -> ProduceResponse {
         var response = ProduceResponse()
-        let version = exchange.version
-        var leaders = LeaderEndpoints(image: image, listener: exchange.listener.name)
+        let version = context.version
+        var leaders = LeaderEndpoints(image: image, listener: context.listener.name)
         var position = 0
         for topic in request.topicData {
-            var answered = ProduceResponse.TopicProduceResponse()
-            answered.name = topic.name
-            answered.topicID = topic.topicID
-            answered.partitionResponses.reserveCapacity(topic.partitionData.count)
+            var entry = ProduceResponse.TopicProduceResponse()
+            entry.name = topic.name
+            entry.topicID = topic.topicID
+            entry.partitionResponses.reserveCapacity(topic.partitionData.count)
             for partition in topic.partitionData {
                 let outcome = outcomes[position]
-                answered.partitionResponses.append(.init(partition.index, outcome, version))
-                if version >= leadersToldFrom { leaders.note(outcome.currentLeader) }
+                entry.partitionResponses.append(.init(partition.index, outcome, version))
+                if version >= currentLeaderFrom { leaders.add(outcome.currentLeader) }
                 position += 1
             }
-            response.responses.append(answered)
+            response.responses.append(entry)
         }
-        response.nodeEndpoints = leaders.found.map {
+        response.nodeEndpoints = leaders.endpoints.map {
             var node = ProduceResponse.NodeEndpoint()
             node.nodeID = $0.id.rawValue
             node.host = $0.host
@@ -183,10 +183,10 @@ private struct ProducePlan {
 }
 
 extension ProduceResponse.PartitionProduceResponse {
-    fileprivate init(_ index: Int32, _ outcome: ProduceOutcome, _ version: Int16) {
+    fileprivate init(_ index: Int32, _ outcome: ProducePartitionResult, _ version: Int16) {
         self.init()
         self.index = index
-        errorCode = outcome.error.storage(toldFrom: 4, in: version)
+        errorCode = outcome.error.downgradingStorageError(before: 4, in: version)
         baseOffset = outcome.baseOffset.rawValue
         logAppendTimeMs = outcome.logAppendTime.rawValue
         logStartOffset = outcome.logStartOffset.rawValue
@@ -198,7 +198,7 @@ extension ProduceResponse.PartitionProduceResponse {
             error.batchIndexErrorMessage = $0.message
             return error
         }
-        if version >= leadersToldFrom, let leader = outcome.currentLeader {
+        if version >= currentLeaderFrom, let leader = outcome.currentLeader {
             currentLeader.leaderID = leader.id.rawValue
             currentLeader.leaderEpoch = leader.epoch.rawValue
         }

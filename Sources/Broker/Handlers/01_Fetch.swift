@@ -20,20 +20,20 @@ enum FetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FetchRequest = try scope.request()
         let shard = scope.shard
-        let version = scope.exchange.version
-        let reader = FetchReader(
-            request, version: version, listener: scope.exchange.listener.name)
-        if reader.isFollower { scope.isByNode() }
+        let version = scope.context.version
+        let reader = FetchClient(
+            request, version: version, listener: scope.context.listener.name)
+        if reader.isFollower { scope.markAsFromNode() }
         // A follower's fetch or a session close completes the waiting fetches on this connection. Other consumer
         // fetches do not, because a consumer with several fetches in flight would then poll in a busy loop.
         if reader.isFollower || request.sessionEpoch == -1 && request.sessionID != 0 {
-            scope.connection?.makeWay()
+            scope.connection?.completeParkedFetches()
         }
         let sessionOwner = shard.owner(ofSessionIn: request)
         if reader.isFollower, version >= 13,
             let owner = sessionOwner ?? shard.owner(ofAllIn: request),
             owner != shard.index,
-            scope.connection?.move(to: shard.peers[owner], with: scope.exchange.frame) == true
+            scope.connection?.move(to: shard.peers[owner], with: scope.context.frame) == true
         {
             return
         }
@@ -41,23 +41,23 @@ enum FetchHandler {
         scope.trackFetch(request, by: reader)
         let maxBytes = min(
             Int(max(request.maxBytes, 0)), shard.fetchMaxBytes,
-            reader.isFollower ? .max : shard.readingLimit(of: scope.exchange))
-        let terms = FetchTerms(
+            reader.isFollower ? .max : shard.fetchQuotaLimit(of: scope.context))
+        let params = FetchParams(
             reader: reader,
             isByNode: reader.isFollower || request.replicaState.replicaEpoch >= 0,
             minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
             deadline: shard.loop.now + .milliseconds(waitMs(of: request, shard)))
-        let (exchange, connection) = (scope.exchange, scope.connection)
+        let (context, connection) = (scope.context, scope.connection)
         if let sessionOwner, sessionOwner != shard.index {
             let forwarded = ForwardedFetch(
                 to: shard.peers[sessionOwner], from: connection, on: shard.loop
             ) { owner, completed in
-                let scope = RequestScope(exchange: exchange, shard: owner, connection: nil)
-                return begin(request, scope, terms, completed: completed)
+                let scope = RequestScope(context: context, shard: owner, connection: nil)
+                return begin(request, scope, params, completed: completed)
             }
             connection?.park(forwarded)
         } else if let operation = begin(
-            request, scope, terms, completed: { connection?.mute(for: $0) })
+            request, scope, params, completed: { connection?.mute(for: $0) })
         {
             connection?.park(operation)
         }
@@ -65,75 +65,75 @@ enum FetchHandler {
 
     /// The longest wait of a fetch while more than half of the `RequestBudget` is used. A waiting fetch holds its
     /// share of that budget, so long waits could otherwise stop the node from reading requests.
-    static let pressedWaitMs: Int64 = 500
+    static let memoryPressureWaitMs: Int64 = 500
 
     private static func waitMs(of request: FetchRequest, _ shard: Shard) -> Int64 {
         let wanted = max(Int64(request.maxWaitMs), 0)
-        guard wanted > pressedWaitMs else { return wanted }
+        guard wanted > memoryPressureWaitMs else { return wanted }
         let budget = shard.node.requestBudget
-        return budget.used > budget.limit / 2 ? pressedWaitMs : wanted
+        return budget.used > budget.limit / 2 ? memoryPressureWaitMs : wanted
     }
 
     /// Serves a request on the loop that holds its session, and returns the operation if it has to wait.
     ///
     /// - Parameter completed: called after the response, with its throttle time.
     private static func begin(
-        _ request: FetchRequest, _ scope: RequestScope, _ terms: FetchTerms,
+        _ request: FetchRequest, _ scope: RequestScope, _ params: FetchParams,
         completed: @escaping (Duration) -> Void
     ) -> FetchOperation? {
-        let (exchange, shard) = (scope.exchange, scope.shard)
-        let use: FetchSessionUse
-        switch shard.useSession(
-            request, version: exchange.version, by: terms.reader, as: exchange.principal)
+        let (context, shard) = (scope.context, scope.shard)
+        let use: FetchContext
+        switch shard.resolveSession(
+            request, version: context.version, by: params.reader, as: context.principal)
         {
         case .granted(let granted): use = granted
-        case .refused(let error):
-            exchange.respond { () throws(EncodeError) in
-                try FetchResponseRenderer.render(
-                    version: exchange.version, correlationID: exchange.header.correlationID,
+        case .rejected(let error):
+            context.respond { () throws(EncodeError) in
+                try FetchResponseEncoder.render(
+                    version: context.version, correlationID: context.header.correlationID,
                     error: error, sessionID: 0, topics: [], nodes: [])
             }
             completed(.zero)
             return nil
         }
-        let isFollower = terms.reader.isFollower
+        let isFollower = params.reader.isFollower
         let access = scope.access
         scope.charge(entries: use.targets.count)
-        let operation = FetchOperation(home: shard, terms: terms) {
-            plan(use, shard, access, terms)
-        } finish: { answers in
-            completed(answer(exchange, shard, use, answers, isFollower: isFollower))
+        let operation = FetchOperation(home: shard, params: params) {
+            plan(use, shard, access, params)
+        } finish: { results in
+            completed(respond(context, shard, use, results, isFollower: isFollower))
         }
         use.operation = operation
         operation.begin()
-        return operation.isAnswered ? nil : operation
+        return operation.isCompleted ? nil : operation
     }
 
     private static func plan(
-        _ use: FetchSessionUse, _ shard: Shard, _ access: Access?, _ terms: FetchTerms
+        _ use: FetchContext, _ shard: Shard, _ access: RequestAuthorizer?, _ params: FetchParams
     ) -> FetchPlan {
         // Avoid `Array(repeating:)`, which looks up the type metadata on every call.
-        var answers = use.targets.indices.map { _ in FetchAnswer() }
-        var found: [FetchPart] = []
-        found.reserveCapacity(answers.count)
+        var results = use.targets.indices.map { _ in FetchPartitionResult() }
+        var found: [ResolvedFetchPartition] = []
+        found.reserveCapacity(results.count)
         var topic: (reference: TopicReference, id: TopicID?, isAllowed: Bool)?
         for (index, target) in use.targets.enumerated() {
             // The partitions of a topic are adjacent, so each topic is resolved and authorized once.
             if topic?.reference != target.key.topic {
                 let found = shard.topic(target.key.topic)
                 let isAllowed =
-                    access?.mayFetch(target.key.topic, found, isByNode: terms.isByNode) ?? true
+                    access?.mayFetch(target.key.topic, found, isFromNode: params.isByNode) ?? true
                 topic = (target.key.topic, found?.id, isAllowed)
             }
             if topic?.isAllowed == false {
-                answers[index] = .failure(.topicAuthorizationFailed)
+                results[index] = .failure(.topicAuthorizationFailed)
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
                 var target = target
-                target.isForFull = terms.isForFull
-                found.append(FetchPart(index: index, key: key, target: target))
+                target.isFollowerDiskFull = params.isFollowerDiskFull
+                found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {
-                answers[index] = .failure(target.key.topic.errorIfUnknown)
+                results[index] = .failure(target.key.topic.errorIfUnknown)
             }
         }
         // Put this shard last, so that the other shards read their partitions in parallel with it.
@@ -141,72 +141,72 @@ enum FetchHandler {
         if let own = parts.firstIndex(where: { $0.shard == shard.index }) {
             parts.append(parts.remove(at: own))
         }
-        return FetchPlan(partsByShard: parts, answers: answers, mayGrow: use.isPartial)
+        return FetchPlan(partsByShard: parts, results: results, mayGainTargets: use.isPartial)
     }
 
     /// Sends the response and returns the client's throttle time.
-    private static func answer(
-        _ exchange: Exchange, _ shard: Shard, _ use: FetchSessionUse, _ answers: [FetchAnswer],
+    private static func respond(
+        _ context: RequestContext, _ shard: Shard, _ use: FetchContext, _ results: [FetchPartitionResult],
         isFollower: Bool
     ) -> Duration {
-        var leaders = LeaderEndpoints(image: shard.image, listener: exchange.listener.name)
-        var topics = AnsweredTopics()
-        for (index, answer) in answers.enumerated() {
+        var leaders = LeaderEndpoints(image: shard.image, listener: context.listener.name)
+        var topics = FetchResultsByTopic()
+        for (index, result) in results.enumerated() {
             let target = use.targets[index]
-            guard shard.tell(answer, of: index, in: use) else { continue }
-            leaders.note(answer.currentLeader)
-            topics.add(answer, of: target.key)
+            guard shard.recordSent(result, of: index, in: use) else { continue }
+            leaders.add(result.currentLeader)
+            topics.add(result, of: target.key)
         }
-        for topic in topics.list { shard.count(topic, isFollower: isFollower) }
-        let pause =
+        for topic in topics.list { shard.recordFetchMetrics(topic, isFollower: isFollower) }
+        let throttleTime =
             isFollower
             ? .zero
             : shard.charge(
-                answers.reduce(0) { $0 + $1.recordBytes }, to: exchange,
+                results.reduce(0) { $0 + $1.recordBytes }, to: context,
                 .consumerByteRate)
-        shard.endFetch(use, answers, isFollower: isFollower)
-        let nodes = leaders.found.map {
-            FetchResponseRenderer.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
+        shard.endFetch(use, results, isFollower: isFollower)
+        let nodes = leaders.endpoints.map {
+            FetchResponseEncoder.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
         }
-        exchange.respond { () throws(EncodeError) in
-            try FetchResponseRenderer.render(
-                version: exchange.version, correlationID: exchange.header.correlationID,
+        context.respond { () throws(EncodeError) in
+            try FetchResponseEncoder.render(
+                version: context.version, correlationID: context.header.correlationID,
                 error: .none, sessionID: use.sessionID, topics: topics.list, nodes: nodes,
-                pause: pause)
+                throttleTime: throttleTime)
         }
-        return pause
+        return throttleTime
     }
 }
 
-extension Access {
+extension RequestAuthorizer {
     /// A topic that is named is authorized whether or not it exists, so that the error does not reveal its existence.
     fileprivate func mayFetch(
-        _ reference: TopicReference, _ topic: TopicImage?, isByNode: Bool
+        _ reference: TopicReference, _ topic: TopicImage?, isFromNode: Bool
     ) -> Bool {
-        guard !isByNode else { return may(.clusterAction) }
+        guard !isFromNode else { return authorize(.clusterAction) }
         switch reference {
-        case .name(let name): return may(.read, .topic, name)
-        case .id: return topic.map { may(.read, .topic, $0.name) } ?? true
+        case .name(let name): return authorize(.read, .topic, name)
+        case .id: return topic.map { authorize(.read, .topic, $0.name) } ?? true
         }
     }
 }
 
 /// The partition results of a fetch, grouped by topic in order of first appearance.
-private struct AnsweredTopics {
-    private(set) var list: [FetchResponseRenderer.Topic] = []
-    private var positions = Positions<TopicReference>()
+private struct FetchResultsByTopic {
+    private(set) var list: [FetchResponseEncoder.Topic] = []
+    private var positions = KeyIndexer<TopicReference>()
 
-    mutating func add(_ answer: FetchAnswer, of key: FetchKey) {
+    mutating func add(_ result: FetchPartitionResult, of key: FetchKey) {
         let position = positions.position(of: key.topic)
         if position < list.count {
-            list[position].partitions.append((key.partition, answer))
+            list[position].partitions.append((key.partition, result))
         } else {
-            list.append(.init(reference: key.topic, partitions: [(key.partition, answer)]))
+            list.append(.init(reference: key.topic, partitions: [(key.partition, result)]))
         }
     }
 }
 
-extension FetchReader {
+extension FetchClient {
     /// A replica id of -2, which debugging tools send, reads from any replica.
     init(_ request: FetchRequest, version: Int16, listener: String) {
         let replica = version >= 15 ? request.replicaState.replicaID : request.replicaID
@@ -214,7 +214,7 @@ extension FetchReader {
             self = .follower(BrokerID(replica), BrokerEpoch(request.replicaState.replicaEpoch))
         } else {
             let isTool = replica == -2
-            let place = ClientPlace(rack: request.rackID, listener: listener, isTool: isTool)
+            let place = ClientLocation(rack: request.rackID, listener: listener, isTool: isTool)
             self = .consumer(
                 readCommitted: request.isolationLevel == 1,
                 at: version >= 11 || isTool ? place : nil)

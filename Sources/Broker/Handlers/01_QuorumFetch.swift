@@ -12,13 +12,13 @@ internal import WireMessages
 enum QuorumFetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FetchRequest = try scope.request()
-        let version = scope.exchange.version
+        let version = scope.context.version
         scope.countFetch(isFollower: true)
-        let raft = request.quorumRequest(version: scope.exchange.version)
-        scope.quorum(raft, clusterID: request.clusterID) { (response, bytes) -> FetchResponse? in
-            guard case .fetch(let answer) = response else { return nil }
-            return FetchResponse(answer, records: bytes, version: version)
-        } refused: {
+        let raft = request.quorumRequest(version: scope.context.version)
+        scope.handleQuorumRequest(raft, clusterID: request.clusterID) { (response, bytes) -> FetchResponse? in
+            guard case .fetch(let raftResponse) = response else { return nil }
+            return FetchResponse(raftResponse, records: bytes, version: version)
+        } errorResponse: {
             var response = FetchResponse()
             response.errorCode = .invalidRequest
             return response

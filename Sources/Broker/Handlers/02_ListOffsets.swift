@@ -19,7 +19,7 @@ internal import WireMessages
 /// - v11: can look up the earliest offset that is pending upload (KIP-1023).
 enum ListOffsetsHandler {
     /// The negative timestamp values that select a special offset.
-    enum Position {
+    enum SpecialTimestamp {
         static let latest: Int64 = -1
         static let earliest: Int64 = -2
         static let maxTimestamp: Int64 = -3
@@ -40,11 +40,11 @@ enum ListOffsetsHandler {
         }
     }
 
-    struct Question: Sendable {
+    struct PartitionLookup: Sendable {
         let index: Int32
         let timestamp: Int64
         let currentLeaderEpoch: LeaderEpoch
-        let reader: FetchReader
+        let reader: FetchClient
         let version: Int16
         /// Whether the request names this partition more than once, which Kafka rejects.
         var isDuplicate = false
@@ -55,7 +55,7 @@ enum ListOffsetsHandler {
     /// The number of large batches that one loop may have waiting for a search on a background thread.
     static let backgroundSearchesMax = 64
 
-    struct Answer: Sendable {
+    struct PartitionLookupResult: Sendable {
         let index: Int32
         var error = ErrorCode.none
         var timestamp: Int64 = -1
@@ -66,40 +66,40 @@ enum ListOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ListOffsetsRequest = try scope.request()
         let shard = scope.shard
-        let version = scope.exchange.version
-        let reader: FetchReader =
+        let version = scope.context.version
+        let reader: FetchClient =
             request.replicaID >= 0
             ? .follower(BrokerID(request.replicaID), .none)
             : .consumer(
                 readCommitted: request.isolationLevel == 1,
                 // Debugging tools (replica ID -2) may query any replica. Consumers must query the leader.
                 at: request.replicaID == -2
-                    ? ClientPlace(
-                        rack: "", listener: scope.exchange.listener.name, isTool: true) : nil)
-        var items: [PartitionQuery<Question, Answer>.Item] = []
+                    ? ClientLocation(
+                        rack: "", listener: scope.context.listener.name, isTool: true) : nil)
+        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.Item] = []
         let duplicates = duplicates(in: request)
         for topic in request.topics {
             let id = shard.image.topicID(named: topic.name)
             for partition in topic.partitions {
-                var question = Question(
+                var lookup = PartitionLookup(
                     index: partition.partitionIndex, timestamp: partition.timestamp,
                     currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch), reader: reader,
                     version: version)
-                question.isDuplicate = duplicates.contains(
+                lookup.isDuplicate = duplicates.contains(
                     TopicPartition(topic.name, partition.partitionIndex))
                 let key = id.map { PartitionKey($0, partition.partitionIndex) }
-                items.append(.init(key: question.isDuplicate ? nil : key, question: question))
+                items.append(.init(key: lookup.isDuplicate ? nil : key, query: lookup))
             }
         }
-        let exchange = scope.exchange
-        PartitionQuery.run(on: shard, items, readsHighWatermark: !reader.isFollower) { question in
-            Answer(
-                index: question.index,
-                error: question.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)
-        } askAsync: { shard, key, question, reply in
-            answer(shard, key, question, reply: reply)
-        } finish: { answers in
-            exchange.respond(response(request, version, answers))
+        let context = scope.context
+        PartitionQuery.run(on: shard, items, readsHighWatermark: !reader.isFollower) { lookup in
+            PartitionLookupResult(
+                index: lookup.index,
+                error: lookup.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)
+        } asyncHandler: { shard, key, lookup, reply in
+            resolve(shard, key, lookup, reply: reply)
+        } finish: { results in
+            context.respond(response(request, version, results))
         }
     }
 
@@ -117,15 +117,15 @@ enum ListOffsetsHandler {
 
     /// Replies for a partition of this loop. A batch that is too large to decompress on the loop is searched on the
     /// background thread of its log directory.
-    private static func answer(
-        _ shard: Shard, _ key: PartitionKey, _ question: Question,
-        reply: @escaping (Answer) -> Void
+    private static func resolve(
+        _ shard: Shard, _ key: PartitionKey, _ lookup: PartitionLookup,
+        reply: @escaping (PartitionLookupResult) -> Void
     ) {
         var large: BatchTimestampSearch?
-        let answer = answer(shard, key, question, large: &large)
-        guard let large, let partition = shard.partitions[key] else { return reply(answer) }
+        let lookupResult = resolve(shard, key, lookup, large: &large)
+        guard let large, let partition = shard.partitions[key] else { return reply(lookupResult) }
         guard shard.backgroundSearches < backgroundSearchesMax else {
-            return reply(Answer(index: question.index, error: .leaderNotAvailable))
+            return reply(PartitionLookupResult(index: lookup.index, error: .leaderNotAvailable))
         }
         shard.backgroundSearches += 1
         let (node, epoch) = (shard.node, partition.assigned.leaderEpoch)
@@ -137,42 +137,42 @@ enum ListOffsetsHandler {
             resume.post { state in
                 let (shard, reply) = state
                 shard.backgroundSearches -= 1
-                var answer = Answer(index: question.index)
+                var lookupResult = PartitionLookupResult(index: lookup.index)
                 // The log may have been truncated since the batch was read.
                 guard let partition = shard.partitions[key], partition.assigned.leaderEpoch == epoch
-                else { return reply(Answer(index: question.index, error: .notLeaderOrFollower)) }
+                else { return reply(PartitionLookupResult(index: lookup.index, error: .notLeaderOrFollower)) }
                 switch result {
-                case .failure(let error): answer.error = partition.errorCode(reading: error)
-                case .success(let found?): tell(found, of: partition, question, &answer)
+                case .failure(let error): lookupResult.error = partition.errorCode(reading: error)
+                case .success(let found?): setResult(found, of: partition, lookup, &lookupResult)
                 case .success(nil):
-                    var next = question
+                    var next = lookup
                     next.searchStart = large.nextOffset
-                    return Self.answer(shard, key, next, reply: reply)
+                    return Self.resolve(shard, key, next, reply: reply)
                 }
-                reply(answer)
+                reply(lookupResult)
             }
         }
     }
 
     private static func response(
-        _ request: ListOffsetsRequest, _ version: Int16, _ answers: [Answer]
+        _ request: ListOffsetsRequest, _ version: Int16, _ results: [PartitionLookupResult]
     ) -> ListOffsetsResponse {
         var response = ListOffsetsResponse()
-        var next = answers.makeIterator()
+        var next = results.makeIterator()
         for topic in request.topics {
-            var answered = ListOffsetsResponse.ListOffsetsTopicResponse()
-            answered.name = topic.name
+            var entry = ListOffsetsResponse.ListOffsetsTopicResponse()
+            entry.name = topic.name
             for _ in topic.partitions {
-                guard let answer = next.next() else { break }
+                guard let lookupResult = next.next() else { break }
                 var partition = ListOffsetsResponse.ListOffsetsPartitionResponse()
-                partition.partitionIndex = answer.index
-                partition.errorCode = answer.error
-                partition.timestamp = answer.timestamp
-                partition.offset = answer.offset
-                if version >= 4 { partition.leaderEpoch = answer.epoch }
-                answered.partitions.append(partition)
+                partition.partitionIndex = lookupResult.index
+                partition.errorCode = lookupResult.error
+                partition.timestamp = lookupResult.timestamp
+                partition.offset = lookupResult.offset
+                if version >= 4 { partition.leaderEpoch = lookupResult.epoch }
+                entry.partitions.append(partition)
             }
-            response.topics.append(answered)
+            response.topics.append(entry)
         }
         return response
     }
@@ -180,98 +180,98 @@ enum ListOffsetsHandler {
     /// Looks up the offset in a partition that this event loop owns.
     ///
     /// - Parameter large: Set if a search by timestamp stopped at a large batch. The result is then incomplete.
-    static func answer(
-        _ shard: Shard, _ key: PartitionKey, _ question: Question,
+    static func resolve(
+        _ shard: Shard, _ key: PartitionKey, _ lookup: PartitionLookup,
         large: inout BatchTimestampSearch?
-    ) -> Answer {
-        var answer = Answer(index: question.index)
-        guard let first = Position.firstVersion(of: question.timestamp), question.version >= first
+    ) -> PartitionLookupResult {
+        var lookupResult = PartitionLookupResult(index: lookup.index)
+        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp), lookup.version >= first
         else {
-            answer.error = .unsupportedVersion
-            return answer
+            lookupResult.error = .unsupportedVersion
+            return lookupResult
         }
         guard let partition = shard.partitions[key] else {
-            answer.error = shard.absence(of: key).error
-            return answer
+            lookupResult.error = shard.missingPartitionResult(of: key).error
+            return lookupResult
         }
-        let refusal = partition.refusal(
-            currentLeaderEpoch: question.currentLeaderEpoch, to: question.reader)
-        if let refusal {
-            answer.error = refusal.error
-            return answer
+        let rejection = partition.rejection(
+            currentLeaderEpoch: lookup.currentLeaderEpoch, to: lookup.reader)
+        if let rejection {
+            lookupResult.error = rejection.error
+            return lookupResult
         }
-        let readsFiles = question.timestamp >= 0 || question.timestamp == Position.maxTimestamp
+        let readsFiles = lookup.timestamp >= 0 || lookup.timestamp == SpecialTimestamp.maxTimestamp
         guard !readsFiles || shard.descriptors.mayOpenFiles() else {
             // librdkafka retries after LEADER_NOT_AVAILABLE but not after KAFKA_STORAGE_ERROR.
-            answer.error = .leaderNotAvailable
-            return answer
+            lookupResult.error = .leaderNotAvailable
+            return lookupResult
         }
         do throws(LogError) {
-            large = try look(in: partition, question, &answer)
+            large = try findOffset(in: partition, lookup, &lookupResult)
         } catch {
-            answer.error = partition.errorCode(reading: error)
+            lookupResult.error = partition.errorCode(reading: error)
         }
-        return answer
+        return lookupResult
     }
 
-    private static func look(
-        in partition: Partition, _ question: Question, _ answer: inout Answer
+    private static func findOffset(
+        in partition: Partition, _ lookup: PartitionLookup, _ lookupResult: inout PartitionLookupResult
     ) throws(LogError) -> BatchTimestampSearch? {
         let log = partition.log
-        switch question.timestamp {
-        case Position.latest:
-            if let unavailable = unavailability(of: partition, question) {
-                answer.error = unavailable
+        switch lookup.timestamp {
+        case SpecialTimestamp.latest:
+            if let unavailable = unavailability(of: partition, lookup) {
+                lookupResult.error = unavailable
                 return nil
             }
-            tell(partition.readableEnd(for: question.reader), of: partition, &answer)
-            answer.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
-        case Position.earliest, Position.earliestLocal:
-            tell(log.logStartOffset, of: partition, &answer)
-        case Position.latestTiered, Position.earliestPendingUpload:
+            setResult(partition.readableEnd(for: lookup.reader), of: partition, &lookupResult)
+            lookupResult.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
+        case SpecialTimestamp.earliest, SpecialTimestamp.earliestLocal:
+            setResult(log.logStartOffset, of: partition, &lookupResult)
+        case SpecialTimestamp.latestTiered, SpecialTimestamp.earliestPendingUpload:
             // Tiered storage is not supported, so the offset stays -1.
             break
-        case Position.maxTimestamp, 0...:
+        case SpecialTimestamp.maxTimestamp, 0...:
             let target =
-                question.timestamp >= 0 ? Timestamp(question.timestamp) : log.largestTimestamp
+                lookup.timestamp >= 0 ? Timestamp(lookup.timestamp) : log.largestTimestamp
             var result = TimestampSearch.finished(nil)
             if let target {
                 result = try log.search(
-                    target, from: question.searchStart, decompressedMax: LargeBatches.unpackedMin)
+                    target, from: lookup.searchStart, decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
             }
             switch result {
-            case .finished(let found): tell(found, of: partition, question, &answer)
+            case .finished(let found): setResult(found, of: partition, lookup, &lookupResult)
             case .largeBatch(let search): return search
             }
         default:
-            answer.error = .unsupportedVersion
+            lookupResult.error = .unsupportedVersion
         }
         return nil
     }
 
     /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
     /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
-    private static func unavailability(of partition: Partition, _ question: Question) -> ErrorCode?
+    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup) -> ErrorCode?
     {
         let isCurrent =
-            question.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
-        return isCurrent ? nil : question.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
+            lookup.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
+        return isCurrent ? nil : lookup.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
     }
 
-    private static func tell(
-        _ found: TimestampOffset?, of partition: Partition, _ question: Question,
-        _ answer: inout Answer
+    private static func setResult(
+        _ found: TimestampOffset?, of partition: Partition, _ lookup: PartitionLookup,
+        _ lookupResult: inout PartitionLookupResult
     ) {
-        guard let found, found.offset < partition.readableEnd(for: question.reader) else {
-            answer.error = unavailability(of: partition, question) ?? .none
+        guard let found, found.offset < partition.readableEnd(for: lookup.reader) else {
+            lookupResult.error = unavailability(of: partition, lookup) ?? .none
             return
         }
-        answer.timestamp = found.timestamp.rawValue
-        tell(found.offset, of: partition, &answer)
+        lookupResult.timestamp = found.timestamp.rawValue
+        setResult(found.offset, of: partition, &lookupResult)
     }
 
-    private static func tell(_ offset: Offset, of partition: Partition, _ answer: inout Answer) {
-        answer.offset = offset.rawValue
-        answer.epoch = (partition.log.epoch(at: offset) ?? .none).rawValue
+    private static func setResult(_ offset: Offset, of partition: Partition, _ lookupResult: inout PartitionLookupResult) {
+        lookupResult.offset = offset.rawValue
+        lookupResult.epoch = (partition.log.epoch(at: offset) ?? .none).rawValue
     }
 }

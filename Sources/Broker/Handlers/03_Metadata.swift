@@ -20,7 +20,7 @@ internal import WireMessages
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: MetadataRequest = try scope.request()
-        guard let cluster = scope.shard.cluster, namesUnknownTopic(request, scope) else {
+        guard let cluster = scope.shard.controlPlane, namesUnknownTopic(request, scope) else {
             return respond(to: request, scope)
         }
         // The topic may have been created a moment ago through another broker.
@@ -37,20 +37,20 @@ enum MetadataHandler {
     }
 
     private static func respond(to request: MetadataRequest, _ scope: RequestScope) {
-        let exchange = scope.exchange
+        let context = scope.context
         let shard = scope.shard
         let access = scope.access
-        let (missing, denied) = topicsToCreate(request, exchange.version, shard, access)
-        if !missing.isEmpty { shard.cluster?.run { $0.topicCreation.autoCreate(missing) } }
+        let (missing, denied) = topicsToCreate(request, context.version, shard, access)
+        if !missing.isEmpty { shard.controlPlane?.run { $0.topicCreation.autoCreate(missing) } }
         let namesTopics = request.topics?.isEmpty == false
         shard.metadataResponder.respond(to: scope, namesTopics: namesTopics) {
-            response(request, exchange, shard, access, denied)
+            response(request, context, shard, access, denied)
         }
     }
 
     /// Returns the missing topics to create, and the errors of those that the client may not create.
     private static func topicsToCreate(
-        _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: Access?
+        _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: RequestAuthorizer?
     ) -> (names: [Identifier], denied: [Identifier: ErrorCode]) {
         // Before v4 a request cannot disable auto-creation.
         guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
@@ -62,9 +62,9 @@ enum MetadataHandler {
             guard let name = topic.name, !name.isEmpty, shard.image.topicID(named: name) == nil,
                 seen.insert(name).inserted, access.canSee(.topic, name)
             else { continue }
-            if let access, !access.isAllowed(.create), !access.may(.create, .topic, name) {
+            if let access, !access.isAllowed(.create), !access.authorize(.create, .topic, name) {
                 denied[name] = .topicAuthorizationFailed
-            } else if TopicName.fault(in: name) == nil {
+            } else if TopicNameValidator.validationError(in: name) == nil {
                 names.append(name)
             }
         }
@@ -72,36 +72,36 @@ enum MetadataHandler {
     }
 
     private static func response(
-        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard, _ access: Access?,
+        _ request: MetadataRequest, _ context: RequestContext, _ shard: Shard, _ access: RequestAuthorizer?,
         _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse {
-        let listener = exchange.listener.name
+        let listener = context.listener.name
         var response = MetadataResponse()
         response.clusterID = shard.node.clusterID
-        response.controllerID = shard.shownController(on: listener).rawValue
-        for broker in shard.image.shownBrokers {
+        response.controllerID = shard.advertisedController(on: listener).rawValue
+        for broker in shard.image.advertisedBrokers {
             guard let endpoint = broker.endpoint(of: listener) else { continue }
-            var shown = MetadataResponse.MetadataResponseBroker()
-            shown.nodeID = broker.id.rawValue
-            shown.host = endpoint.host
-            shown.port = Int32(endpoint.port)
-            shown.rack = broker.rack
-            response.brokers.append(shown)
+            var entry = MetadataResponse.MetadataResponseBroker()
+            entry.nodeID = broker.id.rawValue
+            entry.host = endpoint.host
+            entry.port = Int32(endpoint.port)
+            entry.rack = broker.rack
+            response.brokers.append(entry)
         }
-        if request.includeClusterAuthorizedOperations, (8...10).contains(exchange.version) {
+        if request.includeClusterAuthorizedOperations, (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = access.clusterOperations
         }
-        let view = TopicView(
-            shard: shard, listener: listener, version: exchange.version,
-            showsOperations: request.includeTopicAuthorizedOperations, access: access)
-        if let asked = request.topics, exchange.version >= 1 || !asked.isEmpty {
-            var seen: Set<TopicWish> = []
-            for topic in asked where seen.insert(TopicWish(topic)).inserted {
-                response.topics.append(view.topic(topic, failures))
+        let builder = TopicMetadataBuilder(
+            shard: shard, listener: listener, version: context.version,
+            includesOperations: request.includeTopicAuthorizedOperations, access: access)
+        if let requested = request.topics, context.version >= 1 || !requested.isEmpty {
+            var seen: Set<RequestedTopicKey> = []
+            for topic in requested where seen.insert(RequestedTopicKey(topic)).inserted {
+                response.topics.append(builder.topic(topic, failures))
             }
         } else {
             shard.image.forEachTopic {
-                if access.canSee(.topic, $0.name) { response.topics.append(view.topic($0)) }
+                if access.canSee(.topic, $0.name) { response.topics.append(builder.topic($0)) }
             }
         }
         return response
@@ -109,7 +109,7 @@ enum MetadataHandler {
 }
 
 /// The key that deduplicates requested topics, so that each appears once in the response.
-private struct TopicWish: Hashable {
+private struct RequestedTopicKey: Hashable {
     let name: Identifier
     let id: UUID
 
@@ -121,23 +121,23 @@ private struct TopicWish: Hashable {
 }
 
 /// A builder of the topic entries in a Metadata response for one listener.
-private struct TopicView {
+private struct TopicMetadataBuilder {
     let shard: Shard
     let listener: String
     let version: Int16
-    let showsOperations: Bool
-    let access: Access?
+    let includesOperations: Bool
+    let access: RequestAuthorizer?
 
     func topic(
-        _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [Identifier: ErrorCode]
+        _ requested: MetadataRequest.MetadataRequestTopic, _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse.MetadataResponseTopic {
-        let name = asked.name ?? ""
-        if name.isEmpty, !asked.topicID.isZero {
-            let found = shard.image.topic(TopicID(asked.topicID))
+        let name = requested.name ?? ""
+        if name.isEmpty, !requested.topicID.isZero {
+            let found = shard.image.topic(TopicID(requested.topicID))
             if let found, access.mayDescribe(topic: found.name) { return topic(found) }
             var missing = MetadataResponse.MetadataResponseTopic()
             missing.name = version >= 12 ? nil : ""
-            missing.topicID = asked.topicID
+            missing.topicID = requested.topicID
             missing.errorCode = found == nil ? .unknownTopicId : .topicAuthorizationFailed
             return missing
         }
@@ -149,47 +149,47 @@ private struct TopicView {
         missing.name = name
         missing.errorCode =
             failures[name]
-            ?? (TopicName.fault(in: name) == nil
+            ?? (TopicNameValidator.validationError(in: name) == nil
                 ? .unknownTopicOrPartition : .invalidTopicException)
-        if showsOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
+        if includesOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
         missing.isInternal = InternalTopics.contains(name)
         return missing
     }
 
     func topic(_ topic: TopicImage) -> MetadataResponse.MetadataResponseTopic {
-        var shown = MetadataResponse.MetadataResponseTopic()
-        shown.name = topic.name
-        shown.topicID = topic.id.uuid
-        shown.isInternal = InternalTopics.contains(topic.name)
-        shown.partitions.reserveCapacity(topic.partitionCount)
+        var entry = MetadataResponse.MetadataResponseTopic()
+        entry.name = topic.name
+        entry.topicID = topic.id.uuid
+        entry.isInternal = InternalTopics.contains(topic.name)
+        entry.partitions.reserveCapacity(topic.partitionCount)
         topic.forEachPartition { number, partition in
-            shown.partitions.append(self.partition(number, partition))
+            entry.partitions.append(self.partition(number, partition))
         }
-        if showsOperations {
-            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+        if includesOperations {
+            entry.topicAuthorizedOperations = access.operations(onTopic: topic.name)
         }
-        return shown
+        return entry
     }
 
     private func partition(
         _ number: Int32, _ partition: PartitionImage
     ) -> MetadataResponse.MetadataResponsePartition {
-        var shown = MetadataResponse.MetadataResponsePartition()
-        shown.partitionIndex = number
-        shown.leaderEpoch = partition.leaderEpoch.rawValue
-        shown.replicaNodes = partition.replicas.map(\.rawValue)
-        shown.isrNodes = partition.isr.map(\.rawValue)
-        shown.offlineReplicas = shard.offlineReplicas(of: partition).map(\.rawValue)
+        var entry = MetadataResponse.MetadataResponsePartition()
+        entry.partitionIndex = number
+        entry.leaderEpoch = partition.leaderEpoch.rawValue
+        entry.replicaNodes = partition.replicas.map(\.rawValue)
+        entry.isrNodes = partition.isr.map(\.rawValue)
+        entry.offlineReplicas = shard.offlineReplicas(of: partition).map(\.rawValue)
         if let leader = partition.leader, !shard.isIsolatedLeader(of: partition) {
-            shown.leaderID = leader.rawValue
+            entry.leaderID = leader.rawValue
             if shard.image.endpoint(of: leader, on: listener) == nil {
-                shown.errorCode = version >= 6 ? .listenerNotFound : .leaderNotAvailable
-                shown.leaderID = -1
+                entry.errorCode = version >= 6 ? .listenerNotFound : .leaderNotAvailable
+                entry.leaderID = -1
             }
         } else {
-            shown.leaderID = -1
-            shown.errorCode = .leaderNotAvailable
+            entry.leaderID = -1
+            entry.errorCode = .leaderNotAvailable
         }
-        return shown
+        return entry
     }
 }

@@ -20,15 +20,15 @@ enum OffsetCommitHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: OffsetCommitRequest = try scope.request()
-        let exchange = scope.exchange
-        let request = commit(wire, exchange.version, scope.shard.image)
-        scope.shard.coordinate(request.groupID) { error in
-            exchange.respond(response(.error(error), wire))
+        let context = scope.context
+        let request = commit(wire, context.version, scope.shard.image)
+        scope.shard.withGroupCoordinator(request.groupID) { error in
+            context.respond(response(.error(error), wire))
         } _: { coordinator in
             coordinator.handle(request.groupID) { reply in
-                exchange.respond(response(reply, wire))
-            } _: { mind, ticket, now, time in
-                mind.commit(request, ticket, now: now, time: time)
+                context.respond(response(reply, wire))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.commit(request, ticket, now: now, time: time)
             }
         }
     }
@@ -38,17 +38,17 @@ enum OffsetCommitHandler {
     ) -> OffsetCommit {
         var commit = OffsetCommit(
             wire.groupID,
-            MemberClaim(
+            MemberIdentity(
                 wire.memberID, instanceID: wire.groupInstanceID,
                 generation: wire.generationIDOrMemberEpoch))
-        commit.knowsEpochs = version >= epochsFrom
+        commit.supportsMemberEpoch = version >= epochsFrom
         if wire.retentionTimeMs >= 0 { commit.retention = .milliseconds(wire.retentionTimeMs) }
         for topic in wire.topics {
             let known =
                 version >= topicIDsFrom
                 ? image.topic(TopicID(topic.topicID)) : image.topic(named: topic.name)
             for partition in topic.partitions {
-                var entry = OffsetEntry(partition, of: known, named: topic.name)
+                var entry = OffsetCommitEntry(partition, of: known, named: topic.name)
                 if known == nil, version >= topicIDsFrom { entry.error = .unknownTopicId }
                 commit.entries.append(entry)
             }
@@ -59,40 +59,40 @@ enum OffsetCommitHandler {
     private static func response(
         _ reply: GroupReply, _ wire: OffsetCommitRequest
     ) -> OffsetCommitResponse {
-        let codes = OffsetCodes(reply)
+        let codes = OffsetErrorCodes(reply)
         var index = 0
         var response = OffsetCommitResponse()
         response.topics = wire.topics.map { topic in
-            var shown = OffsetCommitResponse.OffsetCommitResponseTopic()
-            shown.name = topic.name
-            shown.topicID = topic.topicID
-            shown.partitions = topic.partitions.map { partition in
-                var answered = OffsetCommitResponse.OffsetCommitResponsePartition()
-                answered.partitionIndex = partition.partitionIndex
-                answered.errorCode = codes[index]
+            var entry = OffsetCommitResponse.OffsetCommitResponseTopic()
+            entry.name = topic.name
+            entry.topicID = topic.topicID
+            entry.partitions = topic.partitions.map { partition in
+                var result = OffsetCommitResponse.OffsetCommitResponsePartition()
+                result.partitionIndex = partition.partitionIndex
+                result.errorCode = codes[index]
                 index += 1
-                return answered
+                return result
             }
-            return shown
+            return entry
         }
         return response
     }
 }
 
 /// The per-partition fields that OffsetCommit and TxnOffsetCommit requests have in common.
-protocol WireOffset {
+protocol OffsetCommitPartitionFields {
     var partitionIndex: Int32 { get }
     var committedOffset: Int64 { get }
     var committedLeaderEpoch: Int32 { get }
     var committedMetadata: String? { get }
 }
 
-extension OffsetCommitRequest.OffsetCommitRequestPartition: WireOffset {}
-extension TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition: WireOffset {}
+extension OffsetCommitRequest.OffsetCommitRequestPartition: OffsetCommitPartitionFields {}
+extension TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition: OffsetCommitPartitionFields {}
 
-extension OffsetEntry {
+extension OffsetCommitEntry {
     /// Creates the entry for a partition of a commit request. `topic` is nil if the topic does not exist.
-    init(_ wire: some WireOffset, of topic: TopicImage?, named name: Identifier) {
+    init(_ wire: some OffsetCommitPartitionFields, of topic: TopicImage?, named name: Identifier) {
         self.init(
             topic: topic?.name ?? name, topicID: topic?.id ?? .zero,
             partition: wire.partitionIndex)
@@ -104,20 +104,20 @@ extension OffsetEntry {
 }
 
 /// The error codes of an offset operation: either one per entry or one for the whole request.
-struct OffsetCodes {
-    private let each: [ErrorCode]
+struct OffsetErrorCodes {
+    private let perEntry: [ErrorCode]
     /// The top-level error code. `message` is its description.
-    let all: ErrorCode
+    let topLevel: ErrorCode
     let message: String?
 
     init(_ reply: GroupReply) {
         switch reply {
-        case .offsets(let codes): (each, all, message) = (codes, .none, nil)
-        case .error(let error, let text): (each, all, message) = ([], error, text)
+        case .offsets(let codes): (perEntry, topLevel, message) = (codes, .none, nil)
+        case .error(let error, let text): (perEntry, topLevel, message) = ([], error, text)
         case .joined, .synced, .left, .heartbeat, .streams:
             preconditionFailure("Unexpected coordinator reply to an offset operation.")
         }
     }
 
-    subscript(index: Int) -> ErrorCode { each.isEmpty ? all : each[index] }
+    subscript(index: Int) -> ErrorCode { perEntry.isEmpty ? topLevel : perEntry[index] }
 }

@@ -22,39 +22,39 @@ enum OffsetFetchHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: OffsetFetchRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let image = scope.shard.image
-        let version = exchange.version
+        let version = context.version
         let access = scope.access
         // An entry that lists its partitions has a result in proportion to its own size.
         let groups = scope.limitingRepeats(wire.groups) { $0.topics == nil ? $0.groupID : nil }
-        let questions =
+        let requests =
             version >= groupsFrom
             ? groups.map {
-                OffsetQuestion($0, mustBeStable: wire.requireStable, version, image, access)
+                GroupOffsetFetchRequest($0, requiresStable: wire.requireStable, version, image, access)
             }
-            : [OffsetQuestion(wire, image, access)]
-        GroupQuery<OffsetAnswer>.run(on: scope.shard, questions.map(\.group)) { index, error in
-            OffsetAnswer(failing: questions[index], error)
-        } ask: { coordinator, index, reply in
-            let question = questions[index]
-            coordinator.whenTrusted { error in
-                guard error == .none else { return reply(OffsetAnswer(failing: question, error)) }
-                coordinator.whenCommitted(question.group) { error in
-                    reply(coordinator.answer(question, error))
+            : [GroupOffsetFetchRequest(wire, image, access)]
+        GroupCoordinatorQuery<GroupOffsetFetchResult>.run(on: scope.shard, requests.map(\.group)) { index, error in
+            GroupOffsetFetchResult(failing: requests[index], error)
+        } query: { coordinator, index, reply in
+            let request = requests[index]
+            coordinator.whenLeaseIsValid { error in
+                guard error == .none else { return reply(GroupOffsetFetchResult(failing: request, error)) }
+                coordinator.whenCommitted(request.group) { error in
+                    reply(coordinator.fetchOffsets(request, error))
                 }
             }
-        } finish: { answers in
-            exchange.respond(
+        } finish: { results in
+            context.respond(
                 version >= groupsFrom
-                    ? OffsetFetchResponse(many: answers, version)
-                    : OffsetFetchResponse(one: answers[0], version))
+                    ? OffsetFetchResponse(many: results, version)
+                    : OffsetFetchResponse(one: results[0], version))
         }
     }
 }
 
 /// The part of an OffsetFetch request that concerns one group.
-struct OffsetQuestion: Sendable {
+struct GroupOffsetFetchRequest: Sendable {
     struct Topic: Sendable {
         var name: Identifier
         var id: TopicID
@@ -63,7 +63,7 @@ struct OffsetQuestion: Sendable {
         let partitions: [Int32]
 
         /// Marks the topic as unauthorized if the client may not describe it.
-        func authorized(by access: Access?) -> Topic {
+        func authorized(by access: RequestAuthorizer?) -> Topic {
             var topic = self
             if !access.mayDescribe(topic: name) { topic.error = .topicAuthorizationFailed }
             return topic
@@ -71,22 +71,22 @@ struct OffsetQuestion: Sendable {
     }
 
     let group: Identifier
-    let claim: MemberClaim
+    let member: MemberIdentity
     /// The requested topics. Nil selects all committed offsets of the group.
     let topics: [Topic]?
     /// If true, a partition with a pending transactional offset commit returns UNSTABLE_OFFSET_COMMIT (KIP-447).
-    let mustBeStable: Bool
+    let requiresStable: Bool
     /// The metadata image that resolves topic names to IDs in a request for all offsets.
     let image: MetadataImage
     let usesIDs: Bool
     /// Decides which topics a request for all offsets returns.
-    let access: Access?
+    let access: RequestAuthorizer?
 
-    init(_ wire: OffsetFetchRequest, _ image: MetadataImage, _ access: Access?) {
+    init(_ wire: OffsetFetchRequest, _ image: MetadataImage, _ access: RequestAuthorizer?) {
         self.access = access
-        mustBeStable = wire.requireStable
+        requiresStable = wire.requireStable
         group = wire.groupID
-        claim = MemberClaim("")
+        member = MemberIdentity("")
         topics = wire.topics?.map { topic in
             Topic(
                 name: topic.name, id: image.topicID(named: topic.name) ?? .zero,
@@ -98,14 +98,14 @@ struct OffsetQuestion: Sendable {
     }
 
     init(
-        _ wire: OffsetFetchRequest.OffsetFetchRequestGroup, mustBeStable: Bool, _ version: Int16,
-        _ image: MetadataImage, _ access: Access?
+        _ wire: OffsetFetchRequest.OffsetFetchRequestGroup, requiresStable: Bool, _ version: Int16,
+        _ image: MetadataImage, _ access: RequestAuthorizer?
     ) {
         self.access = access
-        self.mustBeStable = mustBeStable
+        self.requiresStable = requiresStable
         let usesIDs = version >= OffsetFetchHandler.topicIDsFrom
         group = wire.groupID
-        claim = MemberClaim(wire.memberID ?? "", generation: wire.memberEpoch)
+        member = MemberIdentity(wire.memberID ?? "", generation: wire.memberEpoch)
         topics = wire.topics?.map { topic in
             guard usesIDs else {
                 return Topic(
@@ -127,7 +127,7 @@ struct OffsetQuestion: Sendable {
 }
 
 /// The committed offsets of one group, or the error for that group.
-struct OffsetAnswer: Sendable {
+struct GroupOffsetFetchResult: Sendable {
     struct Topic: Sendable {
         let name: Identifier
         let id: TopicID
@@ -146,10 +146,10 @@ struct OffsetAnswer: Sendable {
 
     init(_ group: Identifier) { self.group = group }
 
-    init(failing question: OffsetQuestion, _ error: ErrorCode) {
-        group = question.group
+    init(failing request: GroupOffsetFetchRequest, _ error: ErrorCode) {
+        group = request.group
         self.error = error
-        topics = (question.topics ?? []).map { topic in
+        topics = (request.topics ?? []).map { topic in
             Topic(
                 name: topic.name, id: topic.id,
                 partitions: topic.partitions.map { Partition(index: $0, error: error) })
@@ -159,110 +159,110 @@ struct OffsetAnswer: Sendable {
 
 extension GroupCoordinator {
     /// Returns the requested offsets of a group. `error` is set if the group's pending writes failed to commit.
-    fileprivate func answer(_ question: OffsetQuestion, _ error: ErrorCode) -> OffsetAnswer {
-        let fault = error == .none ? mayTell(question) : error
-        if let fault, fault != .none { return OffsetAnswer(failing: question, fault) }
-        var answer = OffsetAnswer(question.group)
-        guard let topics = question.topics else {
-            answer.topics = everything(question)
-            return answer
+    fileprivate func fetchOffsets(_ request: GroupOffsetFetchRequest, _ error: ErrorCode) -> GroupOffsetFetchResult {
+        let fault = error == .none ? fetchError(request) : error
+        if let fault, fault != .none { return GroupOffsetFetchResult(failing: request, fault) }
+        var result = GroupOffsetFetchResult(request.group)
+        guard let topics = request.topics else {
+            result.topics = allOffsets(request)
+            return result
         }
-        answer.topics = topics.map { topic in
-            OffsetAnswer.Topic(
+        result.topics = topics.map { topic in
+            GroupOffsetFetchResult.Topic(
                 name: topic.name, id: topic.id,
                 partitions: topic.partitions.map { index in
                     guard topic.error == .none else {
-                        return OffsetAnswer.Partition(index: index, error: topic.error)
+                        return GroupOffsetFetchResult.Partition(index: index, error: topic.error)
                     }
                     return partition(
-                        index, of: topic.name, question,
-                        mind.offset(
-                            of: question.group, topic.name,
+                        index, of: topic.name, request,
+                        stateMachine.offset(
+                            of: request.group, topic.name,
                             topic.id == .zero ? nil : topic.id, index))
                 })
         }
-        return answer
+        return result
     }
 
     /// Returns the result for a partition whose committed offset is `found`.
     private func partition(
-        _ index: Int32, of topic: Identifier, _ question: OffsetQuestion, _ found: CommittedOffset?
-    ) -> OffsetAnswer.Partition {
-        guard question.mustBeStable, mind.isUnstable(question.group, topic, index) else {
-            return OffsetAnswer.Partition(index: index, found: found)
+        _ index: Int32, of topic: Identifier, _ request: GroupOffsetFetchRequest, _ found: CommittedOffset?
+    ) -> GroupOffsetFetchResult.Partition {
+        guard request.requiresStable, stateMachine.isUnstable(request.group, topic, index) else {
+            return GroupOffsetFetchResult.Partition(index: index, found: found)
         }
-        return OffsetAnswer.Partition(index: index, error: .unstableOffsetCommit)
+        return GroupOffsetFetchResult.Partition(index: index, error: .unstableOffsetCommit)
     }
 
-    private func mayTell(_ question: OffsetQuestion) -> ErrorCode? {
-        // `whenTrusted` has confirmed the leadership as of the request's arrival. It may have ended since.
-        guard refusal == nil else { return .notCoordinator }
-        return mind.fault(ofFetch: question.claim, in: question.group)
+    private func fetchError(_ request: GroupOffsetFetchRequest) -> ErrorCode? {
+        // `whenLeaseIsValid` has confirmed the leadership as of the request's arrival. It may have ended since.
+        guard rejection == nil else { return .notCoordinator }
+        return stateMachine.validationError(ofFetch: request.member, in: request.group)
     }
 
-    private func everything(_ question: OffsetQuestion) -> [OffsetAnswer.Topic] {
-        var topics: [OffsetAnswer.Topic] = []
+    private func allOffsets(_ request: GroupOffsetFetchRequest) -> [GroupOffsetFetchResult.Topic] {
+        var topics: [GroupOffsetFetchResult.Topic] = []
         var hidden: Identifier?
-        for (topic, partition, offset) in mind.offsets(of: question.group) where topic != hidden {
+        for (topic, partition, offset) in stateMachine.offsets(of: request.group) where topic != hidden {
             if topics.last?.name != topic {
-                guard question.access.canSee(.topic, topic) else {
+                guard request.access.canSee(.topic, topic) else {
                     hidden = topic
                     continue
                 }
-                let id = question.image.topicID(named: topic) ?? .zero
+                let id = request.image.topicID(named: topic) ?? .zero
                 // Skip a deleted topic if the response identifies topics by ID.
-                guard !question.usesIDs || id != .zero else { continue }
-                topics.append(OffsetAnswer.Topic(name: topic, id: id, partitions: []))
+                guard !request.usesIDs || id != .zero else { continue }
+                topics.append(GroupOffsetFetchResult.Topic(name: topic, id: id, partitions: []))
             }
             topics[topics.count - 1].partitions.append(
-                self.partition(partition, of: topic, question, offset))
+                self.partition(partition, of: topic, request, offset))
         }
         return topics
     }
 }
 
 extension OffsetFetchResponse {
-    fileprivate init(one answer: OffsetAnswer, _ version: Int16) {
+    fileprivate init(one result: GroupOffsetFetchResult, _ version: Int16) {
         self.init()
-        if version >= OffsetFetchHandler.topLevelErrorFrom { errorCode = answer.error }
+        if version >= OffsetFetchHandler.topLevelErrorFrom { errorCode = result.error }
         guard errorCode == .none else { return }
-        topics = answer.topics.map { topic in
-            var shown = OffsetFetchResponseTopic()
-            shown.name = topic.name
-            shown.partitions = topic.partitions.map { partition in
-                var told = OffsetFetchResponsePartition()
-                told.partitionIndex = partition.index
-                told.errorCode = partition.error
-                told.committedOffset = (partition.found?.offset ?? .none).rawValue
-                told.committedLeaderEpoch = (partition.found?.leaderEpoch ?? .none).rawValue
-                told.metadata = partition.found?.metadata ?? ""
-                return told
+        topics = result.topics.map { topic in
+            var entry = OffsetFetchResponseTopic()
+            entry.name = topic.name
+            entry.partitions = topic.partitions.map { partition in
+                var partitionEntry = OffsetFetchResponsePartition()
+                partitionEntry.partitionIndex = partition.index
+                partitionEntry.errorCode = partition.error
+                partitionEntry.committedOffset = (partition.found?.offset ?? .none).rawValue
+                partitionEntry.committedLeaderEpoch = (partition.found?.leaderEpoch ?? .none).rawValue
+                partitionEntry.metadata = partition.found?.metadata ?? ""
+                return partitionEntry
             }
-            return shown
+            return entry
         }
     }
 
-    fileprivate init(many answers: [OffsetAnswer], _ version: Int16) {
+    fileprivate init(many results: [GroupOffsetFetchResult], _ version: Int16) {
         self.init()
-        groups = answers.map { answer in
+        groups = results.map { result in
             var group = OffsetFetchResponseGroup()
-            group.groupID = answer.group
-            group.errorCode = answer.error
-            guard answer.error == .none else { return group }
-            group.topics = answer.topics.map { topic in
-                var shown = OffsetFetchResponseTopics()
-                shown.name = topic.name
-                shown.topicID = topic.id.uuid
-                shown.partitions = topic.partitions.map { partition in
-                    var told = OffsetFetchResponsePartitions()
-                    told.partitionIndex = partition.index
-                    told.errorCode = partition.error
-                    told.committedOffset = (partition.found?.offset ?? .none).rawValue
-                    told.committedLeaderEpoch = (partition.found?.leaderEpoch ?? .none).rawValue
-                    told.metadata = partition.found?.metadata ?? ""
-                    return told
+            group.groupID = result.group
+            group.errorCode = result.error
+            guard result.error == .none else { return group }
+            group.topics = result.topics.map { topic in
+                var entry = OffsetFetchResponseTopics()
+                entry.name = topic.name
+                entry.topicID = topic.id.uuid
+                entry.partitions = topic.partitions.map { partition in
+                    var partitionEntry = OffsetFetchResponsePartitions()
+                    partitionEntry.partitionIndex = partition.index
+                    partitionEntry.errorCode = partition.error
+                    partitionEntry.committedOffset = (partition.found?.offset ?? .none).rawValue
+                    partitionEntry.committedLeaderEpoch = (partition.found?.leaderEpoch ?? .none).rawValue
+                    partitionEntry.metadata = partition.found?.metadata ?? ""
+                    return partitionEntry
                 }
-                return shown
+                return entry
             }
             return group
         }

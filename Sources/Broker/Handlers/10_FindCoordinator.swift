@@ -22,7 +22,7 @@ enum FindCoordinatorHandler {
     static let shareFrom: Int16 = 6
 
     /// Returns the internal topic for a key type, or nil if `version` does not support that type.
-    private static func home(ofType type: Int8, _ version: Int16) -> Identifier? {
+    private static func coordinatorTopic(ofType type: Int8, _ version: Int16) -> Identifier? {
         switch version == 0 ? 0 : type {
         case 0: InternalTopics.offsets
         case 1: InternalTopics.transactions
@@ -33,43 +33,43 @@ enum FindCoordinatorHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FindCoordinatorRequest = try scope.request()
-        let exchange = scope.exchange
-        let topic = home(ofType: request.keyType, exchange.version)
+        let context = scope.context
+        let topic = coordinatorTopic(ofType: request.keyType, context.version)
         guard let topic else {
-            exchange.respond(response(request, exchange, scope.shard, nil))
+            context.respond(response(request, context, scope.shard, nil))
             return
         }
-        scope.shard.whenMade(topic) { shard in
+        scope.shard.ensureInternalTopic(topic) { shard in
             let isElsewhere = {
-                keys(of: request, exchange).allSatisfy {
+                keys(of: request, context).allSatisfy {
                     leader(of: $0, in: topic, shard) != shard.nodeID
                 }
             }
             shard.whenLeased(unless: isElsewhere) { _ in
-                exchange.respond(response(request, exchange, shard, topic))
+                context.respond(response(request, context, shard, topic))
             }
         }
     }
 
-    private static func keys(of request: FindCoordinatorRequest, _ exchange: Exchange)
+    private static func keys(of request: FindCoordinatorRequest, _ context: RequestContext)
         -> [Identifier]
     {
-        exchange.version >= 4 ? request.coordinatorKeys : [request.key]
+        context.version >= 4 ? request.coordinatorKeys : [request.key]
     }
 
     private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard)
         -> BrokerID?
     {
-        shard.image.place(of: key, in: topic).flatMap { shard.image.partition($0)?.leader }
+        shard.image.coordinatorPartition(of: key, in: topic).flatMap { shard.image.partition($0)?.leader }
     }
 
     private static func response(
-        _ request: FindCoordinatorRequest, _ exchange: Exchange, _ shard: Shard,
+        _ request: FindCoordinatorRequest, _ context: RequestContext, _ shard: Shard,
         _ topic: Identifier?
     ) -> FindCoordinatorResponse {
         var response = FindCoordinatorResponse()
-        let found = keys(of: request, exchange).map { coordinator(of: $0, exchange, shard, topic) }
-        guard exchange.version < 4 else {
+        let found = keys(of: request, context).map { coordinator(of: $0, context, shard, topic) }
+        guard context.version < 4 else {
             response.coordinators = found
             return response
         }
@@ -84,7 +84,7 @@ enum FindCoordinatorHandler {
     }
 
     private static func coordinator(
-        of key: Identifier, _ exchange: Exchange, _ shard: Shard, _ topic: Identifier?
+        of key: Identifier, _ context: RequestContext, _ shard: Shard, _ topic: Identifier?
     ) -> FindCoordinatorResponse.Coordinator {
         var found = FindCoordinatorResponse.Coordinator()
         found.key = key
@@ -100,7 +100,7 @@ enum FindCoordinatorHandler {
             return found
         }
         guard let leader = leader(of: key, in: topic, shard),
-            let endpoint = shard.image.endpoint(of: leader, on: exchange.listener.name)
+            let endpoint = shard.image.endpoint(of: leader, on: context.listener.name)
         else {
             found.errorCode = .coordinatorNotAvailable
             return found

@@ -15,16 +15,16 @@ internal import WireMessages
 enum JoinGroupHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: JoinGroupRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let memberID = wire.memberID
         let request = JoinRequest(wire, scope)
-        scope.shard.coordinate(wire.groupID) { error in
-            exchange.respond(response(.error(error), memberID, exchange.version))
+        scope.shard.withGroupCoordinator(wire.groupID) { error in
+            context.respond(response(.error(error), memberID, context.version))
         } _: { coordinator in
             coordinator.handle(request.groupID) { reply in
-                exchange.respond(response(reply, memberID, exchange.version))
-            } _: { mind, ticket, now, time in
-                mind.join(request, ticket, now: now, time: time)
+                context.respond(response(reply, memberID, context.version))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.join(request, ticket, now: now, time: time)
             }
         }
     }
@@ -45,11 +45,11 @@ enum JoinGroupHandler {
             response.skipAssignment = joined.skipsAssignment
             response.memberID = joined.memberID
             response.members = joined.members.map { member in
-                var shown = JoinGroupResponse.JoinGroupResponseMember()
-                shown.memberID = member.id
-                shown.groupInstanceID = member.instanceID
-                shown.metadata = member.metadata
-                return shown
+                var entry = JoinGroupResponse.JoinGroupResponseMember()
+                entry.memberID = member.id
+                entry.groupInstanceID = member.instanceID
+                entry.metadata = member.metadata
+                return entry
             }
         case .error(let error, _):
             response.errorCode = error
@@ -65,24 +65,24 @@ extension JoinRequest {
         self.init(wire.groupID)
         memberID = wire.memberID
         instanceID = wire.groupInstanceID
-        client = GroupClient(of: scope)
-        session = .milliseconds(wire.sessionTimeoutMs)
+        client = GroupClientInfo(of: scope)
+        sessionTimeout = .milliseconds(wire.sessionTimeoutMs)
         // v0 has no rebalance timeout and uses the session timeout instead.
-        rebalance =
+        rebalanceTimeout =
             wire.rebalanceTimeoutMs < 0
-            ? session : .milliseconds(wire.rebalanceTimeoutMs)
+            ? sessionTimeout : .milliseconds(wire.rebalanceTimeoutMs)
         protocolType = wire.protocolType
         protocols = wire.protocols.map { ClassicProtocol($0.name, $0.metadata) }
         reason = wire.reason
-        takesMemberID = scope.exchange.version >= 4
-        skipsAssignment = scope.exchange.version >= 9
+        requiresKnownMemberID = scope.context.version >= 4
+        skipsAssignment = scope.context.version >= 9
     }
 }
 
-extension GroupClient {
+extension GroupClientInfo {
     init(of scope: RequestScope) {
         self.init(
-            id: scope.exchange.header.clientID ?? "",
-            host: scope.connection?.shownHost ?? PeerAddress.shownHost(of: scope.exchange.peer))
+            id: scope.context.header.clientID ?? "",
+            host: scope.connection?.displayHost ?? PeerAddress.displayHost(of: scope.context.peer))
     }
 }

@@ -9,24 +9,24 @@ internal import WireMessages
 enum HeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: HeartbeatRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let group = wire.groupID
-        let claim = MemberClaim(
+        let member = MemberIdentity(
             wire.memberID, instanceID: wire.groupInstanceID, generation: wire.generationID)
-        scope.shard.coordinate(group) { error in
-            exchange.respond(response(.error(told(error))))
+        scope.shard.withGroupCoordinator(group) { error in
+            context.respond(response(.error(clientError(error))))
         } _: { coordinator in
             coordinator.handle(group) { reply in
-                exchange.respond(response(reply))
-            } _: { mind, ticket, now, time in
-                mind.heartbeat(group, claim, ticket, now: now, time: time)
+                context.respond(response(reply))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.heartbeat(group, member, ticket, now: now, time: time)
             }
         }
     }
 
     /// Maps COORDINATOR_LOAD_IN_PROGRESS to success, as Kafka does. Clients do not expect that error from a heartbeat,
     /// and aiokafka stops participating in its group when it receives it.
-    static func told(_ error: ErrorCode) -> ErrorCode {
+    static func clientError(_ error: ErrorCode) -> ErrorCode {
         error == .coordinatorLoadInProgress ? .none : error
     }
 

@@ -12,21 +12,21 @@ enum LeaveGroupHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: LeaveGroupRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let group = wire.groupID
         let members =
-            exchange.version >= batchedFrom
+            context.version >= batchedFrom
             ? wire.members.map {
                 LeaveRequest(
                     memberID: $0.memberID, instanceID: $0.groupInstanceID, reason: $0.reason)
             } : [LeaveRequest(memberID: wire.memberID, instanceID: nil, reason: nil)]
-        scope.shard.coordinate(group) { error in
-            exchange.respond(response(.error(error), members, exchange.version))
+        scope.shard.withGroupCoordinator(group) { error in
+            context.respond(response(.error(error), members, context.version))
         } _: { coordinator in
             coordinator.handle(group) { reply in
-                exchange.respond(response(reply, members, exchange.version))
-            } _: { mind, ticket, now, time in
-                mind.leave(group, members, ticket, now: now, time: time)
+                context.respond(response(reply, members, context.version))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.leave(group, members, ticket, now: now, time: time)
             }
         }
     }
@@ -42,11 +42,11 @@ enum LeaveGroupHandler {
             response.errorCode = codes.first ?? .none
         case .left(let codes):
             response.members = zip(members, codes).map { member, code in
-                var shown = LeaveGroupResponse.MemberResponse()
-                shown.memberID = member.memberID
-                shown.groupInstanceID = member.instanceID
-                shown.errorCode = code
-                return shown
+                var entry = LeaveGroupResponse.MemberResponse()
+                entry.memberID = member.memberID
+                entry.groupInstanceID = member.instanceID
+                entry.errorCode = code
+                return entry
             }
         case .joined, .synced, .offsets, .heartbeat, .streams:
             preconditionFailure("Unexpected coordinator reply to LeaveGroup.")

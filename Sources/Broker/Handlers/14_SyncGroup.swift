@@ -10,33 +10,33 @@ internal import WireMessages
 enum SyncGroupHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: SyncGroupRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         // From v5 the protocol type and protocol name are mandatory (KIP-559).
-        if exchange.version >= 5, wire.protocolType == nil || wire.protocolName == nil {
-            exchange.respond(response(.error(.inconsistentGroupProtocol)))
+        if context.version >= 5, wire.protocolType == nil || wire.protocolName == nil {
+            context.respond(response(.error(.inconsistentGroupProtocol)))
             return
         }
         var request = SyncRequest(wire.groupID)
-        request.member = MemberClaim(
+        request.member = MemberIdentity(
             wire.memberID, instanceID: wire.groupInstanceID, generation: wire.generationID)
         request.protocolType = wire.protocolType
         request.protocolName = wire.protocolName
         request.assignments = wire.assignments.map { ($0.memberID, $0.assignment) }
-        let asked = request
-        scope.shard.coordinate(asked.groupID) { error in
-            exchange.respond(response(.error(told(error))))
+        let syncRequest = request
+        scope.shard.withGroupCoordinator(syncRequest.groupID) { error in
+            context.respond(response(.error(clientError(error))))
         } _: { coordinator in
-            coordinator.handle(asked.groupID) { reply in
-                exchange.respond(response(reply))
-            } _: { mind, ticket, now, time in
-                mind.sync(asked, ticket, now: now, time: time)
+            coordinator.handle(syncRequest.groupID) { reply in
+                context.respond(response(reply))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.sync(syncRequest, ticket, now: now, time: time)
             }
         }
     }
 
     /// Maps COORDINATOR_LOAD_IN_PROGRESS, which older clients do not expect, to REBALANCE_IN_PROGRESS, as Kafka does. A
     /// loading coordinator has no state for an earlier rebalance, so the members must rejoin.
-    static func told(_ error: ErrorCode) -> ErrorCode {
+    static func clientError(_ error: ErrorCode) -> ErrorCode {
         error == .coordinatorLoadInProgress ? .rebalanceInProgress : error
     }
 

@@ -12,68 +12,68 @@ internal import WireMessages
 /// - v6: returns GROUP_ID_NOT_FOUND for an unknown group (KIP-1043).
 enum DescribeGroupsHandler {
     /// The first version in which an unknown group is an error. Earlier versions report it in the Dead state.
-    private static let absenceFrom: Int16 = 6
+    private static let groupNotFoundFrom: Int16 = 6
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DescribeGroupsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let groups = scope.limitingRepeats(wire.groups)
-        let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
+        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let access = scope.access
-        GroupQuery<DescribeGroupsResponse.DescribedGroup>.run(on: scope.shard, groups) {
+        GroupCoordinatorQuery<DescribeGroupsResponse.DescribedGroup>.run(on: scope.shard, groups) {
             index, error in
-            var shown = DescribeGroupsResponse.DescribedGroup()
-            shown.groupID = groups[index]
-            shown.errorCode = error
-            return shown
-        } ask: { coordinator, index, reply in
+            var described = DescribeGroupsResponse.DescribedGroup()
+            described.groupID = groups[index]
+            described.errorCode = error
+            return described
+        } query: { coordinator, index, reply in
             let group = groups[index]
             coordinator.whenCommitted(group) { error in
-                var shown = DescribeGroupsResponse.DescribedGroup()
-                shown.groupID = group
-                shown.errorCode = error
+                var described = DescribeGroupsResponse.DescribedGroup()
+                described.groupID = group
+                described.errorCode = error
                 if error == .none {
-                    shown.show(coordinator.mind.describeClassic(group), exchange.version)
+                    described.populate(coordinator.stateMachine.describeClassic(group), context.version)
                     if wire.includeAuthorizedOperations {
-                        shown.authorizedOperations = access.operations(onGroup: group)
+                        described.authorizedOperations = access.operations(onGroup: group)
                     }
-                    shown.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.mind.history(of: group), isAsked: wantsHistory)
+                    described.unknownTaggedFields = GroupHistory.fields(
+                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
                 }
-                reply(shown)
+                reply(described)
             }
-        } finish: { shown in
+        } finish: { described in
             var response = DescribeGroupsResponse()
-            response.groups = shown
-            exchange.respond(response)
+            response.groups = described
+            context.respond(response)
         }
     }
 
-    fileprivate static func absence(_ group: Identifier, _ version: Int16) -> (ErrorCode, String?) {
-        guard version >= absenceFrom else { return (.none, nil) }
+    fileprivate static func groupNotFoundError(_ group: Identifier, _ version: Int16) -> (ErrorCode, String?) {
+        guard version >= groupNotFoundFrom else { return (.none, nil) }
         return (.groupIdNotFound, "Group \(group) not found.")
     }
 }
 
 extension DescribeGroupsResponse.DescribedGroup {
-    fileprivate mutating func show(_ found: ClassicDescription?, _ version: Int16) {
+    fileprivate mutating func populate(_ found: DescribedClassicGroup?, _ version: Int16) {
         guard let found else {
             groupState = "Dead"
-            (errorCode, errorMessage) = DescribeGroupsHandler.absence(groupID, version)
+            (errorCode, errorMessage) = DescribeGroupsHandler.groupNotFoundError(groupID, version)
             return
         }
         groupState = found.state
         protocolType = found.protocolType
         protocolData = found.protocolName
         members = found.members.map { member in
-            var shown = DescribeGroupsResponse.DescribedGroupMember()
-            shown.memberID = member.id
-            shown.groupInstanceID = member.instanceID
-            shown.clientID = member.client.id
-            shown.clientHost = member.client.host
-            shown.memberMetadata = member.metadata
-            shown.memberAssignment = member.assignment
-            return shown
+            var described = DescribeGroupsResponse.DescribedGroupMember()
+            described.memberID = member.id
+            described.groupInstanceID = member.instanceID
+            described.clientID = member.client.id
+            described.clientHost = member.client.host
+            described.memberMetadata = member.metadata
+            described.memberAssignment = member.assignment
+            return described
         }
     }
 }

@@ -11,27 +11,27 @@ internal import WireMessages
 enum ListGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ListGroupsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         // DESCRIBE on the cluster allows listing every group.
         let access = scope.access?.isAllowed(.describe) == true ? nil : scope.access
-        let gather = ListingGather(missing: scope.shard.peers.count) { error, groups in
-            exchange.respond(response(error, groups, wire))
+        let collector = GroupListingCollector(pendingCount: scope.shard.peers.count) { error, groups in
+            context.respond(response(error, groups, wire))
         }
-        let bound = LoopBound(gather, on: scope.shard.loop)
+        let bound = LoopBound(collector, on: scope.shard.loop)
         for peer in scope.shard.peers {
             peer.run { shard in
                 var error = ErrorCode.none
                 var groups: [GroupListing] = []
                 for coordinator in shard.coordinatorsInOrder {
-                    switch coordinator.refusal {
+                    switch coordinator.rejection {
                     case nil:
-                        groups += coordinator.mind.listing.filter { access.canSee(.group, $0.id) }
+                        groups += coordinator.stateMachine.listing.filter { access.canSee(.group, $0.id) }
                     case .coordinatorLoadInProgress?: error = .coordinatorLoadInProgress
                     default: break
                     }
                 }
                 let (found, problem) = (groups, error)
-                bound.run { $0.take(found, problem) }
+                bound.run { $0.record(found, problem) }
             }
         }
     }
@@ -47,33 +47,33 @@ enum ListGroupsHandler {
             guard states.isEmpty || states.contains(group.state.lowercased()),
                 types.isEmpty || types.contains(group.type)
             else { continue }
-            var shown = ListGroupsResponse.ListedGroup()
-            shown.groupID = group.id
-            shown.protocolType = group.protocolType
-            shown.groupState = group.state
-            shown.groupType = group.type
-            response.groups.append(shown)
+            var entry = ListGroupsResponse.ListedGroup()
+            entry.groupID = group.id
+            entry.protocolType = group.protocolType
+            entry.groupState = group.state
+            entry.groupType = group.type
+            response.groups.append(entry)
         }
         return response
     }
 }
 
 /// A collector for the group listings of all shards. Used only on the event loop that received the request.
-private final class ListingGather {
-    private var missing: Int
+private final class GroupListingCollector {
+    private var pendingCount: Int
     private var groups: [GroupListing] = []
     private var error = ErrorCode.none
     private let finish: (ErrorCode, [GroupListing]) -> Void
 
-    init(missing: Int, finish: @escaping (ErrorCode, [GroupListing]) -> Void) {
-        self.missing = missing
+    init(pendingCount: Int, finish: @escaping (ErrorCode, [GroupListing]) -> Void) {
+        self.pendingCount = pendingCount
         self.finish = finish
     }
 
-    func take(_ found: [GroupListing], _ problem: ErrorCode) {
+    func record(_ found: [GroupListing], _ problem: ErrorCode) {
         groups += found
         if problem != .none { error = problem }
-        missing -= 1
-        if missing == 0 { finish(error, groups.sorted { $0.id < $1.id }) }
+        pendingCount -= 1
+        if pendingCount == 0 { finish(error, groups.sorted { $0.id < $1.id }) }
     }
 }

@@ -11,21 +11,21 @@ internal import WireMessages
 enum SaslHandshakeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: SaslHandshakeRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         var response = SaslHandshakeResponse()
         guard let connection = scope.connection, let login = connection.identity.login else {
             response.errorCode = .illegalSaslState
-            exchange.respond(response)
+            context.respond(response)
             return
         }
-        response.errorCode = connection.beginLogin(
-            request.mechanism, isFramed: exchange.version >= 1)
+        response.errorCode = connection.beginAuthentication(
+            request.mechanism, isFramed: context.version >= 1)
         if response.errorCode != .illegalSaslState { response.mechanisms = login.mechanismNames }
         // A failed handshake closes the connection only if the client is not already authenticated.
         guard response.errorCode != .none, login.identity == nil else {
-            exchange.respond(response)
+            context.respond(response)
             return
         }
-        connection.endLate { exchange.respond(response) }
+        connection.closeAfterAuthenticationDelay { context.respond(response) }
     }
 }

@@ -17,11 +17,11 @@ enum ApiVersionsHandler {
     static let versions: ClosedRange<Int16> = 0...4
     /// The lowest advertised Produce version. The broker rejects versions below 3, but some librdkafka versions require
     /// v0 to be advertised (KAFKA-18659).
-    static let lowestProduceShown: Int16 = 0
+    static let advertisedMinProduceVersion: Int16 = 0
 
     static func handle(_ scope: RequestScope, _ table: APITable) throws(DecodeError) {
-        let exchange = scope.exchange
-        guard versions.contains(exchange.version) else {
+        let context = scope.context
+        guard versions.contains(context.version) else {
             var response = ApiVersionsResponse()
             response.errorCode = .unsupportedVersion
             var own = ApiVersionsResponse.ApiVersion()
@@ -29,52 +29,52 @@ enum ApiVersionsHandler {
             own.minVersion = versions.lowerBound
             own.maxVersion = versions.upperBound
             response.apiKeys = [own]
-            exchange.respond(response, version: 0)
+            context.respond(response, version: 0)
             return
         }
         let request: ApiVersionsRequest = try scope.request()
-        guard exchange.version < 3 || isValid(request) else {
+        guard context.version < 3 || isValid(request) else {
             var response = ApiVersionsResponse()
             response.errorCode = .invalidRequest
-            exchange.respond(response)
+            context.respond(response)
             return
         }
-        if exchange.version >= 3 {
+        if context.version >= 3 {
             scope.connection?.identity.software = ClientSoftware(
                 name: request.clientSoftwareName, version: request.clientSoftwareVersion)
         }
-        scope.connection?.identity.login?.versionsTold()
+        scope.connection?.identity.login?.recordApiVersionsSent()
         var response = Self.response(scope, table)
-        if request.clientSoftwareName == PeerVersions.softwareName {
+        if request.clientSoftwareName == PeerAPIVersions.softwareName {
             let node = scope.shard.node
             let identity = NodeIdentity(
                 nodeID: node.configuration.nodeID, clusterID: node.clusterID)
             response.unknownTaggedFields = [identity.field]
         }
-        exchange.respond(response)
+        context.respond(response)
     }
 
     private static func response(_ scope: RequestScope, _ table: APITable) -> ApiVersionsResponse {
         var response = ApiVersionsResponse()
-        let listener = scope.exchange.listener.kind
+        let listener = scope.context.listener.kind
         for entry in table.entries where entry.listeners.contains(listener) {
             guard let versions = versions(of: entry, on: listener, scope.shard) else { continue }
-            var shown = ApiVersionsResponse.ApiVersion()
-            shown.apiKey = entry.key.rawValue
-            shown.minVersion =
-                versions == entry.versions ? entry.shownFrom : versions.lowerBound
-            shown.maxVersion = versions.upperBound
-            response.apiKeys.append(shown)
+            var advertised = ApiVersionsResponse.ApiVersion()
+            advertised.apiKey = entry.key.rawValue
+            advertised.minVersion =
+                versions == entry.versions ? entry.advertisedMinVersion : versions.lowerBound
+            advertised.maxVersion = versions.upperBound
+            response.apiKeys.append(advertised)
         }
-        guard scope.exchange.version >= 3 else { return response }
+        guard scope.context.version >= 3 else { return response }
         for feature in SupportedFeatures.all {
             // KAFKA-17492: v3 clients cannot read a range that begins at 0.
-            guard scope.exchange.version >= 4 || feature.levels.lowerBound > 0 else { continue }
-            var shown = ApiVersionsResponse.SupportedFeatureKey()
-            shown.name = feature.name
-            shown.minVersion = feature.levels.lowerBound
-            shown.maxVersion = feature.levels.upperBound
-            response.supportedFeatures.append(shown)
+            guard scope.context.version >= 4 || feature.levels.lowerBound > 0 else { continue }
+            var advertised = ApiVersionsResponse.SupportedFeatureKey()
+            advertised.name = feature.name
+            advertised.minVersion = feature.levels.lowerBound
+            advertised.maxVersion = feature.levels.upperBound
+            response.supportedFeatures.append(advertised)
         }
         let image = scope.shard.image
         response.finalizedFeaturesEpoch = image.position.lastOffset.rawValue
@@ -83,11 +83,11 @@ enum ApiVersionsHandler {
             finalized.append((FeatureName.kraftVersion, scope.shard.kraftVersion))
         }
         for (name, level) in finalized.sorted(by: { $0.name < $1.name }) {
-            var shown = ApiVersionsResponse.FinalizedFeatureKey()
-            shown.name = name
-            shown.maxVersionLevel = level
-            shown.minVersionLevel = level
-            response.finalizedFeatures.append(shown)
+            var advertised = ApiVersionsResponse.FinalizedFeatureKey()
+            advertised.name = name
+            advertised.maxVersionLevel = level
+            advertised.minVersionLevel = level
+            response.finalizedFeatures.append(advertised)
         }
         return response
     }
@@ -97,7 +97,7 @@ enum ApiVersionsHandler {
     private static func versions(
         of entry: APIEntry, on listener: ListenerKind, _ shard: Shard
     ) -> ClosedRange<Int16>? {
-        guard listener == .broker, entry.key.facts?.isForwarded == true,
+        guard listener == .broker, entry.key.descriptor?.isForwarded == true,
             let controller = shard.controllerVersions
         else { return entry.versions }
         guard let offered = controller[entry.key], offered.overlaps(entry.versions) else {

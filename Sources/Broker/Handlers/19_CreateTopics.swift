@@ -13,17 +13,17 @@ enum CreateTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope
     ) -> ControllerAPIs.Handler<CreateTopicsRequest> {
-        let (access, exchange, node) = (scope.access, scope.exchange, scope.shard.node)
-        return { request, version, driver, answer in
-            let quota = MutationQuota(of: exchange, node, driver, refusesFrom: 6)
-            handle(request, version: version, driver, quota, access: access, answer: answer)
+        let (access, context, node) = (scope.access, scope.context, scope.shard.node)
+        return { request, version, driver, completion in
+            let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 6)
+            handle(request, version: version, driver, quota, access: access, completion: completion)
         }
     }
 
     static func handle(
         _ request: CreateTopicsRequest, version: Int16, _ driver: ControllerDriver,
-        _ quota: MutationQuota? = nil, access: Access? = nil,
-        answer: @escaping (CreateTopicsResponse) -> Void
+        _ quota: ControllerMutationQuota? = nil, access: RequestAuthorizer? = nil,
+        completion: @escaping (CreateTopicsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
             NewTopic(
@@ -34,9 +34,9 @@ enum CreateTopicsHandler {
                 },
                 configs: topic.configs.map { (name: $0.name, value: $0.value) })
         }
-        driver.decide(
-            patience: Duration(patienceMs: request.timeoutMs),
-            late: { results, error in results.map { $0.overtaken(by: error) } }
+        driver.execute(
+            commitTimeout: Duration(timeoutMs: request.timeoutMs),
+            onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
         ) { controller, _ in
             controller.createTopics(
                 topics, validateOnly: request.validateOnly, isWithinQuota: quota.allows,
@@ -51,42 +51,42 @@ enum CreateTopicsHandler {
                     result(TopicResult(name: $0.name, outcome: .failure(error)), access)
                 }
             }
-            answer(response)
+            completion(response)
         }
     }
 
     private static func result(
-        _ result: TopicResult<CreatedTopic>, _ access: Access?
+        _ result: TopicResult<CreatedTopic>, _ access: RequestAuthorizer?
     ) -> CreateTopicsResponse.CreatableTopicResult {
-        var shown = CreateTopicsResponse.CreatableTopicResult()
-        shown.name = result.name
-        shown.errorMessage = nil
+        var entry = CreateTopicsResponse.CreatableTopicResult()
+        entry.name = result.name
+        entry.errorMessage = nil
         switch result.outcome {
         case .success(let topic):
-            shown.topicID = topic.id.uuid
+            entry.topicID = topic.id.uuid
             // The shape and configuration of the new topic need DESCRIBE_CONFIGS (KIP-525).
             guard access?.isAllowed(.describeConfigs, .topic, result.name) != false else {
-                shown.topicConfigErrorCode = ErrorCode.topicAuthorizationFailed.rawValue
-                shown.numPartitions = -1
-                shown.replicationFactor = -1
-                shown.configs = []
-                return shown
+                entry.topicConfigErrorCode = ErrorCode.topicAuthorizationFailed.rawValue
+                entry.numPartitions = -1
+                entry.replicationFactor = -1
+                entry.configs = []
+                return entry
             }
-            shown.numPartitions = topic.partitions
-            shown.replicationFactor = topic.replicationFactor
-            shown.configs = topic.configs.map { config in
-                var line = CreateTopicsResponse.CreatableTopicConfigs()
-                line.name = config.setting.name
-                line.value = config.shownValue
-                line.readOnly = config.isReadOnly
-                line.configSource = config.source.rawValue
-                line.isSensitive = config.setting.isSensitive
-                return line
+            entry.numPartitions = topic.partitions
+            entry.replicationFactor = topic.replicationFactor
+            entry.configs = topic.configs.map { config in
+                var configEntry = CreateTopicsResponse.CreatableTopicConfigs()
+                configEntry.name = config.setting.name
+                configEntry.value = config.displayValue
+                configEntry.readOnly = config.isReadOnly
+                configEntry.configSource = config.source.rawValue
+                configEntry.isSensitive = config.setting.isSensitive
+                return configEntry
             }
         case .failure(let error):
-            shown.errorCode = error.code
-            shown.errorMessage = error.message
+            entry.errorCode = error.code
+            entry.errorMessage = error.message
         }
-        return shown
+        return entry
     }
 }

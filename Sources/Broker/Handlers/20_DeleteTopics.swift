@@ -12,29 +12,29 @@ enum DeleteTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope
     ) -> ControllerAPIs.Handler<DeleteTopicsRequest> {
-        let (access, exchange, node) = (scope.access, scope.exchange, scope.shard.node)
-        return { request, version, driver, answer in
-            let quota = MutationQuota(of: exchange, node, driver, refusesFrom: 5)
-            handle(request, version: version, driver, access, quota, answer: answer)
+        let (access, context, node) = (scope.access, scope.context, scope.shard.node)
+        return { request, version, driver, completion in
+            let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 5)
+            handle(request, version: version, driver, access, quota, completion: completion)
         }
     }
 
     /// - Parameter access: The client's authorization checks. Nil if no authorizer is configured.
     static func handle(
         _ request: DeleteTopicsRequest, version: Int16, _ driver: ControllerDriver,
-        _ access: Access?, _ quota: MutationQuota? = nil,
-        answer: @escaping (DeleteTopicsResponse) -> Void
+        _ access: RequestAuthorizer?, _ quota: ControllerMutationQuota? = nil,
+        completion: @escaping (DeleteTopicsResponse) -> Void
     ) {
         let states = version >= 6 ? request.topics : request.topicNames.map(named)
-        let meant = states.compactMap(selector)
-        driver.decide(
-            patience: Duration(patienceMs: request.timeoutMs),
-            late: { results, error in results.map { $0.overtaken(by: error) } }
+        let selectors = states.compactMap(selector)
+        driver.execute(
+            commitTimeout: Duration(timeoutMs: request.timeoutMs),
+            onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
         ) { controller, _ throws(ControllerError) in
             try controller.deleteTopics(
-                meant,
+                selectors,
                 isAllowed: {
-                    access?.may(.delete, .topic, $0) != false && access.canSee(.topic, $0)
+                    access?.authorize(.delete, .topic, $0) != false && access.canSee(.topic, $0)
                 },
                 isWithinQuota: quota.allows)
         } completion: { outcome in
@@ -44,17 +44,17 @@ enum DeleteTopicsHandler {
             for state in states {
                 if selector(state) == nil {
                     response.responses.append(
-                        refused(
+                        errorEntry(
                             state,
                             ControllerError(.invalidRequest, "Specify either a name or an ID.")))
                 } else if let result = results?.next() {
-                    response.responses.append(shown(result))
+                    response.responses.append(makeEntry(result))
                 } else {
-                    let cause = outcome.refusal ?? ControllerError(.unknownServerError)
-                    response.responses.append(refused(state, adapted(cause, version)))
+                    let cause = outcome.rejection ?? ControllerError(.unknownServerError)
+                    response.responses.append(errorEntry(state, adapted(cause, version)))
                 }
             }
-            answer(response)
+            completion(response)
         }
     }
 
@@ -79,19 +79,19 @@ enum DeleteTopicsHandler {
         return ControllerError(.invalidRequest, error.message)
     }
 
-    private static func shown(_ result: TopicDeletion) -> DeleteTopicsResponse.DeletableTopicResult
+    private static func makeEntry(_ result: TopicDeletionResult) -> DeleteTopicsResponse.DeletableTopicResult
     {
-        var shown = DeleteTopicsResponse.DeletableTopicResult()
-        shown.name = result.name
-        shown.topicID = result.id.uuid
-        shown.errorCode = result.error?.code ?? .none
-        shown.errorMessage = result.error?.message
-        return shown
+        var entry = DeleteTopicsResponse.DeletableTopicResult()
+        entry.name = result.name
+        entry.topicID = result.id.uuid
+        entry.errorCode = result.error?.code ?? .none
+        entry.errorMessage = result.error?.message
+        return entry
     }
 
-    private static func refused(
+    private static func errorEntry(
         _ state: DeleteTopicsRequest.DeleteTopicState, _ error: ControllerError
     ) -> DeleteTopicsResponse.DeletableTopicResult {
-        shown(TopicDeletion(name: state.name, id: TopicID(state.topicID), error: error))
+        makeEntry(TopicDeletionResult(name: state.name, id: TopicID(state.topicID), error: error))
     }
 }

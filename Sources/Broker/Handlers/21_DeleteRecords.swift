@@ -11,14 +11,14 @@ enum DeleteRecordsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DeleteRecordsRequest = try scope.request()
         let shard = scope.shard
-        let exchange = scope.exchange
+        let context = scope.context
         let count = request.topics.reduce(0) { $0 + $1.partitions.count }
-        let operation = DeletionOperation(count: count) { outcomes in
-            exchange.respond(response(request, outcomes))
+        let operation = DeleteRecordsOperation(count: count) { outcomes in
+            context.respond(response(request, outcomes))
         }
         let bound = LoopBound(operation, on: shard.loop)
-        var parts: [DeletionPart] = []
-        var early: [(Int, DeletionOutcome)] = []
+        var parts: [DeleteRecordsPartition] = []
+        var early: [(Int, DeleteRecordsResult)] = []
         var index = 0
         for topic in request.topics {
             let isInternal = InternalTopics.contains(topic.name)
@@ -28,11 +28,11 @@ enum DeleteRecordsHandler {
                 guard let id, !isInternal else {
                     let error =
                         isInternal ? ErrorCode.invalidTopicException : .unknownTopicOrPartition
-                    early.append((index, DeletionOutcome(error: error)))
+                    early.append((index, DeleteRecordsResult(error: error)))
                     continue
                 }
                 parts.append(
-                    DeletionPart(
+                    DeleteRecordsPartition(
                         index: index, key: PartitionKey(id, partition.partitionIndex),
                         offset: Offset(partition.offset)))
             }
@@ -41,26 +41,26 @@ enum DeleteRecordsHandler {
         for (owner, parts) in shard.node.byShard(parts, \.key) {
             shard.peers[owner].run { $0.deleteRecords(parts, until: deadline, for: bound) }
         }
-        for (index, outcome) in early { operation.take(index, outcome) }
+        for (index, outcome) in early { operation.record(index, outcome) }
     }
 
     private static func response(
-        _ request: DeleteRecordsRequest, _ outcomes: [DeletionOutcome]
+        _ request: DeleteRecordsRequest, _ outcomes: [DeleteRecordsResult]
     ) -> DeleteRecordsResponse {
         var response = DeleteRecordsResponse()
         var next = outcomes.makeIterator()
         for topic in request.topics {
-            var answered = DeleteRecordsResponse.DeleteRecordsTopicResult()
-            answered.name = topic.name
+            var entry = DeleteRecordsResponse.DeleteRecordsTopicResult()
+            entry.name = topic.name
             for partition in topic.partitions {
                 guard let outcome = next.next() else { break }
                 var result = DeleteRecordsResponse.DeleteRecordsPartitionResult()
                 result.partitionIndex = partition.partitionIndex
                 result.errorCode = outcome.error
                 result.lowWatermark = outcome.lowWatermark.rawValue
-                answered.partitions.append(result)
+                entry.partitions.append(result)
             }
-            response.topics.append(answered)
+            response.topics.append(entry)
         }
         return response
     }

@@ -13,43 +13,43 @@ internal import WireMessages
 enum InitProducerIdHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: InitProducerIdRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         // The request must contain both the producer ID and the epoch, or neither.
         guard (request.producerID < 0) == (request.producerEpoch < 0) else {
-            exchange.respond(InitProducerIdResponse(.error(.invalidRequest), exchange.version))
+            context.respond(InitProducerIdResponse(.error(.invalidRequest), context.version))
             return
         }
         if let id = request.transactionalID {
             transactional(id, request, scope.shard) { reply in
-                exchange.respond(InitProducerIdResponse(reply, exchange.version))
+                context.respond(InitProducerIdResponse(reply, context.version))
             }
             return
         }
-        scope.shard.cluster?.run { cluster in
-            cluster.producerIDs.take { error, id in
+        scope.shard.controlPlane?.run { cluster in
+            cluster.producerIDs.allocate { error, id in
                 // An idempotent producer always gets a new ID, also when it recovers or has exhausted its epoch.
                 let reply = error == .none ? TransactionReply.producer(id, epoch: 0) : .error(error)
-                exchange.respond(InitProducerIdResponse(reply, exchange.version))
+                context.respond(InitProducerIdResponse(reply, context.version))
             }
         }
     }
 
     private static func transactional(
         _ id: Identifier, _ request: InitProducerIdRequest, _ shard: Shard,
-        _ answer: @escaping @Sendable (TransactionReply) -> Void
+        _ completion: @escaping @Sendable (TransactionReply) -> Void
     ) {
         guard !id.isEmpty else {
-            answer(.error(.invalidRequest))
+            completion(.error(.invalidRequest))
             return
         }
         let former =
             request.producerID < 0
-            ? nil : ProducerClaim(ProducerID(request.producerID), epoch: request.producerEpoch)
-        let wish = InitializeRequest(
-            id, timeout: .milliseconds(request.transactionTimeoutMs), former: former)
-        shard.coordinateTransaction(id, refused: { answer(.error($0)) }) { coordinator in
-            coordinator.handle(id, answer) { mind, fresh, ticket, time in
-                mind.initialize(wish, fresh: fresh, ticket, time: time)
+            ? nil : TransactionalProducerIdentity(ProducerID(request.producerID), epoch: request.producerEpoch)
+        let initRequest = InitProducerIDParams(
+            id, timeout: .milliseconds(request.transactionTimeoutMs), currentProducer: former)
+        shard.withTransactionCoordinator(id, onRejection: { completion(.error($0)) }) { coordinator in
+            coordinator.handle(id, completion) { stateMachine, fresh, ticket, time in
+                stateMachine.initialize(initRequest, newProducerID: fresh, ticket, time: time)
             }
         }
     }
@@ -60,7 +60,7 @@ extension InitProducerIdResponse {
         self.init()
         producerEpoch = -1
         switch reply {
-        case .error(let error): errorCode = error.fenced(toldFrom: 4, in: version)
+        case .error(let error): errorCode = error.downgradingProducerFenced(before: 4, in: version)
         case .producer(let id, let epoch):
             producerID = id.rawValue
             producerEpoch = epoch

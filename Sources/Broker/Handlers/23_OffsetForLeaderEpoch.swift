@@ -10,13 +10,13 @@ internal import WireMessages
 ///
 /// - v2: adds the current leader epoch for fencing (KIP-320).
 enum OffsetForLeaderEpochHandler {
-    struct Question: Sendable {
+    struct PartitionLookup: Sendable {
         let index: Int32
         let currentLeaderEpoch: LeaderEpoch
         let epoch: LeaderEpoch
     }
 
-    struct Answer: Sendable {
+    struct PartitionLookupResult: Sendable {
         let index: Int32
         var error = ErrorCode.none
         var epoch = LeaderEpoch.none
@@ -26,70 +26,70 @@ enum OffsetForLeaderEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: OffsetForLeaderEpochRequest = try scope.request()
         let shard = scope.shard
-        var items: [PartitionQuery<Question, Answer>.Item] = []
+        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.Item] = []
         for topic in request.topics {
             let id = shard.image.topicID(named: topic.topic)
             for partition in topic.partitions {
                 items.append(
                     .init(
                         key: id.map { PartitionKey($0, partition.partition) },
-                        question: Question(
+                        query: PartitionLookup(
                             index: partition.partition,
                             currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch),
                             epoch: LeaderEpoch(partition.leaderEpoch))))
             }
         }
-        let exchange = scope.exchange
-        PartitionQuery.run(on: shard, items) { question in
-            Answer(index: question.index, error: .unknownTopicOrPartition)
-        } ask: { shard, key, question in
-            answer(shard, key, question)
-        } finish: { answers in
-            exchange.respond(response(request, answers))
+        let context = scope.context
+        PartitionQuery.run(on: shard, items) { lookup in
+            PartitionLookupResult(index: lookup.index, error: .unknownTopicOrPartition)
+        } handler: { shard, key, lookup in
+            resolve(shard, key, lookup)
+        } finish: { results in
+            context.respond(response(request, results))
         }
     }
 
-    private static func answer(_ shard: Shard, _ key: PartitionKey, _ question: Question) -> Answer
+    private static func resolve(_ shard: Shard, _ key: PartitionKey, _ lookup: PartitionLookup) -> PartitionLookupResult
     {
-        var answer = Answer(index: question.index)
+        var result = PartitionLookupResult(index: lookup.index)
         guard let partition = shard.partitions[key] else {
-            answer.error = shard.absence(of: key).error
-            return answer
+            result.error = shard.missingPartitionResult(of: key).error
+            return result
         }
-        if let refusal = partition.refusal(currentLeaderEpoch: question.currentLeaderEpoch) {
-            answer.error = refusal.error
-            return answer
+        if let rejection = partition.rejection(currentLeaderEpoch: lookup.currentLeaderEpoch) {
+            result.error = rejection.error
+            return result
         }
         // The current epoch may have no records yet. Its end offset is the log end offset.
-        if question.epoch == partition.leader?.leaderEpoch {
-            answer.epoch = question.epoch
-            answer.end = partition.log.logEndOffset
-            return answer
+        if lookup.epoch == partition.leader?.leaderEpoch {
+            result.epoch = lookup.epoch
+            result.end = partition.log.logEndOffset
+            return result
         }
-        let end = partition.log.endOffset(of: question.epoch)
-        answer.epoch = end.epoch
-        answer.end = end.offset
-        return answer
+        let end = partition.log.endOffset(of: lookup.epoch)
+        result.epoch = end.epoch
+        result.end = end.offset
+        return result
     }
 
     private static func response(
-        _ request: OffsetForLeaderEpochRequest, _ answers: [Answer]
+        _ request: OffsetForLeaderEpochRequest, _ results: [PartitionLookupResult]
     ) -> OffsetForLeaderEpochResponse {
         var response = OffsetForLeaderEpochResponse()
-        var next = answers.makeIterator()
+        var next = results.makeIterator()
         for topic in request.topics {
-            var answered = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult()
-            answered.topic = topic.topic
+            var entry = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult()
+            entry.topic = topic.topic
             for _ in topic.partitions {
-                guard let answer = next.next() else { break }
+                guard let result = next.next() else { break }
                 var partition = OffsetForLeaderEpochResponse.EpochEndOffset()
-                partition.partition = answer.index
-                partition.errorCode = answer.error
-                partition.leaderEpoch = answer.epoch.rawValue
-                partition.endOffset = answer.end.rawValue
-                answered.partitions.append(partition)
+                partition.partition = result.index
+                partition.errorCode = result.error
+                partition.leaderEpoch = result.epoch.rawValue
+                partition.endOffset = result.end.rawValue
+                entry.partitions.append(partition)
             }
-            response.topics.append(answered)
+            response.topics.append(entry)
         }
         return response
     }

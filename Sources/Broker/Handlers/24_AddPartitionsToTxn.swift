@@ -17,57 +17,57 @@ enum AddPartitionsToTxnHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AddPartitionsToTxnRequest = try scope.request()
-        let exchange = scope.exchange
-        let version = exchange.version
-        if version >= 4 { scope.isByNode() }
-        let asked = version >= 4 ? request.transactions : [request.only]
-        let gather = Gather<[ErrorCode]>(count: asked.count) { answers in
+        let context = scope.context
+        let version = context.version
+        if version >= 4 { scope.markAsFromNode() }
+        let requested = version >= 4 ? request.transactions : [request.singleTransaction]
+        let collector = ResultCollector<[ErrorCode]>(count: requested.count) { results in
             var response = AddPartitionsToTxnResponse()
-            let shown = zip(asked, answers).map { topics($0, $1, version) }
+            let entry = zip(requested, results).map { topics($0, $1, version) }
             if version >= 4 {
-                response.resultsByTransaction = zip(asked, shown).map { transaction, topics in
+                response.resultsByTransaction = zip(requested, entry).map { transaction, topics in
                     var result = AddPartitionsToTxnResponse.AddPartitionsToTxnResult()
                     result.transactionalID = transaction.transactionalID
                     result.topicResults = topics
                     return result
                 }
             } else {
-                response.resultsByTopicV3AndBelow = shown[0]
+                response.resultsByTopicV3AndBelow = entry[0]
             }
-            exchange.respond(response)
+            context.respond(response)
         }
-        let home = LoopBound(gather, on: scope.shard.loop)
-        for (index, transaction) in asked.enumerated() {
-            enlist(transaction, version, scope.shard) { codes in
-                home.run { $0.take(index, codes) }
+        let boundCollector = LoopBound(collector, on: scope.shard.loop)
+        for (index, transaction) in requested.enumerated() {
+            addPartitions(transaction, version, scope.shard) { codes in
+                boundCollector.run { $0.record(index, codes) }
             }
         }
     }
 
-    private static func enlist(
+    private static func addPartitions(
         _ wire: Wire.AddPartitionsToTxnTransaction, _ version: Int16, _ shard: Shard,
         _ done: @escaping @Sendable ([ErrorCode]) -> Void
     ) {
-        let places = wire.topics.flatMap { topic in
+        let partitions = wire.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.name, $0) }
         }
-        let refusals = places.map { place -> ErrorCode in
+        let errors = partitions.map { partition -> ErrorCode in
             // Producers may not add internal topics directly. They add `__consumer_offsets` with AddOffsetsToTxn.
-            if version < 4, InternalTopics.contains(place.topic) {
+            if version < 4, InternalTopics.contains(partition.topic) {
                 return .topicAuthorizationFailed
             }
-            return shard.image.topic(named: place.topic)?.partition(place.partition) == nil
+            return shard.image.topic(named: partition.topic)?.partition(partition.partition) == nil
                 ? .unknownTopicOrPartition : .none
         }
-        guard wire.verifyOnly || refusals.allSatisfy({ $0 == .none }) else {
-            done(refusals.map { $0 == .none ? .operationNotAttempted : $0 })
+        guard wire.verifyOnly || errors.allSatisfy({ $0 == .none }) else {
+            done(errors.map { $0 == .none ? .operationNotAttempted : $0 })
             return
         }
-        let request = EnlistRequest(
+        let request = AddPartitionsParams(
             wire.transactionalID,
-            ProducerClaim(ProducerID(wire.producerID), epoch: wire.producerEpoch), places,
+            TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch), partitions,
             clientVersion: version >= 4 ? 2 : 0)
-        shard.enlist(request, isQuestion: wire.verifyOnly, isByLeader: version >= 4, done)
+        shard.addPartitionsToTransaction(request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, done)
     }
 
     private static func topics(
@@ -75,23 +75,23 @@ enum AddPartitionsToTxnHandler {
     ) -> [Topic] {
         var next = codes.makeIterator()
         return wire.topics.map { topic in
-            var shown = Topic()
-            shown.name = topic.name
-            shown.resultsByPartition = topic.partitions.map { partition in
+            var entry = Topic()
+            entry.name = topic.name
+            entry.resultsByPartition = topic.partitions.map { partition in
                 var result = AddPartitionsToTxnResponse.AddPartitionsToTxnPartitionResult()
                 result.partitionIndex = partition
-                let code = (next.next() ?? .unknownServerError).fenced(toldFrom: 2, in: version)
+                let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(before: 2, in: version)
                 result.partitionErrorCode = code.rawValue
                 return result
             }
-            return shown
+            return entry
         }
     }
 }
 
 extension AddPartitionsToTxnRequest {
     /// The single transaction of a v0 to v3 request, in the format of v4.
-    fileprivate var only: AddPartitionsToTxnTransaction {
+    fileprivate var singleTransaction: AddPartitionsToTxnTransaction {
         var transaction = AddPartitionsToTxnTransaction()
         transaction.transactionalID = v3AndBelowTransactionalID
         transaction.producerID = v3AndBelowProducerID

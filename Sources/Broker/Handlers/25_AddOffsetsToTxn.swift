@@ -12,22 +12,22 @@ internal import WireMessages
 enum AddOffsetsToTxnHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: AddOffsetsToTxnRequest = try scope.request()
-        let exchange = scope.exchange
-        @Sendable func answer(_ error: ErrorCode) {
+        let context = scope.context
+        @Sendable func respond(_ error: ErrorCode) {
             var response = AddOffsetsToTxnResponse()
-            response.errorCode = error.fenced(toldFrom: 2, in: exchange.version)
-            exchange.respond(response)
+            response.errorCode = error.downgradingProducerFenced(before: 2, in: context.version)
+            context.respond(response)
         }
-        scope.shard.whenMade(InternalTopics.offsets) { shard in
-            guard let place = shard.image.place(of: wire.groupID, in: InternalTopics.offsets) else {
-                answer(.coordinatorNotAvailable)
+        scope.shard.ensureInternalTopic(InternalTopics.offsets) { shard in
+            guard let offsetsPartition = shard.image.coordinatorPartition(of: wire.groupID, in: InternalTopics.offsets) else {
+                respond(.coordinatorNotAvailable)
                 return
             }
-            let request = EnlistRequest(
+            let request = AddPartitionsParams(
                 wire.transactionalID,
-                ProducerClaim(ProducerID(wire.producerID), epoch: wire.producerEpoch),
-                [TopicPartition(InternalTopics.offsets, place.partition)])
-            shard.enlist(request, isQuestion: false, isByLeader: false) { answer($0[0]) }
+                TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+                [TopicPartition(InternalTopics.offsets, offsetsPartition.partition)])
+            shard.addPartitionsToTransaction(request, verifyOnly: false, isByLeader: false) { respond($0[0]) }
         }
     }
 }

@@ -11,17 +11,17 @@ internal import WireMessages
 enum EndTxnHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: EndTxnRequest = try scope.request()
-        let exchange = scope.exchange
-        let raisesEpoch = exchange.version >= 5
-        let request = EndRequest(
+        let context = scope.context
+        let raisesEpoch = context.version >= 5
+        let request = EndTransactionParams(
             wire.transactionalID,
-            ProducerClaim(ProducerID(wire.producerID), epoch: wire.producerEpoch),
-            isCommit: wire.committed, raisesEpoch: raisesEpoch)
-        @Sendable func answer(_ reply: TransactionReply) {
+            TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            isCommit: wire.committed, bumpsEpoch: raisesEpoch)
+        @Sendable func respond(_ reply: TransactionReply) {
             var response = EndTxnResponse()
             switch reply {
             case .error(let error):
-                response.errorCode = error.fenced(toldFrom: 2, in: exchange.version)
+                response.errorCode = error.downgradingProducerFenced(before: 2, in: context.version)
             case .producer(let id, let epoch):
                 guard raisesEpoch else { break }
                 response.producerID = id.rawValue
@@ -29,11 +29,11 @@ enum EndTxnHandler {
             case .needsProducerID, .partitions:
                 preconditionFailure("Unexpected coordinator reply to EndTxn.")
             }
-            exchange.respond(response)
+            context.respond(response)
         }
-        scope.shard.coordinateTransaction(request.id, refused: { answer(.error($0)) }) {
-            $0.handle(request.id, answer) { mind, fresh, ticket, time in
-                mind.end(request, fresh: fresh, ticket, time: time)
+        scope.shard.withTransactionCoordinator(request.id, onRejection: { respond(.error($0)) }) {
+            $0.handle(request.id, respond) { stateMachine, fresh, ticket, time in
+                stateMachine.end(request, newProducerID: fresh, ticket, time: time)
             }
         }
     }

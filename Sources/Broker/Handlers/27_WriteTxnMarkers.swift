@@ -15,9 +15,9 @@ enum WriteTxnMarkersHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: WriteTxnMarkersRequest = try scope.request()
-        scope.isByNode()
-        let exchange = scope.exchange
-        write(request, by: scope.shard) { exchange.respond($0) }
+        scope.markAsFromNode()
+        let context = scope.context
+        write(request, by: scope.shard) { context.respond($0) }
     }
 
     /// Appends the markers to the partitions that this broker leads, with acks=all.
@@ -25,11 +25,11 @@ enum WriteTxnMarkersHandler {
         _ request: WriteTxnMarkersRequest, by shard: Shard,
         _ finish: @escaping (WriteTxnMarkersResponse) -> Void
     ) {
-        var parts: [ProducePart] = []
-        var refused: [(Int, ProduceOutcome)] = []
+        var parts: [PartitionProduceRequest] = []
+        var rejected: [(Int, ProducePartitionResult)] = []
         var count = 0
         for marker in request.markers {
-            let end = TransactionEnd(marker)
+            let end = TransactionMarkerWrite(marker)
             for topic in marker.topics {
                 let id = shard.image.topicID(named: topic.name)
                 for partition in topic.partitionIndexes {
@@ -37,11 +37,11 @@ enum WriteTxnMarkersHandler {
                     guard let id, marker.producerID >= 0, marker.producerEpoch >= 0 else {
                         let error: ErrorCode =
                             id == nil ? .unknownTopicOrPartition : .invalidProducerIdMapping
-                        refused.append((count, .failure(error)))
+                        rejected.append((count, .failure(error)))
                         continue
                     }
                     parts.append(
-                        ProducePart(
+                        PartitionProduceRequest(
                             index: count, key: PartitionKey(id, partition), records: .empty,
                             end: end))
                 }
@@ -50,7 +50,7 @@ enum WriteTxnMarkersHandler {
         let operation = ProduceOperation(partCount: count) { outcomes in
             finish(response(request, outcomes))
         }
-        operation.finished(refused)
+        operation.finished(rejected)
         shard.produce(
             parts, .all, version: versions.upperBound,
             deadline: shard.loop.now + shard.brokerSettings.duration("request.timeout.ms"),
@@ -58,7 +58,7 @@ enum WriteTxnMarkersHandler {
     }
 
     private static func response(
-        _ request: WriteTxnMarkersRequest, _ outcomes: [ProduceOutcome]
+        _ request: WriteTxnMarkersRequest, _ outcomes: [ProducePartitionResult]
     ) -> WriteTxnMarkersResponse {
         var next = outcomes.makeIterator()
         var response = WriteTxnMarkersResponse()
@@ -66,15 +66,15 @@ enum WriteTxnMarkersHandler {
             var result = WriteTxnMarkersResponse.WritableTxnMarkerResult()
             result.producerID = marker.producerID
             result.topics = marker.topics.map { topic in
-                var answered = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
-                answered.name = topic.name
-                answered.partitions = topic.partitionIndexes.map { partition in
-                    var told = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
-                    told.partitionIndex = partition
-                    told.errorCode = next.next()?.error ?? .unknownServerError
-                    return told
+                var entry = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
+                entry.name = topic.name
+                entry.partitions = topic.partitionIndexes.map { partition in
+                    var partitionEntry = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
+                    partitionEntry.partitionIndex = partition
+                    partitionEntry.errorCode = next.next()?.error ?? .unknownServerError
+                    return partitionEntry
                 }
-                return answered
+                return entry
             }
             return result
         }
@@ -82,11 +82,11 @@ enum WriteTxnMarkersHandler {
     }
 }
 
-extension TransactionEnd {
+extension TransactionMarkerWrite {
     fileprivate init(_ wire: WriteTxnMarkersRequest.WritableTxnMarker) {
         producerID = ProducerID(wire.producerID)
         producerEpoch = wire.producerEpoch
-        hasOwnEpoch = wire.transactionVersion >= 2
+        isEpochBumped = wire.transactionVersion >= 2
         marker = EndTransactionMarker(
             isCommit: wire.transactionResult, coordinatorEpoch: wire.coordinatorEpoch)
     }

@@ -13,7 +13,7 @@ internal import WireMessages
 /// - v4: can return TRANSACTION_ABORTABLE (KIP-890).
 /// - v5: adds the group's offsets partition to the transaction implicitly (KIP-890).
 enum TxnOffsetCommitHandler {
-    private static let enlistingVersion: Int16 = 5
+    private static let implicitAddVersion: Int16 = 5
     /// The first version that supports TRANSACTION_ABORTABLE.
     private static let abortableVersion: Int16 = 4
     /// The first version whose producers retry after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
@@ -21,31 +21,31 @@ enum TxnOffsetCommitHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: TxnOffsetCommitRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let request = commit(wire, scope.shard.image)
-        let wish = EnlistingWish(
+        let verification = TransactionVerificationRequest(
             transactionalID: wire.transactionalID,
-            producer: ProducerClaim(ProducerID(wire.producerID), epoch: wire.producerEpoch),
-            isLeaders: exchange.version >= enlistingVersion)
-        let producer = OffsetProducer(id: wish.producer.id, epoch: wish.producer.epoch)
-        @Sendable func answer(_ reply: GroupReply) { exchange.respond(response(reply, wire)) }
-        @Sendable func refuse(_ error: ErrorCode) {
-            answer(.error(told(error, to: exchange.version)))
+            producer: TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            addsPartition: context.version >= implicitAddVersion)
+        let producer = TransactionalOffsetProducer(id: verification.producer.id, epoch: verification.producer.epoch)
+        @Sendable func respond(_ reply: GroupReply) { context.respond(response(reply, wire)) }
+        @Sendable func reject(_ error: ErrorCode) {
+            respond(.error(clientError(error, to: context.version)))
         }
-        scope.shard.coordinate(request.groupID, refused: refuse) { coordinator in
-            coordinator.enlisted(wish) { error in
+        scope.shard.withGroupCoordinator(request.groupID, onRejection: reject) { coordinator in
+            coordinator.verifyTransaction(verification) { error in
                 guard error == .none else {
-                    refuse(error)
+                    reject(error)
                     return
                 }
-                coordinator.handle(request.groupID, answer) { mind, ticket, now, time in
-                    mind.commit(request, by: producer, ticket, now: now, time: time)
+                coordinator.handle(request.groupID, respond) { stateMachine, ticket, now, time in
+                    stateMachine.commit(request, by: producer, ticket, now: now, time: time)
                 }
             }
         }
     }
 
-    static func told(_ error: ErrorCode, to version: Int16) -> ErrorCode {
+    static func clientError(_ error: ErrorCode, to version: Int16) -> ErrorCode {
         switch error {
         // After COORDINATOR_LOAD_IN_PROGRESS the producer retries without looking up the coordinator again.
         case .notEnoughReplicas, .coordinatorLoadInProgress:
@@ -61,13 +61,13 @@ enum TxnOffsetCommitHandler {
     ) -> OffsetCommit {
         var commit = OffsetCommit(
             wire.groupID,
-            MemberClaim(
+            MemberIdentity(
                 wire.memberID, instanceID: wire.groupInstanceID,
                 generation: wire.generationIDOrMemberEpoch))
         for topic in wire.topics {
             let known = image.topic(named: topic.name)
             for partition in topic.partitions {
-                commit.entries.append(OffsetEntry(partition, of: known, named: topic.name))
+                commit.entries.append(OffsetCommitEntry(partition, of: known, named: topic.name))
             }
         }
         return commit
@@ -76,20 +76,20 @@ enum TxnOffsetCommitHandler {
     private static func response(
         _ reply: GroupReply, _ wire: TxnOffsetCommitRequest
     ) -> TxnOffsetCommitResponse {
-        let codes = OffsetCodes(reply)
+        let codes = OffsetErrorCodes(reply)
         var index = 0
         var response = TxnOffsetCommitResponse()
         response.topics = wire.topics.map { topic in
-            var shown = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
-            shown.name = topic.name
-            shown.partitions = topic.partitions.map { partition in
+            var entry = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
+            entry.name = topic.name
+            entry.partitions = topic.partitions.map { partition in
                 defer { index += 1 }
-                var answered = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
-                answered.partitionIndex = partition.partitionIndex
-                answered.errorCode = codes[index]
-                return answered
+                var result = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
+                result.partitionIndex = partition.partitionIndex
+                result.errorCode = codes[index]
+                return result
             }
-            return shown
+            return entry
         }
         return response
     }

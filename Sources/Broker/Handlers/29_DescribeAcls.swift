@@ -9,28 +9,28 @@ internal import WireMessages
 enum DescribeAclsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeAclsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         guard scope.shard.authorizer != nil else {
-            exchange.respond(refused(.securityDisabled, AccessFilter.noAuthorizer))
+            context.respond(errorResponse(.securityDisabled, AclBindingFilter.noAuthorizerMessage))
             return
         }
-        guard let filter = AccessFilter(request) else {
-            exchange.respond(refused(.invalidRequest, AccessFilter.unknownNumber))
+        guard let filter = AclBindingFilter(request) else {
+            context.respond(errorResponse(.invalidRequest, AclBindingFilter.unknownCodeMessage))
             return
         }
         scope.respondFromImage { response(filter, $0) }
     }
 
-    private static func refused(_ error: ErrorCode, _ message: String) -> DescribeAclsResponse {
+    private static func errorResponse(_ error: ErrorCode, _ message: String) -> DescribeAclsResponse {
         .init(errorCode: error, errorMessage: message)
     }
 
     private static func response(
-        _ filter: AccessFilter, _ image: MetadataImage
+        _ filter: AclBindingFilter, _ image: MetadataImage
     ) -> DescribeAclsResponse {
         typealias Resource = DescribeAclsResponse.DescribeAclsResource
-        var resources: [AccessRule.Resource: Resource] = [:]
-        image.forEachAccessRule { _, rule in
+        var resources: [AclBinding.ResourcePattern: Resource] = [:]
+        image.forEachAcl { _, rule in
             guard filter.matches(rule) else { return }
             let empty = Resource(
                 resourceType: rule.kind.rawValue, resourceName: rule.name,
@@ -45,9 +45,9 @@ enum DescribeAclsHandler {
     }
 }
 
-extension AccessFilter {
-    static let noAuthorizer = "No Authorizer is configured."
-    static let unknownNumber =
+extension AclBindingFilter {
+    static let noAuthorizerMessage = "No Authorizer is configured."
+    static let unknownCodeMessage =
         "The resource type, pattern type, operation or permission type is unknown."
 
     /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
@@ -55,10 +55,10 @@ extension AccessFilter {
         kind: Int8, name: Identifier?, pattern: Int8, principal: Identifier?, host: Identifier?,
         operation: Int8, permission: Int8
     ) {
-        guard let kind = AccessResourceKind(rawValue: kind),
-            let pattern = AccessPattern(rawValue: pattern),
-            let operation = AccessOperation(rawValue: operation),
-            let permission = AccessPermission(rawValue: permission)
+        guard let kind = AclResourceType(rawValue: kind),
+            let pattern = PatternType(rawValue: pattern),
+            let operation = AclOperation(rawValue: operation),
+            let permission = AclPermissionType(rawValue: permission)
         else { return nil }
         self.init(
             kind: kind, name: name, pattern: pattern, principal: principal, host: host,

@@ -8,37 +8,37 @@ internal import WireMessages
 enum CreateAclsHandler {
     static func handle(
         _ request: CreateAclsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (CreateAclsResponse) -> Void
+        completion: @escaping (CreateAclsResponse) -> Void
     ) {
         func respond(_ errors: [ControllerError?]) {
-            answer(
+            completion(
                 .init(
                     results: errors.map {
                         .init(errorCode: $0?.code ?? .none, errorMessage: $0?.message)
                     }))
         }
         guard driver.hasAuthorizer else {
-            let error = ControllerError(.securityDisabled, AccessFilter.noAuthorizer)
+            let error = ControllerError(.securityDisabled, AclBindingFilter.noAuthorizerMessage)
             respond(request.creations.map { _ in error })
             return
         }
-        let rules = request.creations.map { AccessRule($0) }
-        driver.decide { controller, _ throws(ControllerError) in
-            try controller.createAccessRules(rules.compactMap { $0 })
+        let rules = request.creations.map { AclBinding($0) }
+        driver.execute { controller, _ throws(ControllerError) in
+            try controller.createAcls(rules.compactMap { $0 })
         } completion: { outcome in
             var errors = outcome.value?.makeIterator()
             respond(
                 rules.map { rule in
                     guard rule != nil else {
-                        return ControllerError(.invalidRequest, AccessFilter.unknownNumber)
+                        return ControllerError(.invalidRequest, AclBindingFilter.unknownCodeMessage)
                     }
-                    return outcome.refusal ?? errors?.next() ?? nil
+                    return outcome.rejection ?? errors?.next() ?? nil
                 })
         }
     }
 }
 
-extension AccessRule {
+extension AclBinding {
     /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
     fileprivate init?(_ wire: CreateAclsRequest.AclCreation) {
         self.init(

@@ -11,34 +11,34 @@ enum DeleteAclsHandler {
 
     static func handle(
         _ request: DeleteAclsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (DeleteAclsResponse) -> Void
+        completion: @escaping (DeleteAclsResponse) -> Void
     ) {
         guard driver.hasAuthorizer else {
-            let refused = Result(
-                errorCode: .securityDisabled, errorMessage: AccessFilter.noAuthorizer)
-            answer(.init(filterResults: request.filters.map { _ in refused }))
+            let errorResult = Result(
+                errorCode: .securityDisabled, errorMessage: AclBindingFilter.noAuthorizerMessage)
+            completion(.init(filterResults: request.filters.map { _ in errorResult }))
             return
         }
-        let filters = request.filters.map { AccessFilter($0) }
-        driver.decide { controller, _ throws(ControllerError) in
-            try controller.deleteAccessRules(filters.compactMap { $0 })
+        let filters = request.filters.map { AclBindingFilter($0) }
+        driver.execute { controller, _ throws(ControllerError) in
+            try controller.deleteAcls(filters.compactMap { $0 })
         } completion: { outcome in
             var removed = outcome.value?.makeIterator()
             let results = filters.map { filter -> Result in
                 guard filter != nil else {
                     return Result(
-                        errorCode: .invalidRequest, errorMessage: AccessFilter.unknownNumber)
+                        errorCode: .invalidRequest, errorMessage: AclBindingFilter.unknownCodeMessage)
                 }
-                if let error = outcome.refusal {
+                if let error = outcome.rejection {
                     return Result(errorCode: error.code, errorMessage: error.message)
                 }
-                return Result(errorMessage: nil, matchingAcls: (removed?.next() ?? []).map(shown))
+                return Result(errorMessage: nil, matchingAcls: (removed?.next() ?? []).map(matchingAcl))
             }
-            answer(.init(filterResults: results))
+            completion(.init(filterResults: results))
         }
     }
 
-    private static func shown(_ rule: AccessRule) -> DeleteAclsResponse.DeleteAclsMatchingAcl {
+    private static func matchingAcl(_ rule: AclBinding) -> DeleteAclsResponse.DeleteAclsMatchingAcl {
         .init(
             errorMessage: nil, resourceType: rule.kind.rawValue, resourceName: rule.name,
             patternType: rule.pattern.rawValue, principal: rule.principal, host: rule.host,

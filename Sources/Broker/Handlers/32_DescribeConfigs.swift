@@ -17,7 +17,7 @@ internal import WireMessages
 /// - v3: adds config types and documentation (KIP-569).
 enum DescribeConfigsHandler {
     /// The node state from which a response is built.
-    struct View {
+    struct NodeConfigView {
         let nodeID: BrokerID
         let image: MetadataImage
         /// The node's configuration, including dynamic configs.
@@ -35,21 +35,21 @@ enum DescribeConfigsHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeConfigsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let shard = scope.shard
-        switch exchange.listener.kind {
+        switch context.listener.kind {
         case .broker:
-            exchange.respond(response(to: request, View(shard)))
+            context.respond(response(to: request, NodeConfigView(shard)))
         case .controller:
             let node = shard.node
             scope.withController { controller in
-                exchange.respond(response(to: request, View(node, controller.image)))
+                context.respond(response(to: request, NodeConfigView(node, controller.image)))
             }
         }
     }
 
     private static func response(
-        to request: DescribeConfigsRequest, _ view: View
+        to request: DescribeConfigsRequest, _ view: NodeConfigView
     ) -> DescribeConfigsResponse {
         var response = DescribeConfigsResponse()
         var cache = ConfigCache()
@@ -59,17 +59,17 @@ enum DescribeConfigsHandler {
 
     private static func result(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource,
-        _ request: DescribeConfigsRequest, _ view: View, _ cache: inout ConfigCache
+        _ request: DescribeConfigsRequest, _ view: NodeConfigView, _ cache: inout ConfigCache
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult()
         result.resourceType = resource.resourceType
         result.resourceName = resource.resourceName
         result.errorMessage = nil
-        let entries: () -> [DescribedSetting]
+        let entries: () -> [DescribedConfigEntry]
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
         switch kind {
         case .topic:
-            guard TopicName.fault(in: resource.resourceName) == nil else {
+            guard TopicNameValidator.validationError(in: resource.resourceName) == nil else {
                 result.errorCode = .invalidTopicException
                 return result
             }
@@ -84,7 +84,7 @@ enum DescribeConfigsHandler {
             entries = { view.settings.brokerEntries }
         case .brokerLogger where view.isOwn(resource.resourceName):
             result.configs = cache.configs(of: resource, in: view.image) {
-                LoggerLevels.described(view.logging)
+                LoggerLevels.describe(view.logging)
             }
             return result
         case .broker, .brokerLogger:
@@ -106,7 +106,7 @@ enum DescribeConfigsHandler {
             return result
         case .clientMetrics:
             entries = {
-                DescribedSetting.clientMetrics(
+                DescribedConfigEntry.clientMetrics(
                     view.overrides(.clientMetrics, resource.resourceName))
             }
         default:
@@ -116,14 +116,14 @@ enum DescribeConfigsHandler {
         }
         result.configs = cache.configs(of: resource, in: view.image) {
             entries()
-                .filter { $0.setting?.isInternal != true || $0.source != .standard }
+                .filter { $0.setting?.isInternal != true || $0.source != .defaultConfig }
                 .map { .init($0, request) }
         }
         return result
     }
 }
 
-extension DescribeConfigsHandler.View {
+extension DescribeConfigsHandler.NodeConfigView {
     /// Creates the view of a broker's shard.
     init(_ shard: Shard) {
         self.init(
@@ -138,13 +138,13 @@ extension DescribeConfigsHandler.View {
         // Ignore invalid dynamic configs here. They were reported when the node applied the metadata.
         _ = settings.replaceDynamic(
             clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
-            own: image.dictionary(of: ConfigResource(.broker, Identifier(node: id))))
+            perBroker: image.dictionary(of: ConfigResource(.broker, Identifier(node: id))))
         self.init(nodeID: id, image: image, settings: settings, logging: node.logging)
     }
 }
 
 extension DescribeConfigsResponse.DescribeConfigsResourceResult {
-    fileprivate init(_ entry: DescribedSetting, _ request: DescribeConfigsRequest) {
+    fileprivate init(_ entry: DescribedConfigEntry, _ request: DescribeConfigsRequest) {
         self.init()
         let isSensitive = entry.isSensitive
         name = entry.name

@@ -9,7 +9,7 @@ internal import WireMessages
 enum AlterConfigsHandler {
     static func handle(
         _ request: AlterConfigsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (AlterConfigsResponse) -> Void
+        completion: @escaping (AlterConfigsResponse) -> Void
     ) {
         let resources = request.resources.map { resource in
             let kind = ConfigResourceKind(rawValue: resource.resourceType)
@@ -18,28 +18,28 @@ enum AlterConfigsHandler {
                 configs: resource.configs.map { (name: $0.name, value: $0.value) }
             )
         }
-        driver.decide { controller, _ in
+        driver.execute { controller, _ in
             controller.replaceConfigs(resources, validateOnly: request.validateOnly)
         } completion: { outcome in
             var response = AlterConfigsResponse()
             switch outcome {
             case .success(let results):
-                response.responses = results.map { shown($0.resource, $0.error) }
+                response.responses = results.map { makeEntry($0.resource, $0.error) }
             case .failure(let error):
-                response.responses = resources.map { shown($0.resource, error) }
+                response.responses = resources.map { makeEntry($0.resource, error) }
             }
-            answer(response)
+            completion(response)
         }
     }
 
-    private static func shown(
+    private static func makeEntry(
         _ resource: ConfigResource, _ error: ControllerError?
     ) -> AlterConfigsResponse.AlterConfigsResourceResponse {
-        var shown = AlterConfigsResponse.AlterConfigsResourceResponse()
-        shown.resourceType = resource.kind.rawValue
-        shown.resourceName = resource.name
-        shown.errorCode = error?.code ?? .none
-        shown.errorMessage = error?.message
-        return shown
+        var entry = AlterConfigsResponse.AlterConfigsResourceResponse()
+        entry.resourceType = resource.kind.rawValue
+        entry.resourceName = resource.name
+        entry.errorCode = error?.code ?? .none
+        entry.errorMessage = error?.message
+        return entry
     }
 }

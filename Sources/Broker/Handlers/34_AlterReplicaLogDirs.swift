@@ -18,7 +18,7 @@ enum AlterReplicaLogDirsHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AlterReplicaLogDirsRequest = try scope.request()
-        let (exchange, shard) = (scope.exchange, scope.shard)
+        let (context, shard) = (scope.context, scope.shard)
         var items: [PartitionQuery<Move, (TopicPartition, ErrorCode)>.Item] = []
         for directory in request.dirs {
             let target = shard.storage.directory(at: directory.path)
@@ -28,7 +28,7 @@ enum AlterReplicaLogDirsHandler {
                     items.append(
                         .init(
                             key: id.map { PartitionKey($0, partition) },
-                            question: Move(
+                            query: Move(
                                 name: TopicPartition(topic.name, partition), target: target)))
                 }
             }
@@ -36,25 +36,25 @@ enum AlterReplicaLogDirsHandler {
         PartitionQuery.run(on: shard, items) { move in
             prefer(move, on: shard)
             return (move.name, .unknownTopicOrPartition)
-        } ask: { shard, key, move in
+        } handler: { shard, key, move in
             let error = shard.move(key, to: move.target)
             if error == .replicaNotAvailable { prefer(move, on: shard) }
             return (move.name, error)
-        } finish: { answers in
-            exchange.respond(response(answers))
+        } finish: { results in
+            context.respond(response(results))
         }
     }
 
     private static func prefer(_ move: Move, on shard: Shard) {
-        guard let target = move.target, TopicName.fault(in: move.name.topic) == nil else { return }
+        guard let target = move.target, TopicNameValidator.validationError(in: move.name.topic) == nil else { return }
         shard.storage.prefer(target, for: move.name)
     }
 
     private static func response(
-        _ answers: [(TopicPartition, ErrorCode)]
+        _ results: [(TopicPartition, ErrorCode)]
     ) -> AlterReplicaLogDirsResponse {
         var response = AlterReplicaLogDirsResponse()
-        for (name, error) in answers {
+        for (name, error) in results {
             if response.results.last?.topicName != name.topic {
                 var topic = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult()
                 topic.topicName = name.topic

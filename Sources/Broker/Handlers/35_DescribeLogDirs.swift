@@ -14,7 +14,7 @@ enum DescribeLogDirsHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
-        let (exchange, shard) = (scope.exchange, scope.shard)
+        let (context, shard) = (scope.context, scope.shard)
         let wanted = request.topics.map { topics in
             Set(
                 topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, $0) } }
@@ -23,29 +23,29 @@ enum DescribeLogDirsHandler {
         let storage = shard.storage
         var replicas: [ReplicaSize] = []
         var spaces: [DirectorySpace] = []
-        let both = Gather<Bool>(count: 2) { _ in
+        let both = ResultCollector<Bool>(count: 2) { _ in
             var response = DescribeLogDirsResponse()
             response.results = zip(storage.directories, spaces).map { directory, space in
                 result(of: directory, space, replicas.filter { $0.path == directory.path })
             }
-            exchange.respond(response)
+            context.respond(response)
         }
-        let gather = Gather<[ReplicaSize]>(count: shard.peers.count) { lists in
+        let collector = ResultCollector<[ReplicaSize]>(count: shard.peers.count) { lists in
             replicas = lists.flatMap(\.self).sorted { $0.order < $1.order }
-            both.take(0, true)
+            both.record(0, true)
         }
-        let bound = LoopBound(gather, on: shard.loop)
+        let bound = LoopBound(collector, on: shard.loop)
         for (index, peer) in shard.peers.enumerated() {
             peer.run { shard in
                 let sizes = shard.replicaSizes(of: wanted)
-                bound.run { $0.take(index, sizes) }
+                bound.run { $0.record(index, sizes) }
             }
         }
-        SpaceMeasurement.run(
+        DiskSpaceQuery.run(
             of: storage.directories, on: shard.loop, shard.node.world.fileSystem
         ) { measured in
             spaces = measured
-            both.take(1, true)
+            both.record(1, true)
         }
     }
 
@@ -102,7 +102,7 @@ extension Shard {
                 ReplicaSize(
                     name: partition.name, path: partition.directory.path, size: partition.log.size,
                     lag: lag))
-            guard let future = partition.future, future.renewal == nil else { continue }
+            guard let future = partition.future, future.resync == nil else { continue }
             sizes.append(
                 ReplicaSize(
                     name: partition.name, path: future.directory.path, size: future.log.size,

@@ -10,28 +10,28 @@ internal import WireMessages
 enum SaslAuthenticateHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: SaslAuthenticateRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         var response = SaslAuthenticateResponse()
         guard let connection = scope.connection, connection.identity.login?.awaitsToken == true
         else {
             response.errorCode = .illegalSaslState
             response.errorMessage =
                 "SaslAuthenticate request received after successful authentication"
-            exchange.respond(response)
+            context.respond(response)
             return
         }
         switch connection.received(token: request.authBytes) {
-        case .challenge(let answer):
-            response.authBytes = answer
-            exchange.respond(response)
-        case .proved(let answer, let lifetime):
-            response.authBytes = answer
+        case .challenge(let token):
+            response.authBytes = token
+            context.respond(response)
+        case .authenticated(let token, let lifetime):
+            response.authBytes = token
             response.sessionLifetimeMs = lifetime.inMilliseconds
-            exchange.respond(response)
-        case .refused(let told, _):
+            context.respond(response)
+        case .rejected(let message, _):
             response.errorCode = .saslAuthenticationFailed
-            response.errorMessage = told
-            connection.endLate { exchange.respond(response) }
+            response.errorMessage = message
+            connection.closeAfterAuthenticationDelay { context.respond(response) }
         }
     }
 }

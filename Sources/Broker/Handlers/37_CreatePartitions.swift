@@ -10,25 +10,25 @@ enum CreatePartitionsHandler {
     @Sendable static func handler(
         for scope: RequestScope
     ) -> ControllerAPIs.Handler<CreatePartitionsRequest> {
-        let (exchange, node) = (scope.exchange, scope.shard.node)
-        return { request, version, driver, answer in
-            let quota = MutationQuota(of: exchange, node, driver, refusesFrom: 3)
-            handle(request, version: version, driver, quota, answer: answer)
+        let (context, node) = (scope.context, scope.shard.node)
+        return { request, version, driver, completion in
+            let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 3)
+            handle(request, version: version, driver, quota, completion: completion)
         }
     }
 
     static func handle(
         _ request: CreatePartitionsRequest, version: Int16, _ driver: ControllerDriver,
-        _ quota: MutationQuota? = nil, answer: @escaping (CreatePartitionsResponse) -> Void
+        _ quota: ControllerMutationQuota? = nil, completion: @escaping (CreatePartitionsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
-            PartitionGrowth(
+            PartitionIncrease(
                 topic: topic.name, count: topic.count,
                 assignments: topic.assignments?.map { $0.brokerIDs.map { BrokerID($0) } })
         }
-        driver.decide(
-            patience: Duration(patienceMs: request.timeoutMs),
-            late: { results, error in results.map { $0.overtaken(by: error) } }
+        driver.execute(
+            commitTimeout: Duration(timeoutMs: request.timeoutMs),
+            onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
         ) { controller, _ in
             controller.createPartitions(
                 topics, validateOnly: request.validateOnly, isWithinQuota: quota.allows)
@@ -37,21 +37,21 @@ enum CreatePartitionsHandler {
             response.throttleTimeMs = quota.throttleTimeMs
             switch outcome {
             case .success(let results):
-                response.results = results.map { result($0.name, $0.outcome.refusal) }
+                response.results = results.map { result($0.name, $0.outcome.rejection) }
             case .failure(let error):
                 response.results = topics.map { result($0.topic, error) }
             }
-            answer(response)
+            completion(response)
         }
     }
 
     private static func result(
         _ name: Identifier, _ error: ControllerError?
     ) -> CreatePartitionsResponse.CreatePartitionsTopicResult {
-        var shown = CreatePartitionsResponse.CreatePartitionsTopicResult()
-        shown.name = name
-        shown.errorCode = error?.code ?? .none
-        shown.errorMessage = error?.message
-        return shown
+        var entry = CreatePartitionsResponse.CreatePartitionsTopicResult()
+        entry.name = name
+        entry.errorCode = error?.code ?? .none
+        entry.errorMessage = error?.message
+        return entry
     }
 }

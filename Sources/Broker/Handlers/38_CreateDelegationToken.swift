@@ -15,65 +15,65 @@ enum CreateDelegationTokenHandler {
 
     /// Validates the request and returns an error response, or nil if it is valid. As with all forwarded requests, a
     /// broker leaves the ACL checks to the controller.
-    @Sendable static func refusal(of request: Request, _ scope: RequestScope) -> Response? {
-        let asked = Asked(request, scope.exchange)
-        guard scope.exchange.mayHandleTokens else {
-            return asked.refused(.delegationTokenRequestNotAllowed)
+    @Sendable static func validate(of request: Request, _ scope: RequestScope) -> Response? {
+        let principals = TokenPrincipals(request, scope.context)
+        guard scope.context.mayHandleTokens else {
+            return principals.errorResponse(.delegationTokenRequestNotAllowed)
         }
-        guard scope.exchange.listener.kind == .controller else { return nil }
-        if asked.owner.text != asked.requester.text, let access = scope.access,
-            !access.may(.createTokens, .user, asked.owner.text)
+        guard scope.context.listener.kind == .controller else { return nil }
+        if principals.owner.text != principals.requester.text, let access = scope.access,
+            !access.authorize(.createTokens, .user, principals.owner.text)
         {
-            return asked.refused(.delegationTokenAuthorizationFailed)
+            return principals.errorResponse(.delegationTokenAuthorizationFailed)
         }
-        let types = [asked.owner.type] + request.renewers.map(\.principalType)
-        return types.allSatisfy { $0 == "User" } ? nil : asked.refused(.invalidPrincipalType)
+        let types = [principals.owner.type] + request.renewers.map(\.principalType)
+        return types.allSatisfy { $0 == "User" } ? nil : principals.errorResponse(.invalidPrincipalType)
     }
 
     @Sendable static func handler(for scope: RequestScope) -> ControllerAPIs.Handler<Request> {
-        let exchange = scope.exchange
+        let context = scope.context
         let node = scope.shard.node
-        return { request, _, driver, answer in
-            let asked = Asked(request, exchange)
-            let token = NewToken(
+        return { request, _, driver, completion in
+            let principals = TokenPrincipals(request, context)
+            let token = NewDelegationToken(
                 id: Identifier(UUID.random { node.world.entropy.next() }.description),
-                owner: asked.owner.text,
-                requester: asked.requester.text,
+                owner: principals.owner.text,
+                requester: principals.requester.text,
                 renewers: request.renewers.map { "\($0.principalType):\($0.principalName)" },
                 lifetime: request.maxLifetimeMs > 0 ? .milliseconds(request.maxLifetimeMs) : nil)
             let signature: SharedBytes
             do throws(CryptographyError) {
                 signature = try node.tokenKeys?.signature(ofToken: token.id) ?? .empty
             } catch {
-                return answer(asked.refused(.unknownServerError))
+                return completion(principals.errorResponse(.unknownServerError))
             }
-            driver.decide { controller, _ throws(ControllerError) in
+            driver.execute { controller, _ throws(ControllerError) in
                 try controller.createToken(token, at: driver.loop.wallTime)
             } completion: { outcome in
                 switch outcome {
-                case .success(let record): answer(asked.issued(record, signature))
-                case .failure(let error): answer(asked.refused(error.code))
+                case .success(let record): completion(principals.successResponse(record, signature))
+                case .failure(let error): completion(principals.errorResponse(error.code))
                 }
             }
         }
     }
 
     /// The owner and the requester of a token, which every response includes.
-    private struct Asked {
+    private struct TokenPrincipals {
         let owner: Principal
         let requester: Principal
         let version: Int16
 
-        init(_ request: Request, _ exchange: Exchange) {
-            requester = Principal(exchange.principal)
-            version = exchange.version
+        init(_ request: Request, _ context: RequestContext) {
+            requester = Principal(context.principal)
+            version = context.version
             let name = request.ownerPrincipalName ?? ""
             owner =
                 name.isEmpty
                 ? requester : Principal(type: request.ownerPrincipalType ?? "", name: name)
         }
 
-        func refused(_ error: ErrorCode) -> Response {
+        func errorResponse(_ error: ErrorCode) -> Response {
             var response = Response()
             response.errorCode = error
             (response.principalType, response.principalName) = (owner.type, owner.name)
@@ -87,8 +87,8 @@ enum CreateDelegationTokenHandler {
             return response
         }
 
-        func issued(_ token: DelegationTokenRecord, _ signature: SharedBytes) -> Response {
-            var response = refused(.none)
+        func successResponse(_ token: DelegationTokenRecord, _ signature: SharedBytes) -> Response {
+            var response = errorResponse(.none)
             response.issueTimestampMs = token.issueTimestamp
             response.expiryTimestampMs = token.expirationTimestamp
             response.maxTimestampMs = token.maxTimestamp
@@ -99,8 +99,8 @@ enum CreateDelegationTokenHandler {
     }
 }
 
-extension Exchange {
+extension RequestContext {
     /// Whether the client may use the delegation token APIs (KIP-48). Anonymous clients may not. Neither may clients
     /// that authenticated with a token, because they could extend their access indefinitely.
-    var mayHandleTokens: Bool { principal != AccessRule.anonymous && !isByToken }
+    var mayHandleTokens: Bool { principal != AclBinding.anonymous && !isTokenAuthenticated }
 }

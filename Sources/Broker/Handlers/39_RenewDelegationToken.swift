@@ -9,21 +9,21 @@ enum RenewDelegationTokenHandler {
     typealias Request = RenewDelegationTokenRequest
     typealias Response = RenewDelegationTokenResponse
 
-    @Sendable static func refusal(of request: Request, _ scope: RequestScope) -> Response? {
-        .refusal(of: scope.exchange)
+    @Sendable static func errorResponse(of request: Request, _ scope: RequestScope) -> Response? {
+        .errorResponse(of: scope.context)
     }
 
     @Sendable static func handler(for scope: RequestScope) -> ControllerAPIs.Handler<Request> {
-        let principal = scope.exchange.principal
+        let principal = scope.context.principal
         let keys = scope.shard.node.tokenKeys
-        return { request, _, driver, answer in
+        return { request, _, driver, completion in
             let period = request.renewPeriodMs
-            driver.decide { controller, _ throws(ControllerError) in
+            driver.execute { controller, _ throws(ControllerError) in
                 try controller.renewToken(
-                    try keys?.shown(request.hmac, to: controller), by: principal,
+                    try keys?.tokenID(request.hmac, to: controller), by: principal,
                     for: period > 0 ? .milliseconds(period) : nil, at: driver.loop.wallTime)
             } completion: {
-                answer(Response($0))
+                completion(Response($0))
             }
         }
     }

@@ -11,29 +11,29 @@ enum ExpireDelegationTokenHandler {
     typealias Request = ExpireDelegationTokenRequest
     typealias Response = ExpireDelegationTokenResponse
 
-    @Sendable static func refusal(of request: Request, _ scope: RequestScope) -> Response? {
-        .refusal(of: scope.exchange)
+    @Sendable static func errorResponse(of request: Request, _ scope: RequestScope) -> Response? {
+        .errorResponse(of: scope.context)
     }
 
     @Sendable static func handler(for scope: RequestScope) -> ControllerAPIs.Handler<Request> {
-        let principal = scope.exchange.principal
+        let principal = scope.context.principal
         let keys = scope.shard.node.tokenKeys
-        return { request, _, driver, answer in
+        return { request, _, driver, completion in
             let period = request.expiryTimePeriodMs
-            driver.decide { controller, _ throws(ControllerError) in
+            driver.execute { controller, _ throws(ControllerError) in
                 try controller.expireToken(
-                    try keys?.shown(request.hmac, to: controller), by: principal,
+                    try keys?.tokenID(request.hmac, to: controller), by: principal,
                     after: period < 0 ? nil : .milliseconds(period), at: driver.loop.wallTime)
             } completion: {
-                answer(Response($0))
+                completion(Response($0))
             }
         }
     }
 }
 
-extension TokenKeys {
+extension DelegationTokenKeyCache {
     /// Returns the ID of the token with the HMAC from a request, or nil if there is no such token.
-    func shown(
+    func tokenID(
         _ signature: SharedBytes, to controller: Controller
     ) throws(ControllerError) -> Identifier? {
         do throws(CryptographyError) {

@@ -16,45 +16,45 @@ enum DescribeDelegationTokenHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: Request = try scope.request()
-        let exchange = scope.exchange
-        guard exchange.mayHandleTokens else {
-            exchange.respond(refused(.delegationTokenRequestNotAllowed))
+        let context = scope.context
+        guard context.mayHandleTokens else {
+            context.respond(errorResponse(.delegationTokenRequestNotAllowed))
             return
         }
         guard let keys = scope.shard.node.tokenKeys else {
-            exchange.respond(refused(.delegationTokenAuthDisabled))
+            context.respond(errorResponse(.delegationTokenAuthDisabled))
             return
         }
         let access = scope.access
         let owners = request.owners?.map { Identifier("\($0.principalType):\($0.principalName)") }
         scope.respondFromImage { image -> Response in
-            let shown = image.allDelegationTokens.filter { token in
-                guard owners?.contains(where: token.concerns) != false else { return false }
-                return token.concerns(exchange.principal) || access?.shows(token) != false
+            let visibleTokens = image.allDelegationTokens.filter { token in
+                guard owners?.contains(where: token.isVisible) != false else { return false }
+                return token.isVisible(to: context.principal) || access?.canDescribe(token) != false
             }
             do throws(CryptographyError) {
                 var response = Response()
-                for token in shown {
+                for token in visibleTokens {
                     let signature = try keys.signature(ofToken: token.tokenID)
-                    response.tokens.append(.init(token, signature, version: exchange.version))
+                    response.tokens.append(.init(token, signature, version: context.version))
                 }
                 return response
             } catch {
-                return refused(.unknownServerError)
+                return errorResponse(.unknownServerError)
             }
         }
     }
 
-    private static func refused(_ error: ErrorCode) -> Response {
+    private static func errorResponse(_ error: ErrorCode) -> Response {
         var response = Response()
         response.errorCode = error
         return response
     }
 }
 
-extension Access {
+extension RequestAuthorizer {
     /// Whether ACLs allow the client to describe another user's token.
-    fileprivate func shows(_ token: DelegationTokenRecord) -> Bool {
+    fileprivate func canDescribe(_ token: DelegationTokenRecord) -> Bool {
         isAllowed(.describe, .delegationToken, token.tokenID)
             || isAllowed(.describeTokens, .user, token.owner)
     }

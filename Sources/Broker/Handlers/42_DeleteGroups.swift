@@ -7,18 +7,18 @@ internal import WireMessages
 enum DeleteGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DeleteGroupsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let groups = wire.groupsNames
-        GroupQuery<ErrorCode>.run(on: scope.shard, groups) { _, error in
+        GroupCoordinatorQuery<ErrorCode>.run(on: scope.shard, groups) { _, error in
             error
-        } ask: { coordinator, index, reply in
-            coordinator.handle(groups[index]) { answer in
-                guard case .error(let error, _) = answer else {
+        } query: { coordinator, index, reply in
+            coordinator.handle(groups[index]) { groupReply in
+                guard case .error(let error, _) = groupReply else {
                     preconditionFailure("Unexpected coordinator reply to DeleteGroups.")
                 }
                 reply(error)
-            } _: { mind, ticket, now, time in
-                mind.delete(groups[index], ticket, now: now, time: time)
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.delete(groups[index], ticket, now: now, time: time)
             }
         } finish: { codes in
             var response = DeleteGroupsResponse()
@@ -28,7 +28,7 @@ enum DeleteGroupsHandler {
                 result.errorCode = code
                 return result
             }
-            exchange.respond(response)
+            context.respond(response)
         }
     }
 }

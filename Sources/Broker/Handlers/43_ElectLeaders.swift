@@ -13,22 +13,22 @@ enum ElectLeadersHandler {
 
     static func handle(
         _ request: ElectLeadersRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (ElectLeadersResponse) -> Void
+        completion: @escaping (ElectLeadersResponse) -> Void
     ) {
         let kind = version == 0 ? preferred : request.electionType
         guard kind == preferred || kind == unclean else {
             var response = ElectLeadersResponse()
             response.errorCode = .invalidRequest
-            answer(response)
+            completion(response)
             return
         }
         let partitions = request.topicPartitions?.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.topic, $0) }
         }
-        driver.decide(patience: Duration(patienceMs: request.timeoutMs)) { controller, _ in
+        driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
             controller.electLeaders(of: partitions, isUnclean: kind == unclean)
         } completion: { outcome in
-            answer(response(outcome, asked: partitions, version))
+            completion(response(outcome, requested: partitions, version))
         }
     }
 
@@ -39,11 +39,11 @@ enum ElectLeadersHandler {
             topic.partitions.map { TopicPartition(topic.topic, $0) }
         }
         return response(
-            .failure(ControllerError(.clusterAuthorizationFailed)), asked: partitions, version)
+            .failure(ControllerError(.clusterAuthorizationFailed)), requested: partitions, version)
     }
 
     private static func response(
-        _ outcome: Result<[ElectionResult], ControllerError>, asked: [TopicPartition]?,
+        _ outcome: Result<[ElectionResult], ControllerError>, requested: [TopicPartition]?,
         _ version: Int16
     ) -> ElectLeadersResponse {
         var response = ElectLeadersResponse()
@@ -52,21 +52,21 @@ enum ElectLeadersHandler {
         case .success(let elected): results = elected
         case .failure(let error):
             if version >= 1 { response.errorCode = error.code }
-            results = (asked ?? []).map { ElectionResult(partition: $0, error: error) }
+            results = (requested ?? []).map { ElectionResult(partition: $0, error: error) }
         }
-        var places: [Identifier: Int] = [:]
+        var positions: [Identifier: Int] = [:]
         for result in results {
-            var line = ElectLeadersResponse.PartitionResult()
-            line.partitionID = result.partition.partition
-            line.errorCode = result.error?.code ?? .none
-            line.errorMessage = result.error?.message
-            if let known = places[result.partition.topic] {
-                response.replicaElectionResults[known].partitionResult.append(line)
+            var entry = ElectLeadersResponse.PartitionResult()
+            entry.partitionID = result.partition.partition
+            entry.errorCode = result.error?.code ?? .none
+            entry.errorMessage = result.error?.message
+            if let known = positions[result.partition.topic] {
+                response.replicaElectionResults[known].partitionResult.append(entry)
             } else {
                 var topic = ElectLeadersResponse.ReplicaElectionResult()
                 topic.topic = result.partition.topic
-                places[result.partition.topic] = response.replicaElectionResults.count
-                topic.partitionResult = [line]
+                positions[result.partition.topic] = response.replicaElectionResults.count
+                topic.partitionResult = [entry]
                 response.replicaElectionResults.append(topic)
             }
         }

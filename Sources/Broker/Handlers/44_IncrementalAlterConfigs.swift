@@ -9,11 +9,11 @@ internal import WireMessages
 enum IncrementalAlterConfigsHandler {
     static func handle(
         _ request: IncrementalAlterConfigsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (IncrementalAlterConfigsResponse) -> Void
+        completion: @escaping (IncrementalAlterConfigsResponse) -> Void
     ) {
         let read = request.resources.map(alteration)
         let valid = read.compactMap { $0 }
-        driver.decide { controller, _ in
+        driver.execute { controller, _ in
             controller.alterConfigs(valid, validateOnly: request.validateOnly)
         } completion: { outcome in
             var response = IncrementalAlterConfigsResponse()
@@ -22,14 +22,14 @@ enum IncrementalAlterConfigsHandler {
                 let error: ControllerError?
                 if alteration == nil {
                     error = ControllerError(.invalidRequest, "The config operation is unknown.")
-                } else if let refusal = outcome.refusal {
-                    error = refusal
+                } else if let rejection = outcome.rejection {
+                    error = rejection
                 } else {
                     error = results?.next()?.error
                 }
-                response.responses.append(shown(resource, error))
+                response.responses.append(makeEntry(resource, error))
             }
-            answer(response)
+            completion(response)
         }
     }
 
@@ -47,14 +47,14 @@ enum IncrementalAlterConfigsHandler {
         return ConfigAlteration(ConfigResource(kind, resource.resourceName), entries)
     }
 
-    private static func shown(
+    private static func makeEntry(
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ error: ControllerError?
     ) -> IncrementalAlterConfigsResponse.AlterConfigsResourceResponse {
-        var shown = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
-        shown.resourceType = resource.resourceType
-        shown.resourceName = resource.resourceName
-        shown.errorCode = error?.code ?? .none
-        shown.errorMessage = error?.message
-        return shown
+        var entry = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
+        entry.resourceType = resource.resourceType
+        entry.resourceName = resource.resourceName
+        entry.errorCode = error?.code ?? .none
+        entry.errorMessage = error?.message
+        return entry
     }
 }

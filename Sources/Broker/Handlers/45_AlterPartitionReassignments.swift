@@ -9,48 +9,48 @@ internal import WireMessages
 enum AlterPartitionReassignmentsHandler {
     static func handle(
         _ request: AlterPartitionReassignmentsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (AlterPartitionReassignmentsResponse) -> Void
+        completion: @escaping (AlterPartitionReassignmentsResponse) -> Void
     ) {
-        let wishes = request.topics.flatMap { topic in
+        let reassignments = request.topics.flatMap { topic in
             topic.partitions.map { partition in
-                Reassignment(
+                ReassignmentRequest(
                     TopicPartition(topic.name, partition.partitionIndex),
                     to: partition.replicas.map { $0.map { BrokerID($0) } })
             }
         }
         let mayChangeFactor = request.allowReplicationFactorChange
-        driver.decide(patience: Duration(patienceMs: request.timeoutMs)) { controller, _ in
-            controller.reassign(wishes, mayChangeFactor: mayChangeFactor)
+        driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
+            controller.reassign(reassignments, mayChangeFactor: mayChangeFactor)
         } completion: { outcome in
             var response = AlterPartitionReassignmentsResponse()
             response.allowReplicationFactorChange = mayChangeFactor
             switch outcome {
-            case .success(let results): response.responses = shown(results, in: request)
+            case .success(let results): response.responses = topicResponses(results, in: request)
             case .failure(let error):
                 response.errorCode = error.code
                 response.errorMessage = error.message
             }
-            answer(response)
+            completion(response)
         }
     }
 
     /// Groups the results by topic, in the order of the request.
-    private static func shown(
+    private static func topicResponses(
         _ results: [ReassignmentResult], in request: AlterPartitionReassignmentsRequest
     ) -> [AlterPartitionReassignmentsResponse.ReassignableTopicResponse] {
         var next = results.makeIterator()
         return request.topics.map { topic in
-            var shown = AlterPartitionReassignmentsResponse.ReassignableTopicResponse()
-            shown.name = topic.name
+            var entry = AlterPartitionReassignmentsResponse.ReassignableTopicResponse()
+            entry.name = topic.name
             for _ in topic.partitions {
                 guard let result = next.next() else { break }
-                var line = AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
-                line.partitionIndex = result.partition.partition
-                line.errorCode = result.error?.code ?? .none
-                line.errorMessage = result.error?.message
-                shown.partitions.append(line)
+                var partitionEntry = AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
+                partitionEntry.partitionIndex = result.partition.partition
+                partitionEntry.errorCode = result.error?.code ?? .none
+                partitionEntry.errorMessage = result.error?.message
+                entry.partitions.append(partitionEntry)
             }
-            return shown
+            return entry
         }
     }
 }

@@ -8,48 +8,48 @@ internal import WireMessages
 enum ListPartitionReassignmentsHandler {
     static func handle(
         _ request: ListPartitionReassignmentsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (ListPartitionReassignmentsResponse) -> Void
+        completion: @escaping (ListPartitionReassignmentsResponse) -> Void
     ) {
         let wanted = request.topics?.flatMap { topic in
             topic.partitionIndexes.map { TopicPartition(topic.name, $0) }
         }
-        driver.decide(patience: Duration(patienceMs: request.timeoutMs)) { controller, _ in
-            ControllerResult([], controller.image.reassignments(of: wanted).map(Line.init))
+        driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
+            ControllerResult([], controller.image.reassignments(of: wanted).map(ReassignmentEntry.init))
         } completion: { outcome in
             var response = ListPartitionReassignmentsResponse()
             switch outcome {
-            case .success(let lines): response.topics = topics(lines)
+            case .success(let reassignments): response.topics = topics(reassignments)
             case .failure(let error):
                 response.errorCode = error.code
                 response.errorMessage = error.message
             }
-            answer(response)
+            completion(response)
         }
     }
 
-    private struct Line: Sendable {
+    private struct ReassignmentEntry: Sendable {
         let partition: TopicPartition
         let state: PartitionImage
     }
 
     private static func topics(
-        _ lines: [Line]
+        _ reassignments: [ReassignmentEntry]
     ) -> [ListPartitionReassignmentsResponse.OngoingTopicReassignment] {
         var topics: [ListPartitionReassignmentsResponse.OngoingTopicReassignment] = []
-        var places: [Identifier: Int] = [:]
-        for line in lines {
-            var shown = ListPartitionReassignmentsResponse.OngoingPartitionReassignment()
-            shown.partitionIndex = line.partition.partition
-            shown.replicas = line.state.replicas.map(\.rawValue)
-            shown.addingReplicas = line.state.addingReplicas.map(\.rawValue)
-            shown.removingReplicas = line.state.removingReplicas.map(\.rawValue)
-            if let place = places[line.partition.topic] {
-                topics[place].partitions.append(shown)
+        var positions: [Identifier: Int] = [:]
+        for reassignment in reassignments {
+            var entry = ListPartitionReassignmentsResponse.OngoingPartitionReassignment()
+            entry.partitionIndex = reassignment.partition.partition
+            entry.replicas = reassignment.state.replicas.map(\.rawValue)
+            entry.addingReplicas = reassignment.state.addingReplicas.map(\.rawValue)
+            entry.removingReplicas = reassignment.state.removingReplicas.map(\.rawValue)
+            if let position = positions[reassignment.partition.topic] {
+                topics[position].partitions.append(entry)
             } else {
-                places[line.partition.topic] = topics.count
+                positions[reassignment.partition.topic] = topics.count
                 var topic = ListPartitionReassignmentsResponse.OngoingTopicReassignment()
-                topic.name = line.partition.topic
-                topic.partitions = [shown]
+                topic.name = reassignment.partition.topic
+                topic.partitions = [entry]
                 topics.append(topic)
             }
         }

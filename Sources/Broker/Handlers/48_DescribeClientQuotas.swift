@@ -16,12 +16,12 @@ enum DescribeClientQuotasHandler {
                 if filter.matches(entity) { entries.append(.init(entity, limits)) }
             }
             response.entries = entries
-        case .failure(let refusal):
-            response.errorCode = refusal.code
-            response.errorMessage = refusal.message
+        case .failure(let rejection):
+            response.errorCode = rejection.code
+            response.errorMessage = rejection.message
             response.entries = nil
         }
-        scope.exchange.respond(response)
+        scope.context.respond(response)
     }
 }
 
@@ -33,7 +33,7 @@ private struct QuotaFilter {
         case any
     }
 
-    struct Refusal: Error {
+    struct InvalidFilterError: Error {
         let code: ErrorCode
         let message: String
     }
@@ -41,33 +41,33 @@ private struct QuotaFilter {
     private var matches: [String: Match] = [:]
     private let isStrict: Bool
 
-    static func read(_ request: DescribeClientQuotasRequest) -> Result<QuotaFilter, Refusal> {
-        do throws(Refusal) {
+    static func read(_ request: DescribeClientQuotasRequest) -> Result<QuotaFilter, InvalidFilterError> {
+        do throws(InvalidFilterError) {
             return .success(try QuotaFilter(request))
         } catch {
             return .failure(error)
         }
     }
 
-    private init(_ request: DescribeClientQuotasRequest) throws(Refusal) {
+    private init(_ request: DescribeClientQuotasRequest) throws(InvalidFilterError) {
         isStrict = request.strict
         for component in request.components {
             let type = component.entityType
             guard QuotaEntity.types.contains(type) else {
                 throw type.isEmpty
-                    ? Refusal(code: .invalidRequest, message: "Invalid empty entity type.")
-                    : Refusal(
+                    ? InvalidFilterError(code: .invalidRequest, message: "Invalid empty entity type.")
+                    : InvalidFilterError(
                         code: .unsupportedVersion, message: "Unsupported entity type \(type)")
             }
             guard matches[type] == nil else {
-                throw Refusal(
+                throw InvalidFilterError(
                     code: .invalidRequest,
                     message: "Entity type \(type) cannot appear more than once in the filter.")
             }
             matches[type] = try Self.match(component)
         }
         guard matches[QuotaEntity.address] == nil || matches.count == 1 else {
-            throw Refusal(
+            throw InvalidFilterError(
                 code: .invalidRequest,
                 message: "Invalid entity filter component combination, IP filter component "
                     + "should not be used with user or clientId filter component.")
@@ -76,17 +76,17 @@ private struct QuotaFilter {
 
     private static func match(
         _ component: DescribeClientQuotasRequest.ComponentData
-    ) throws(Refusal) -> Match {
+    ) throws(InvalidFilterError) -> Match {
         switch (component.matchType, component.match) {
         case (0, let name?): return .exactly(name)
         case (1, nil): return .exactly(nil)
         case (2, nil): return .any
         case (0...2, _):
-            throw Refusal(
+            throw InvalidFilterError(
                 code: .invalidRequest,
                 message: "The match string is invalid for match type \(component.matchType).")
         default:
-            throw Refusal(
+            throw InvalidFilterError(
                 code: .invalidRequest, message: "Unknown match type \(component.matchType)")
         }
     }

@@ -8,31 +8,31 @@ internal import WireMessages
 enum AlterClientQuotasHandler {
     static func handle(
         _ request: AlterClientQuotasRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (AlterClientQuotasResponse) -> Void
+        completion: @escaping (AlterClientQuotasResponse) -> Void
     ) {
         let alterations = request.entries.map { entry in
             QuotaAlteration(
                 entry.entity.map { QuotaEntity.Part(type: $0.entityType, name: $0.entityName) },
                 entry.ops.map { (key: $0.key, value: $0.remove ? nil : $0.value) })
         }
-        driver.decide { controller, _ in
+        driver.execute { controller, _ in
             controller.alterQuotas(alterations, validateOnly: request.validateOnly)
         } completion: { outcome in
             var response = AlterClientQuotasResponse()
             for (index, entry) in request.entries.enumerated() {
-                let error = outcome.refusal ?? outcome.value?[index]
-                var shown = AlterClientQuotasResponse.EntryData()
-                shown.errorCode = error?.code ?? .none
-                shown.errorMessage = error?.message
-                shown.entity = entry.entity.map { part in
+                let error = outcome.rejection ?? outcome.value?[index]
+                var result = AlterClientQuotasResponse.EntryData()
+                result.errorCode = error?.code ?? .none
+                result.errorMessage = error?.message
+                result.entity = entry.entity.map { part in
                     var data = AlterClientQuotasResponse.EntityData()
                     data.entityType = part.entityType
                     data.entityName = part.entityName
                     return data
                 }
-                response.entries.append(shown)
+                response.entries.append(result)
             }
-            answer(response)
+            completion(response)
         }
     }
 }

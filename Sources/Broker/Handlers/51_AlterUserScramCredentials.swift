@@ -17,12 +17,12 @@ enum AlterUserScramCredentialsHandler {
 
     static func handle(
         _ request: Request, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (Response) -> Void
+        completion: @escaping (Response) -> Void
     ) {
         // Limit the changes, because each one computes two digests on the metadata loop and delays other requests.
         guard request.deletions.count + request.upsertions.count <= alterationsMax else {
-            answer(
-                refused(
+            completion(
+                errorResponse(
                     request, .policyViolation,
                     "A request may change \(alterationsMax) credentials at most."))
             return
@@ -31,21 +31,21 @@ enum AlterUserScramCredentialsHandler {
         do throws(CryptographyError) {
             alterations = try self.alterations(request)
         } catch {
-            answer(refused(request, .unknownServerError, error.description))
+            completion(errorResponse(request, .unknownServerError, error.description))
             return
         }
-        driver.decide { controller, _ in
+        driver.execute { controller, _ in
             controller.alterScramCredentials(alterations)
         } completion: { outcome in
-            if let refusal = outcome.refusal {
-                answer(refused(request, refusal.code, refusal.message))
+            if let rejection = outcome.rejection {
+                completion(errorResponse(request, rejection.code, rejection.message))
                 return
             }
             var response = Response()
             response.results = (outcome.value ?? []).map { user, error in
                 .init(user: user, errorCode: error?.code ?? .none, errorMessage: error?.message)
             }
-            answer(response)
+            completion(response)
         }
     }
 
@@ -53,7 +53,7 @@ enum AlterUserScramCredentialsHandler {
         _ request: Request
     ) throws(CryptographyError) -> [ScramAlteration] {
         var alterations = request.deletions.map {
-            ScramAlteration.remove(ScramKey(user: $0.name, mechanism: $0.mechanism))
+            ScramAlteration.remove(ScramCredentialKey(user: $0.name, mechanism: $0.mechanism))
         }
         for credential in request.upsertions {
             var record = UserScramCredentialRecord()
@@ -73,7 +73,7 @@ enum AlterUserScramCredentialsHandler {
     }
 
     /// Returns a response with the same error for every user in the request.
-    static func refused(
+    static func errorResponse(
         _ request: Request, _ error: ErrorCode, _ message: String?
     ) -> Response {
         let users = Set(request.deletions.map(\.name) + request.upsertions.map(\.name))

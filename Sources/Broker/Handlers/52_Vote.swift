@@ -10,12 +10,12 @@ internal import WireMessages
 enum VoteHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: VoteRequest = try scope.request()
-        let version = scope.exchange.version
-        scope.quorum(request.quorumRequest, clusterID: request.clusterID) {
+        let version = scope.context.version
+        scope.handleQuorumRequest(request.quorumRequest, clusterID: request.clusterID) {
             (response, _) -> VoteResponse? in
-            guard case .vote(let answer) = response else { return nil }
-            return VoteResponse(answer, version: version)
-        } refused: {
+            guard case .vote(let raftResponse) = response else { return nil }
+            return VoteResponse(raftResponse, version: version)
+        } errorResponse: {
             var response = VoteResponse()
             response.errorCode = .invalidRequest
             return response

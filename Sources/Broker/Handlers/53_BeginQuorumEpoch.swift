@@ -9,12 +9,12 @@ internal import WireMessages
 enum BeginQuorumEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: BeginQuorumEpochRequest = try scope.request()
-        let version = scope.exchange.version
-        scope.quorum(request.quorumRequest, clusterID: request.clusterID) {
+        let version = scope.context.version
+        scope.handleQuorumRequest(request.quorumRequest, clusterID: request.clusterID) {
             (response, _) -> BeginQuorumEpochResponse? in
-            guard case .beginEpoch(let answer) = response else { return nil }
-            return BeginQuorumEpochResponse(answer, version: version)
-        } refused: {
+            guard case .beginEpoch(let raftResponse) = response else { return nil }
+            return BeginQuorumEpochResponse(raftResponse, version: version)
+        } errorResponse: {
             var response = BeginQuorumEpochResponse()
             response.errorCode = .invalidRequest
             return response

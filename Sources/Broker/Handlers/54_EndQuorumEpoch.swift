@@ -9,12 +9,12 @@ internal import WireMessages
 enum EndQuorumEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: EndQuorumEpochRequest = try scope.request()
-        let version = scope.exchange.version
-        scope.quorum(request.quorumRequest, clusterID: request.clusterID) {
+        let version = scope.context.version
+        scope.handleQuorumRequest(request.quorumRequest, clusterID: request.clusterID) {
             (response, _) -> EndQuorumEpochResponse? in
-            guard case .endEpoch(let answer) = response else { return nil }
-            return EndQuorumEpochResponse(answer, version: version)
-        } refused: {
+            guard case .endEpoch(let raftResponse) = response else { return nil }
+            return EndQuorumEpochResponse(raftResponse, version: version)
+        } errorResponse: {
             var response = EndQuorumEpochResponse()
             response.errorCode = .invalidRequest
             return response

@@ -12,44 +12,44 @@ internal import WireMessages
 enum DescribeQuorumHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeQuorumRequest = try scope.request()
-        let exchange = scope.exchange
-        guard scope.exchange.listener.kind == .controller else {
+        let context = scope.context
+        guard scope.context.listener.kind == .controller else {
             scope.forward()
             return
         }
         let isAboutMetadata =
-            request.topics.count == 1 && request.topics[0].topicName == QuorumWire.topic
+            request.topics.count == 1 && request.topics[0].topicName == QuorumProtocol.topic
             && request.topics[0].partitions.map(\.partitionIndex) == [0]
-        scope.shard.cluster?.run { link in
+        scope.shard.controlPlane?.run { controlPlane in
             guard isAboutMetadata else {
-                exchange.respond(refused(.unknownTopicOrPartition, request))
+                context.respond(errorResponse(.unknownTopicOrPartition, request))
                 return
             }
-            let wallTime = link.loop.wallTime
-            guard let quorum = link.quorum.raft.description(wallTime: wallTime) else {
-                exchange.respond(refused(.notLeaderOrFollower, request))
+            let wallTime = controlPlane.loop.wallTime
+            guard let quorum = controlPlane.quorum.raft.description(wallTime: wallTime) else {
+                context.respond(errorResponse(.notLeaderOrFollower, request))
                 return
             }
-            exchange.respond(response(quorum, version: exchange.version))
+            context.respond(response(quorum, version: context.version))
         }
     }
 
-    private static func refused(
+    private static func errorResponse(
         _ error: ErrorCode, _ request: DescribeQuorumRequest
     ) -> DescribeQuorumResponse {
         var response = DescribeQuorumResponse()
         response.errorMessage = nil
         response.topics = request.topics.map { topic in
-            var shown = DescribeQuorumResponse.TopicData()
-            shown.topicName = topic.topicName
-            shown.partitions = topic.partitions.map {
+            var entry = DescribeQuorumResponse.TopicData()
+            entry.topicName = topic.topicName
+            entry.partitions = topic.partitions.map {
                 var partition = DescribeQuorumResponse.PartitionData()
                 partition.partitionIndex = $0.partitionIndex
                 partition.errorCode = error
                 partition.errorMessage = nil
                 return partition
             }
-            return shown
+            return entry
         }
         return response
     }
@@ -66,7 +66,7 @@ enum DescribeQuorumHandler {
         partition.currentVoters = quorum.voters.map { replica($0, version) }
         partition.observers = quorum.observers.map { replica($0, version) }
         var topic = DescribeQuorumResponse.TopicData()
-        topic.topicName = QuorumWire.topic
+        topic.topicName = QuorumProtocol.topic
         topic.partitions = [partition]
         var response = DescribeQuorumResponse()
         response.errorMessage = nil
@@ -103,11 +103,11 @@ enum DescribeQuorumHandler {
 extension RequestScope {
     /// Forwards the client's admin request unchanged to the active controller (KIP-590).
     func forward() {
-        let exchange = exchange
-        guard let cluster = shard.cluster else {
-            exchange.closeConnection()
+        let context = context
+        guard let cluster = shard.controlPlane else {
+            context.closeConnection()
             return
         }
-        cluster.run { $0.forwarder.forward(exchange) }
+        cluster.run { $0.forwarder.forward(context) }
     }
 }

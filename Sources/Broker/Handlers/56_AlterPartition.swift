@@ -10,12 +10,12 @@ internal import WireMessages
 enum AlterPartitionHandler {
     static func handle(
         _ request: AlterPartitionRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (AlterPartitionResponse) -> Void
+        completion: @escaping (AlterPartitionResponse) -> Void
     ) {
         let alterations = request.topics.flatMap { topic in
             topic.partitions.map { alteration($0, TopicID(topic.topicID), version) }
         }
-        driver.decide { controller, _ throws(ControllerError) in
+        driver.execute { controller, _ throws(ControllerError) in
             try controller.alterPartitions(
                 alterations, by: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch)
             )
@@ -25,13 +25,13 @@ enum AlterPartitionHandler {
             case .success(let results): response.topics = topics(results)
             case .failure(let error): response.errorCode = error.code
             }
-            answer(response)
+            completion(response)
         }
     }
 
     private static func alteration(
         _ partition: AlterPartitionRequest.PartitionData, _ topic: TopicID, _ version: Int16
-    ) -> PartitionAlteration {
+    ) -> ISRChangeRequest {
         let isr: [(broker: BrokerID, epoch: BrokerEpoch)]
         if version >= 3 {
             isr = partition.newISRWithEpochs.map {
@@ -40,7 +40,7 @@ enum AlterPartitionHandler {
         } else {
             isr = partition.newISR.map { (broker: BrokerID($0), epoch: .none) }
         }
-        return PartitionAlteration(
+        return ISRChangeRequest(
             key: PartitionKey(topic, partition.partitionIndex),
             leaderEpoch: LeaderEpoch(partition.leaderEpoch),
             partitionEpoch: PartitionEpoch(partition.partitionEpoch), isr: isr,
@@ -49,7 +49,7 @@ enum AlterPartitionHandler {
 
     /// Groups the results by topic. They are in request order, so the results of one topic are adjacent.
     private static func topics(
-        _ results: [PartitionAlterationResult]
+        _ results: [ISRChangeResult]
     ) -> [AlterPartitionResponse.TopicData] {
         var topics: [AlterPartitionResponse.TopicData] = []
         for result in results {
@@ -58,25 +58,25 @@ enum AlterPartitionHandler {
                 topic.topicID = result.key.topicID.uuid
                 topics.append(topic)
             }
-            topics[topics.count - 1].partitions.append(shown(result))
+            topics[topics.count - 1].partitions.append(makeEntry(result))
         }
         return topics
     }
 
-    private static func shown(
-        _ result: PartitionAlterationResult
+    private static func makeEntry(
+        _ result: ISRChangeResult
     ) -> AlterPartitionResponse.PartitionData {
-        var shown = AlterPartitionResponse.PartitionData()
-        shown.partitionIndex = result.key.partition
+        var entry = AlterPartitionResponse.PartitionData()
+        entry.partitionIndex = result.key.partition
         switch result.outcome {
         case .success(let partition):
-            shown.leaderID = partition.leader?.rawValue ?? -1
-            shown.leaderEpoch = partition.leaderEpoch.rawValue
-            shown.isr = partition.isr.numbers
-            shown.leaderRecoveryState = partition.recoveryState.rawValue
-            shown.partitionEpoch = partition.partitionEpoch.rawValue
-        case .failure(let error): shown.errorCode = error.code
+            entry.leaderID = partition.leader?.rawValue ?? -1
+            entry.leaderEpoch = partition.leaderEpoch.rawValue
+            entry.isr = partition.isr.numbers
+            entry.leaderRecoveryState = partition.recoveryState.rawValue
+            entry.partitionEpoch = partition.partitionEpoch.rawValue
+        case .failure(let error): entry.errorCode = error.code
         }
-        return shown
+        return entry
     }
 }

@@ -9,25 +9,25 @@ internal import WireMessages
 /// - v1: adds the upgrade type and validate-only mode (KIP-778).
 /// - v2: omits the per-feature results (KIP-1022).
 enum UpdateFeaturesHandler {
-    static let refusalPrefix =
+    static let errorPrefix =
         "The update failed for all features since the following feature had an error: "
 
     static func handle(
         _ request: UpdateFeaturesRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (UpdateFeaturesResponse) -> Void
+        completion: @escaping (UpdateFeaturesResponse) -> Void
     ) {
         let updates = request.featureUpdates.map { update(of: $0, version) }
         let quorum = driver.quorumMembership
-        let patience = Duration(patienceMs: request.timeoutMs)
-        driver.decide(patience: patience) { (controller, _) throws(ControllerError) in
+        let timeout = Duration(timeoutMs: request.timeoutMs)
+        driver.execute(commitTimeout: timeout) { (controller, _) throws(ControllerError) in
             try controller.updateFeatures(
                 updates, validateOnly: request.validateOnly, quorum: quorum)
         } completion: { outcome in
             guard case .success(let level?) = outcome else {
-                return answer(response(outcome.refusal, to: request, version))
+                return completion(response(outcome.rejection, to: request, version))
             }
-            driver.raiseKRaftVersion(to: level, patience: patience) {
-                answer(response($0, to: request, version))
+            driver.raiseKRaftVersion(to: level, commitTimeout: timeout) {
+                completion(response($0, to: request, version))
             }
         }
     }
@@ -43,14 +43,14 @@ enum UpdateFeaturesHandler {
     }
 
     private static func response(
-        _ refusal: ControllerError?, to request: UpdateFeaturesRequest, _ version: Int16
+        _ rejection: ControllerError?, to request: UpdateFeaturesRequest, _ version: Int16
     ) -> UpdateFeaturesResponse {
         var response = UpdateFeaturesResponse()
-        if let refusal {
-            response.errorCode = refusal.code
-            let reason = refusal.message ?? refusal.code.name
+        if let rejection {
+            response.errorCode = rejection.code
+            let reason = rejection.message ?? rejection.code.name
             response.errorMessage =
-                refusal.code == .invalidUpdateVersion ? refusalPrefix + reason : reason
+                rejection.code == .invalidUpdateVersion ? errorPrefix + reason : reason
             return response
         }
         guard version < 2 else { return response }

@@ -8,7 +8,7 @@ internal import WireMessages
 enum EnvelopeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: EnvelopeRequest = try scope.request()
-        let outer = scope.exchange
+        let outer = scope.context
         let header: RequestHeader
         let body: SharedBytes
         let principal: Principal
@@ -18,40 +18,40 @@ enum EnvelopeHandler {
             body = request.requestData.suffix(from: reader.position)
             principal = try Principal(serialized: request.requestPrincipal ?? .empty)
         } catch {
-            answer(outer, .invalidRequest)
+            respondWithError(outer, .invalidRequest)
             return
         }
-        guard header.apiKey.facts?.isForwarded == true else {
-            answer(outer, .invalidRequest)
+        guard header.apiKey.descriptor?.isForwarded == true else {
+            respondWithError(outer, .invalidRequest)
             return
         }
-        let inner = Exchange(
+        let inner = RequestContext(
             header: header, body: body, frame: request.requestData, listener: outer.listener,
             peer: PeerAddress.text(of: request.clientHostAddress), principal: principal.text,
-            isByToken: principal.isByToken, receivedAt: outer.receivedAt,
+            isTokenAuthenticated: principal.isTokenAuthenticated, receivedAt: outer.receivedAt,
             origin: .envelope { data in
                 guard let data else {
-                    answer(outer, .unknownServerError)
+                    respondWithError(outer, .unknownServerError)
                     return
                 }
-                // An inactive controller sets NOT_CONTROLLER on the Envelope instead (see `redirected`), so the broker
+                // An inactive controller sets NOT_CONTROLLER on the Envelope instead (see `onRedirect`), so the broker
                 // retries.
                 var response = EnvelopeResponse()
                 response.responseData = data
                 outer.respond(response)
             },
-            redirected: { answer(outer, .notController) },
-            responses: scope.shard.node.controllerResponseBudget)
+            onRedirect: { respondWithError(outer, .notController) },
+            responseBudget: scope.shard.node.controllerResponseBudget)
         let shard = scope.shard
         do throws(RequestError) {
-            try RequestServer(listener: outer.listener, shard: shard, table: .served)
+            try RequestDispatcher(listener: outer.listener, shard: shard, table: .supported)
                 .dispatch(inner, connection: nil)
         } catch {
-            answer(outer, .invalidRequest)
+            respondWithError(outer, .invalidRequest)
         }
     }
 
-    private static func answer(_ outer: Exchange, _ error: ErrorCode) {
+    private static func respondWithError(_ outer: RequestContext, _ error: ErrorCode) {
         var response = EnvelopeResponse()
         response.errorCode = error
         outer.respond(response)

@@ -9,12 +9,12 @@ internal import WireMessages
 enum FetchSnapshotHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FetchSnapshotRequest = try scope.request()
-        let version = scope.exchange.version
-        scope.quorum(request.quorumRequest, clusterID: request.clusterID) {
+        let version = scope.context.version
+        scope.handleQuorumRequest(request.quorumRequest, clusterID: request.clusterID) {
             (response, bytes) -> FetchSnapshotResponse? in
-            guard case .fetchSnapshot(let answer) = response else { return nil }
-            return FetchSnapshotResponse(answer, bytes: bytes, version: version)
-        } refused: {
+            guard case .fetchSnapshot(let raftResponse) = response else { return nil }
+            return FetchSnapshotResponse(raftResponse, bytes: bytes, version: version)
+        } errorResponse: {
             var response = FetchSnapshotResponse()
             response.errorCode = .invalidRequest
             return response

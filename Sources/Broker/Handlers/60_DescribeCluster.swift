@@ -13,7 +13,7 @@ enum DescribeClusterHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeClusterRequest = try scope.request()
-        let listener = scope.exchange.listener
+        let listener = scope.context.listener
         var response = DescribeClusterResponse()
         response.endpointType = request.endpointType
         response.clusterID = scope.shard.node.clusterID
@@ -30,7 +30,7 @@ enum DescribeClusterHandler {
         } else {
             fill(&response, request, scope)
         }
-        scope.exchange.respond(response)
+        scope.context.respond(response)
     }
 
     private static func fill(
@@ -38,12 +38,12 @@ enum DescribeClusterHandler {
         _ scope: RequestScope
     ) {
         let shard = scope.shard
-        let name = scope.exchange.listener.name
+        let name = scope.context.listener.name
         if request.includeClusterAuthorizedOperations {
             response.clusterAuthorizedOperations = scope.access.clusterOperations
         }
         if request.endpointType == brokersType {
-            response.controllerID = shard.shownController(on: name).rawValue
+            response.controllerID = shard.advertisedController(on: name).rawValue
             for broker in shard.image.allBrokers
             where !broker.isFenced || request.includeFencedBrokers {
                 guard let endpoint = broker.endpoint(of: name) else { continue }
@@ -64,12 +64,12 @@ enum DescribeClusterHandler {
     private static func node(
         _ id: BrokerID, _ endpoint: Endpoint, rack: Identifier?, isFenced: Bool
     ) -> DescribeClusterResponse.DescribeClusterBroker {
-        var shown = DescribeClusterResponse.DescribeClusterBroker()
-        shown.brokerID = id.rawValue
-        shown.host = endpoint.host
-        shown.port = Int32(endpoint.port)
-        shown.rack = rack
-        shown.isFenced = isFenced
-        return shown
+        var entry = DescribeClusterResponse.DescribeClusterBroker()
+        entry.brokerID = id.rawValue
+        entry.host = endpoint.host
+        entry.port = Int32(endpoint.port)
+        entry.rack = rack
+        entry.isFenced = isFenced
+        return entry
     }
 }

@@ -8,7 +8,7 @@ internal import WireMessages
 /// The handler for DescribeProducers (v0), which returns the producer state of partitions (KIP-664). Followers serve
 /// this request as well as leaders.
 enum DescribeProducersHandler {
-    struct Answer: Sendable {
+    struct PartitionLookupResult: Sendable {
         let index: Int32
         var error = ErrorCode.none
         var producers: [DescribeProducersResponse.ProducerState] = []
@@ -17,24 +17,24 @@ enum DescribeProducersHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request = limitingRepeats(in: try scope.request(), scope)
         let shard = scope.shard
-        var items: [PartitionQuery<Int32, Answer>.Item] = []
+        var items: [PartitionQuery<Int32, PartitionLookupResult>.Item] = []
         for topic in request.topics {
             let id = shard.image.topicID(named: topic.name)
             for index in topic.partitionIndexes {
-                items.append(.init(key: id.map { PartitionKey($0, index) }, question: index))
+                items.append(.init(key: id.map { PartitionKey($0, index) }, query: index))
             }
         }
-        let exchange = scope.exchange
+        let context = scope.context
         PartitionQuery.run(on: shard, items) { index in
-            Answer(index: index, error: .unknownTopicOrPartition)
-        } ask: { shard, key, index in
-            answer(shard, key, index)
-        } finish: { answers in
-            exchange.respond(response(request, answers))
+            PartitionLookupResult(index: index, error: .unknownTopicOrPartition)
+        } handler: { shard, key, index in
+            resolve(shard, key, index)
+        } finish: { results in
+            context.respond(response(request, results))
         }
     }
 
-    /// Removes the entries that name a partition more than `RequestEntries.repeatsMax` times.
+    /// Removes the entries that name a partition more than `RequestEntryLimits.repeatsMax` times.
     private static func limitingRepeats(
         in request: DescribeProducersRequest, _ scope: RequestScope
     ) -> DescribeProducersRequest {
@@ -51,21 +51,21 @@ enum DescribeProducersHandler {
         return limited
     }
 
-    private static func answer(_ shard: Shard, _ key: PartitionKey, _ index: Int32) -> Answer {
-        var answer = Answer(index: index)
+    private static func resolve(_ shard: Shard, _ key: PartitionKey, _ index: Int32) -> PartitionLookupResult {
+        var result = PartitionLookupResult(index: index)
         guard let partition = shard.partitions[key] else {
-            answer.error = shard.absence(of: key).error
-            return answer
+            result.error = shard.missingPartitionResult(of: key).error
+            return result
         }
         guard !partition.isOffline else {
-            answer.error = .kafkaStorageError
-            return answer
+            result.error = .kafkaStorageError
+            return result
         }
-        answer.producers = (partition.log.producers?.sortedEntries ?? []).map(shown)
-        return answer
+        result.producers = (partition.log.producers?.sortedEntries ?? []).map(producerState)
+        return result
     }
 
-    private static func shown(_ entry: ProducerEntry) -> DescribeProducersResponse.ProducerState {
+    private static func producerState(_ entry: ProducerStateEntry) -> DescribeProducersResponse.ProducerState {
         var state = DescribeProducersResponse.ProducerState()
         state.producerID = entry.producerID.rawValue
         state.producerEpoch = Int32(entry.epoch)
@@ -77,23 +77,23 @@ enum DescribeProducersHandler {
     }
 
     private static func response(
-        _ request: DescribeProducersRequest, _ answers: [Answer]
+        _ request: DescribeProducersRequest, _ results: [PartitionLookupResult]
     ) -> DescribeProducersResponse {
         var response = DescribeProducersResponse()
-        var next = answers.makeIterator()
+        var next = results.makeIterator()
         for topic in request.topics {
-            var answered = DescribeProducersResponse.TopicResponse()
-            answered.name = topic.name
+            var entry = DescribeProducersResponse.TopicResponse()
+            entry.name = topic.name
             for _ in topic.partitionIndexes {
-                guard let answer = next.next() else { break }
+                guard let result = next.next() else { break }
                 var partition = DescribeProducersResponse.PartitionResponse()
-                partition.partitionIndex = answer.index
-                partition.errorCode = answer.error
-                partition.errorMessage = answer.error == .none ? nil : answer.error.name
-                partition.activeProducers = answer.producers
-                answered.partitions.append(partition)
+                partition.partitionIndex = result.index
+                partition.errorCode = result.error
+                partition.errorMessage = result.error == .none ? nil : result.error.name
+                partition.activeProducers = result.producers
+                entry.partitions.append(partition)
             }
-            response.topics.append(answered)
+            response.topics.append(entry)
         }
         return response
     }

@@ -12,40 +12,40 @@ internal import WireMessages
 enum BrokerRegistrationHandler {
     static func handle(
         _ request: BrokerRegistrationRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (BrokerRegistrationResponse) -> Void
+        completion: @escaping (BrokerRegistrationResponse) -> Void
     ) {
-        guard let enrollment = enrollment(request) else {
+        guard let registration = parseRegistration(request) else {
             var response = BrokerRegistrationResponse()
             response.errorCode = .invalidRequest
-            answer(response)
+            completion(response)
             return
         }
         let nextOffset = driver.nextOffset
-        driver.decide { controller, now throws(ControllerError) in
-            try controller.registerBroker(enrollment, nextOffset: nextOffset, now: now)
+        driver.execute { controller, now throws(ControllerError) in
+            try controller.registerBroker(registration, nextOffset: nextOffset, now: now)
         } completion: { outcome in
             var response = BrokerRegistrationResponse()
             switch outcome {
             case .success(let epoch): response.brokerEpoch = epoch.rawValue
             case .failure(let error): response.errorCode = error.code
             }
-            answer(response)
+            completion(response)
         }
     }
 
-    private static func enrollment(
+    private static func parseRegistration(
         _ request: BrokerRegistrationRequest
-    ) -> BrokerEnrollment? {
+    ) -> BrokerRegistrationParams? {
         guard request.brokerID >= 0, !request.isMigratingZkBroker else { return nil }
         let endpoints = request.listeners.compactMap {
-            Endpoint(told: $0.name, $0.host, $0.port, $0.securityProtocol)
+            Endpoint(registered: $0.name, $0.host, $0.port, $0.securityProtocol)
         }
         let features = request.features.compactMap {
-            FeatureRange(told: $0.name, $0.minSupportedVersion, $0.maxSupportedVersion)
+            FeatureRange(registered: $0.name, $0.minSupportedVersion, $0.maxSupportedVersion)
         }
         guard endpoints.count == request.listeners.count else { return nil }
         guard features.count == request.features.count else { return nil }
-        return BrokerEnrollment(
+        return BrokerRegistrationParams(
             broker: BrokerID(request.brokerID), clusterID: request.clusterID,
             incarnationID: request.incarnationID, endpoints: endpoints, features: features,
             rack: request.rack, directories: request.logDirs.map { DirectoryID($0) },

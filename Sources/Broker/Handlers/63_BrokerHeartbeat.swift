@@ -10,24 +10,24 @@ internal import WireMessages
 enum BrokerHeartbeatHandler {
     static func handle(
         _ request: BrokerHeartbeatRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (BrokerHeartbeatResponse) -> Void
+        completion: @escaping (BrokerHeartbeatResponse) -> Void
     ) {
-        let beat = BrokerHeartbeat(
+        let heartbeat = BrokerHeartbeat(
             broker: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch),
             metadataOffset: Offset(request.currentMetadataOffset), wantsFence: request.wantFence,
             wantsShutdown: request.wantShutDown,
             offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
             cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
-        driver.heartbeat(beat) { outcome in
+        driver.heartbeat(heartbeat) { outcome in
             var response = BrokerHeartbeatResponse()
             switch outcome {
             case .success(let reply):
                 response.isCaughtUp = reply.isCaughtUp
                 response.isFenced = reply.isFenced
-                response.shouldShutDown = reply.mayStop
+                response.shouldShutDown = reply.shouldShutDown
             case .failure(let error): response.errorCode = error.code
             }
-            answer(response)
+            completion(response)
         }
     }
 }

@@ -7,15 +7,15 @@ internal import WireMessages
 enum UnregisterBrokerHandler {
     static func handle(
         _ request: UnregisterBrokerRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (UnregisterBrokerResponse) -> Void
+        completion: @escaping (UnregisterBrokerResponse) -> Void
     ) {
-        driver.decide { controller, _ throws(ControllerError) in
+        driver.execute { controller, _ throws(ControllerError) in
             try controller.unregisterBroker(BrokerID(request.brokerID))
         } completion: { outcome in
             var response = UnregisterBrokerResponse()
-            response.errorCode = outcome.refusal?.code ?? .none
-            response.errorMessage = outcome.refusal?.message
-            answer(response)
+            response.errorCode = outcome.rejection?.code ?? .none
+            response.errorMessage = outcome.rejection?.message
+            completion(response)
         }
     }
 }

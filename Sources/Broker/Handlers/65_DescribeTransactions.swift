@@ -7,35 +7,35 @@ internal import WireMessages
 /// The handler for DescribeTransactions (v0), which returns the state of transactional IDs that this broker coordinates
 /// (KIP-664).
 enum DescribeTransactionsHandler {
-    private typealias Shown = DescribeTransactionsResponse.TransactionState
+    private typealias TransactionEntry = DescribeTransactionsResponse.TransactionState
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeTransactionsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let ids = scope.limitingRepeats(request.transactionalIDs)
         let access = scope.access
-        let gather = Gather<Shown>(count: ids.count) { shown in
+        let collector = ResultCollector<TransactionEntry>(count: ids.count) { described in
             var response = DescribeTransactionsResponse()
-            response.transactionStates = shown
-            exchange.respond(response)
+            response.transactionStates = described
+            context.respond(response)
         }
-        let home = LoopBound(gather, on: scope.shard.loop)
+        let boundCollector = LoopBound(collector, on: scope.shard.loop)
         for (index, id) in ids.enumerated() {
-            let refused: @Sendable (ErrorCode) -> Void = { error in
-                home.run { $0.take(index, Shown(id, error)) }
+            let reject: @Sendable (ErrorCode) -> Void = { error in
+                boundCollector.run { $0.record(index, TransactionEntry(id, error)) }
             }
             guard !id.isEmpty else {
-                refused(.invalidRequest)
+                reject(.invalidRequest)
                 continue
             }
-            scope.shard.coordinateTransaction(id, refused: refused) { coordinator in
+            scope.shard.withTransactionCoordinator(id, onRejection: reject) { coordinator in
                 coordinator.whenCommitted(id) { error in
-                    guard error == .none else { return refused(error) }
-                    guard let found = coordinator.mind.transactions[id] else {
-                        return refused(.transactionalIdNotFound)
+                    guard error == .none else { return reject(error) }
+                    guard let found = coordinator.stateMachine.transactions[id] else {
+                        return reject(.transactionalIdNotFound)
                     }
-                    let shown = Shown(id, found, access)
-                    home.run { $0.take(index, shown) }
+                    let described = TransactionEntry(id, found, access)
+                    boundCollector.run { $0.record(index, described) }
                 }
             }
         }
@@ -49,7 +49,7 @@ extension DescribeTransactionsResponse.TransactionState {
         errorCode = error
     }
 
-    fileprivate init(_ id: Identifier, _ found: Transaction, _ access: Access?) {
+    fileprivate init(_ id: Identifier, _ found: TransactionMetadata, _ access: RequestAuthorizer?) {
         self.init(id, .none)
         transactionState = found.state.name
         transactionTimeoutMs = Int32(clamping: found.timeout.inMilliseconds)
@@ -58,10 +58,10 @@ extension DescribeTransactionsResponse.TransactionState {
         producerEpoch = found.epoch
         topics = found.partitions.byTopic.compactMap { topic, partitions in
             guard access.canSee(.topic, topic) else { return nil }
-            var shown = DescribeTransactionsResponse.TopicData()
-            shown.topic = topic
-            shown.partitions = partitions
-            return shown
+            var described = DescribeTransactionsResponse.TopicData()
+            described.topic = topic
+            described.partitions = partitions
+            return described
         }
     }
 }

@@ -12,45 +12,45 @@ internal import WireMessages
 /// - v1: filters by transaction duration (KIP-994).
 /// - v2: filters by a regular expression on the transactional ID (KIP-1152).
 enum ListTransactionsHandler {
-    private typealias Shown = ListTransactionsResponse.TransactionState
+    private typealias TransactionEntry = ListTransactionsResponse.TransactionState
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ListTransactionsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let node = scope.shard.node
-        let names = Set(Transaction.State.allCases.map(\.name))
+        let names = Set(TransactionMetadata.State.allCases.map(\.name))
         let peers = scope.shard.peers
-        let gather = Gather<([Shown], isWhole: Bool)>(count: peers.count) { answers in
+        let collector = ResultCollector<([TransactionEntry], isWhole: Bool)>(count: peers.count) { results in
             var response = ListTransactionsResponse()
             response.unknownStateFilters = request.stateFilters.filter { !names.contains($0) }
-            if answers.allSatisfy(\.isWhole) {
-                response.transactionStates = answers.flatMap(\.0)
+            if results.allSatisfy(\.isWhole) {
+                response.transactionStates = results.flatMap(\.0)
                     .sorted { $0.transactionalID < $1.transactionalID }
             } else {
                 response.errorCode = .coordinatorLoadInProgress
             }
-            respond(exchange, response, matching: request.transactionalIDPattern ?? "", node)
+            respond(context, response, matching: request.transactionalIDPattern ?? "", node)
         }
         let filter = TransactionFilter(request, scope.access)
-        let home = LoopBound(gather, on: scope.shard.loop)
+        let boundCollector = LoopBound(collector, on: scope.shard.loop)
         for (index, peer) in peers.enumerated() {
             peer.run { shard in
                 let found = list(filter, shard)
-                home.run { $0.take(index, found) }
+                boundCollector.run { $0.record(index, found) }
             }
         }
     }
 
     /// Filters the response by `pattern` and sends it. As for consumer subscriptions, matching runs off the event loop.
     private static func respond(
-        _ exchange: Exchange, _ response: ListTransactionsResponse, matching pattern: String,
+        _ context: RequestContext, _ response: ListTransactionsResponse, matching pattern: String,
         _ node: Node
     ) {
         guard !pattern.isEmpty else {
-            exchange.respond(response)
+            context.respond(response)
             return
         }
-        let isTaken = node.coordinatorWork.perform(
+        let isAccepted = node.coordinatorWork.perform(
             for: 0, node.world.fileSystem, in: node.configuration.logDirectories[0]
         ) {
             var response = response
@@ -63,35 +63,35 @@ enum ListTransactionsHandler {
                 response.transactionStates = []
                 response.errorCode = .invalidRegularExpression
             }
-            exchange.respond(response)
+            context.respond(response)
         }
-        if !isTaken {
-            var refusal = ListTransactionsResponse()
-            refusal.errorCode = .coordinatorNotAvailable
-            exchange.respond(refusal)
+        if !isAccepted {
+            var rejection = ListTransactionsResponse()
+            rejection.errorCode = .coordinatorNotAvailable
+            context.respond(rejection)
         }
     }
 
     private static func list(
         _ filter: TransactionFilter, _ shard: Shard
-    ) -> ([Shown], isWhole: Bool) {
-        var shown: [Shown] = []
+    ) -> ([TransactionEntry], isWhole: Bool) {
+        var entries: [TransactionEntry] = []
         for coordinator in shard.transactions.inOrder {
-            switch coordinator.refusal {
+            switch coordinator.rejection {
             case nil: break
             case .coordinatorLoadInProgress?: return ([], false)
             default: continue
             }
-            for (id, transaction) in coordinator.mind.transactions
+            for (id, transaction) in coordinator.stateMachine.transactions
             where filter.matches(id, transaction, at: shard.loop.wallTime) {
-                var state = Shown()
+                var state = TransactionEntry()
                 state.transactionalID = id
                 state.producerID = transaction.producerID.rawValue
                 state.transactionState = transaction.state.name
-                shown.append(state)
+                entries.append(state)
             }
         }
-        return (shown, true)
+        return (entries, true)
     }
 }
 
@@ -100,9 +100,9 @@ private struct TransactionFilter: Sendable {
     private let states: Set<String>
     private let producerIDs: Set<Int64>
     private let durationMs: Int64
-    private let access: Access?
+    private let access: RequestAuthorizer?
 
-    init(_ request: ListTransactionsRequest, _ access: Access?) {
+    init(_ request: ListTransactionsRequest, _ access: RequestAuthorizer?) {
         states = Set(request.stateFilters)
         producerIDs = Set(request.producerIDFilters)
         durationMs = request.durationFilter
@@ -110,7 +110,7 @@ private struct TransactionFilter: Sendable {
     }
 
     /// An empty filter matches everything. The duration selects transactions that have run for longer.
-    func matches(_ id: Identifier, _ transaction: Transaction, at now: Timestamp) -> Bool {
+    func matches(_ id: Identifier, _ transaction: TransactionMetadata, at now: Timestamp) -> Bool {
         (states.isEmpty || states.contains(transaction.state.name))
             && (producerIDs.isEmpty || producerIDs.contains(transaction.producerID.rawValue))
             && (durationMs < 0 || now - transaction.startedAt > .milliseconds(durationMs))

@@ -7,9 +7,9 @@ internal import WireMessages
 enum AllocateProducerIdsHandler {
     static func handle(
         _ request: AllocateProducerIdsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (AllocateProducerIdsResponse) -> Void
+        completion: @escaping (AllocateProducerIdsResponse) -> Void
     ) {
-        driver.decide { controller, _ throws(ControllerError) in
+        driver.execute { controller, _ throws(ControllerError) in
             try controller.allocateProducerIDs(
                 to: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch))
         } completion: { outcome in
@@ -20,7 +20,7 @@ enum AllocateProducerIdsHandler {
                 response.producerIDLen = Int32(block.count)
             case .failure(let error): response.errorCode = error.code
             }
-            answer(response)
+            completion(response)
         }
     }
 }

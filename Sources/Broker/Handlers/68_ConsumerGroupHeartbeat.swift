@@ -15,36 +15,36 @@ enum ConsumerGroupHeartbeatHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ConsumerGroupHeartbeatRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let shard = scope.shard
         guard shard.image.level(of: FeatureName.groupVersion) >= 1 else {
-            exchange.respond(response(.error(.unsupportedVersion)))
+            context.respond(response(.error(.unsupportedVersion)))
             return
         }
         let request = ConsumerHeartbeat(
-            wire, from: GroupClient(of: scope), makesOwnID: exchange.version >= ownIDFrom)
-        shard.coordinate(request.groupID) { error in
-            exchange.respond(response(.error(error)))
+            wire, from: GroupClientInfo(of: scope), generatesMemberID: context.version >= ownIDFrom)
+        shard.withGroupCoordinator(request.groupID) { error in
+            context.respond(response(.error(error)))
         } _: { coordinator in
-            guard coordinator.mind.settings.consumer.isEnabled else {
-                exchange.respond(response(.error(.unsupportedVersion)))
+            guard coordinator.stateMachine.settings.consumer.isEnabled else {
+                context.respond(response(.error(.unsupportedVersion)))
                 return
             }
-            coordinator.heard(
-                from: exchange.principal, in: request.groupID,
+            coordinator.recordHeartbeat(
+                from: context.principal, in: request.groupID,
                 subscribing: request.pattern?.isEmpty == false)
             guard let pattern = request.pattern, !pattern.isEmpty else {
-                beat(coordinator, request, exchange)
+                processHeartbeat(coordinator, request, context)
                 return
             }
             coordinator.check(pattern, in: request.groupID) { error in
-                exchange.respond(response(.error(error)))
+                context.respond(response(.error(error)))
             } _: { coordinator, fault in
                 guard let fault else {
-                    beat(coordinator, request, exchange)
+                    processHeartbeat(coordinator, request, context)
                     return
                 }
-                exchange.respond(
+                context.respond(
                     response(
                         .error(
                             .invalidRegularExpression,
@@ -53,28 +53,28 @@ enum ConsumerGroupHeartbeatHandler {
         }
     }
 
-    private static func beat(
-        _ coordinator: GroupCoordinator, _ request: ConsumerHeartbeat, _ exchange: Exchange
+    private static func processHeartbeat(
+        _ coordinator: GroupCoordinator, _ request: ConsumerHeartbeat, _ context: RequestContext
     ) {
         coordinator.handle(request.groupID) { reply in
-            exchange.respond(response(reply))
-        } _: { mind, ticket, now, time in
-            mind.heartbeat(request, ticket, now: now, time: time)
+            context.respond(response(reply))
+        } _: { stateMachine, ticket, now, time in
+            stateMachine.heartbeat(request, ticket, now: now, time: time)
         }
     }
 
     private static func response(_ reply: GroupReply) -> ConsumerGroupHeartbeatResponse {
         var response = ConsumerGroupHeartbeatResponse()
         switch reply {
-        case .heartbeat(let told):
-            response.errorCode = told.error
-            response.errorMessage = told.message
-            response.memberID = told.memberID
-            response.memberEpoch = told.epoch
-            response.heartbeatIntervalMs = Int32(clamping: told.interval.inMilliseconds)
-            response.assignment = told.assignment.map { set in
+        case .heartbeat(let result):
+            response.errorCode = result.error
+            response.errorMessage = result.message
+            response.memberID = result.memberID
+            response.memberEpoch = result.epoch
+            response.heartbeatIntervalMs = Int32(clamping: result.interval.inMilliseconds)
+            response.assignment = result.assignment.map { set in
                 var assignment = ConsumerGroupHeartbeatResponse.Assignment()
-                assignment.topicPartitions = set.inOrder.map {
+                assignment.topicPartitions = set.sortedByTopic.map {
                     .init(topicID: $0.id.uuid, partitions: $0.partitions)
                 }
                 return assignment
@@ -91,18 +91,18 @@ enum ConsumerGroupHeartbeatHandler {
 
 extension ConsumerHeartbeat {
     fileprivate init(
-        _ wire: ConsumerGroupHeartbeatRequest, from client: GroupClient, makesOwnID: Bool
+        _ wire: ConsumerGroupHeartbeatRequest, from client: GroupClientInfo, generatesMemberID: Bool
     ) {
         self.init(wire.groupID)
         memberID = wire.memberID
         epoch = wire.memberEpoch
         instanceID = wire.instanceID
         self.client = client
-        self.makesOwnID = makesOwnID
+        self.generatesMemberID = generatesMemberID
         // Most heartbeats are only keep-alives, so skip the remaining fields.
-        guard wire.hasNews else { return }
+        guard wire.hasStateChange else { return }
         rackID = wire.rackID
-        rebalance = wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
+        rebalanceTimeout = wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
         topics = wire.subscribedTopicNames
         pattern = wire.subscribedTopicRegex
         assignor = wire.serverAssignor
@@ -114,7 +114,7 @@ extension ConsumerHeartbeat {
 
 extension ConsumerGroupHeartbeatRequest {
     /// True if the heartbeat carries a state change rather than only a keep-alive.
-    fileprivate var hasNews: Bool {
+    fileprivate var hasStateChange: Bool {
         rackID != nil || rebalanceTimeoutMs >= 0 || subscribedTopicNames != nil
             || subscribedTopicRegex != nil || serverAssignor != nil || topicPartitions != nil
     }

@@ -14,42 +14,42 @@ enum ConsumerGroupDescribeHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ConsumerGroupDescribeRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let groups = scope.limitingRepeats(wire.groupIDs)
-        let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
+        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let image = scope.shard.image
         let access = scope.access
-        GroupQuery<Group>.run(on: scope.shard, groups) { index, error in
-            var shown = Group()
-            shown.groupID = groups[index]
-            shown.errorCode = error
-            return shown
-        } ask: { coordinator, index, reply in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard, groups) { index, error in
+            var described = Group()
+            described.groupID = groups[index]
+            described.errorCode = error
+            return described
+        } query: { coordinator, index, reply in
             let group = groups[index]
             coordinator.whenCommitted(group) { error in
-                var shown = Group()
-                shown.groupID = group
-                shown.errorCode = error
+                var described = Group()
+                described.groupID = group
+                described.errorCode = error
                 if error == .none {
-                    shown.show(coordinator.mind.describeConsumer(group), image)
-                    guard access.canSee(topics: shown.topicNames) else {
+                    described.populate(coordinator.stateMachine.describeConsumer(group), image)
+                    guard access.canSee(topics: described.topicNames) else {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: Access.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
                     }
                     if wire.includeAuthorizedOperations {
-                        shown.authorizedOperations = access.operations(onGroup: group)
+                        described.authorizedOperations = access.operations(onGroup: group)
                     }
-                    shown.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.mind.history(of: group), isAsked: wantsHistory)
+                    described.unknownTaggedFields = GroupHistory.fields(
+                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
                 }
-                reply(shown)
+                reply(described)
             }
-        } finish: { shown in
+        } finish: { described in
             var response = ConsumerGroupDescribeResponse()
-            response.groups = shown
-            exchange.respond(response)
+            response.groups = described
+            context.respond(response)
         }
     }
 }
@@ -63,7 +63,7 @@ extension ConsumerGroupDescribeResponse.DescribedGroup {
         }
     }
 
-    fileprivate mutating func show(_ found: ConsumerDescription?, _ image: MetadataImage) {
+    fileprivate mutating func populate(_ found: DescribedConsumerGroup?, _ image: MetadataImage) {
         guard let found else {
             errorCode = .groupIdNotFound
             errorMessage = "Group \(groupID) not found."
@@ -74,19 +74,19 @@ extension ConsumerGroupDescribeResponse.DescribedGroup {
         assignmentEpoch = found.targetEpoch
         assignorName = found.assignor
         members = found.members.map { member in
-            var shown = ConsumerGroupDescribeResponse.Member()
-            shown.memberID = member.id
-            shown.instanceID = member.instanceID
-            shown.rackID = member.rackID
-            shown.memberEpoch = member.epoch
-            shown.clientID = member.client.id
-            shown.clientHost = member.client.host
-            shown.subscribedTopicNames = member.topics
-            shown.subscribedTopicRegex = member.pattern
-            shown.assignment = .init(member.assigned, image)
-            shown.targetAssignment = .init(member.target, image)
-            shown.memberType = member.isClassic ? 0 : 1
-            return shown
+            var described = ConsumerGroupDescribeResponse.Member()
+            described.memberID = member.id
+            described.instanceID = member.instanceID
+            described.rackID = member.rackID
+            described.memberEpoch = member.epoch
+            described.clientID = member.client.id
+            described.clientHost = member.client.host
+            described.subscribedTopicNames = member.topics
+            described.subscribedTopicRegex = member.pattern
+            described.assignment = .init(member.assigned, image)
+            described.targetAssignment = .init(member.target, image)
+            described.memberType = member.isClassic ? 0 : 1
+            return described
         }
     }
 }
@@ -94,7 +94,7 @@ extension ConsumerGroupDescribeResponse.DescribedGroup {
 extension ConsumerGroupDescribeResponse.Assignment {
     fileprivate init(_ set: PartitionSet, _ image: MetadataImage) {
         self.init()
-        topicPartitions = set.inOrder.compactMap { topic in
+        topicPartitions = set.sortedByTopic.compactMap { topic in
             guard let name = image.topic(topic.id)?.name else { return nil }
             return .init(topicID: topic.id.uuid, topicName: name, partitions: topic.partitions)
         }

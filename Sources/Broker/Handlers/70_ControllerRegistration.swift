@@ -7,23 +7,23 @@ internal import WireMessages
 enum ControllerRegistrationHandler {
     static func handle(
         _ request: ControllerRegistrationRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (ControllerRegistrationResponse) -> Void
+        completion: @escaping (ControllerRegistrationResponse) -> Void
     ) {
         var response = ControllerRegistrationResponse()
         response.errorMessage = nil
         guard let registration = registration(request) else {
             response.errorCode = .invalidRequest
             response.errorMessage = "A listener or a feature range is invalid."
-            answer(response)
+            completion(response)
             return
         }
-        driver.decide { controller, _ throws(ControllerError) in
+        driver.execute { controller, _ throws(ControllerError) in
             try controller.registerController(registration)
         } completion: { [response] outcome in
             var response = response
-            response.errorCode = outcome.refusal?.code ?? .none
-            response.errorMessage = outcome.refusal?.message
-            answer(response)
+            response.errorCode = outcome.rejection?.code ?? .none
+            response.errorMessage = outcome.rejection?.message
+            completion(response)
         }
     }
 
@@ -32,10 +32,10 @@ enum ControllerRegistrationHandler {
     ) -> ControllerRegistration? {
         guard request.controllerID >= 0 else { return nil }
         let endpoints = request.listeners.compactMap {
-            Endpoint(told: $0.name, $0.host, $0.port, $0.securityProtocol)
+            Endpoint(registered: $0.name, $0.host, $0.port, $0.securityProtocol)
         }
         let features = request.features.compactMap {
-            FeatureRange(told: $0.name, $0.minSupportedVersion, $0.maxSupportedVersion)
+            FeatureRange(registered: $0.name, $0.minSupportedVersion, $0.maxSupportedVersion)
         }
         guard endpoints.count == request.listeners.count else { return nil }
         guard features.count == request.features.count else { return nil }

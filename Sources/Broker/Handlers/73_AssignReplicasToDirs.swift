@@ -7,7 +7,7 @@ internal import WireMessages
 enum AssignReplicasToDirsHandler {
     static func handle(
         _ request: AssignReplicasToDirsRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (AssignReplicasToDirsResponse) -> Void
+        completion: @escaping (AssignReplicasToDirsResponse) -> Void
     ) {
         var assignments: [DirectoryAssignment] = []
         for directory in request.directories {
@@ -19,17 +19,17 @@ enum AssignReplicasToDirsHandler {
                 }
             }
         }
-        driver.decide { controller, _ throws(ControllerError) in
+        driver.execute { controller, _ throws(ControllerError) in
             try controller.assignReplicas(
                 assignments, by: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch)
             )
         } completion: { outcome in
             switch outcome {
-            case .success(let codes): answer(response(to: request, codes))
+            case .success(let codes): completion(response(to: request, codes))
             case .failure(let error):
                 var response = AssignReplicasToDirsResponse()
                 response.errorCode = error.code
-                answer(response)
+                completion(response)
             }
         }
     }
@@ -40,15 +40,15 @@ enum AssignReplicasToDirsHandler {
     ) -> AssignReplicasToDirsResponse {
         var codes = codes.makeIterator()
         var response = AssignReplicasToDirsResponse()
-        for asked in request.directories {
+        for requested in request.directories {
             var directory = AssignReplicasToDirsResponse.DirectoryData()
-            directory.id = asked.id
-            for askedTopic in asked.topics {
+            directory.id = requested.id
+            for requestedTopic in requested.topics {
                 var topic = AssignReplicasToDirsResponse.TopicData()
-                topic.topicID = askedTopic.topicID
-                for askedPartition in askedTopic.partitions {
+                topic.topicID = requestedTopic.topicID
+                for requestedPartition in requestedTopic.partitions {
                     var partition = AssignReplicasToDirsResponse.PartitionData()
-                    partition.partitionIndex = askedPartition.partitionIndex
+                    partition.partitionIndex = requestedPartition.partitionIndex
                     partition.errorCode = codes.next() ?? .unknownServerError
                     topic.partitions.append(partition)
                 }

@@ -20,21 +20,21 @@ enum ListConfigResourcesHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ListConfigResourcesRequest = try scope.request()
-        let exchange = scope.exchange
-        switch exchange.listener.kind {
+        let context = scope.context
+        switch context.listener.kind {
         case .broker:
             let image = scope.shard.image
-            let brokers = image.shownBrokers.filter {
-                $0.endpoint(of: exchange.listener.name) != nil
+            let brokers = image.advertisedBrokers.filter {
+                $0.endpoint(of: context.listener.name) != nil
             }.map { Identifier(node: $0.id) }
-            exchange.respond(
-                response(to: request, version: exchange.version, image, nodes: brokers))
+            context.respond(
+                response(to: request, version: context.version, image, nodes: brokers))
         case .controller:
             let node = Identifier(node: scope.shard.node.configuration.nodeID)
             scope.withController { controller in
-                exchange.respond(
+                context.respond(
                     response(
-                        to: request, version: exchange.version, controller.image, nodes: [node]))
+                        to: request, version: context.version, controller.image, nodes: [node]))
             }
         }
     }
@@ -45,13 +45,13 @@ enum ListConfigResourcesHandler {
         nodes: [Identifier]
     ) -> ListConfigResourcesResponse {
         var response = ListConfigResourcesResponse()
-        let asked = request.resourceTypes.map { ConfigResourceKind(rawValue: $0) }
-        guard asked.allSatisfy({ kinds.contains($0) }) else {
+        let requested = request.resourceTypes.map { ConfigResourceKind(rawValue: $0) }
+        guard requested.allSatisfy({ kinds.contains($0) }) else {
             response.errorCode = .unsupportedVersion
             return response
         }
         let wanted: [ConfigResourceKind] =
-            version == 0 ? [.clientMetrics] : asked.isEmpty ? kinds : kinds.filter(asked.contains)
+            version == 0 ? [.clientMetrics] : requested.isEmpty ? kinds : kinds.filter(requested.contains)
         for kind in wanted {
             for name in names(of: kind, image, nodes) {
                 var resource = ListConfigResourcesResponse.ConfigResource()

@@ -16,7 +16,7 @@ enum DescribeTopicPartitionsHandler {
             shard.brokerSettings.int("max.request.partition.size.limit"))
         let access = scope.access
         var page = Page(
-            shard: shard, listener: scope.exchange.listener.name, access: access, room: limit)
+            shard: shard, listener: scope.context.listener.name, access: access, remainingPartitions: limit)
         var denied: [DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic] = []
         let start = request.cursor
         if request.topics.isEmpty {
@@ -39,14 +39,14 @@ enum DescribeTopicPartitionsHandler {
             }
         }
         page.response.topics += denied
-        scope.exchange.respond(page.response)
+        scope.context.respond(page.response)
     }
 
     private struct Page {
         let shard: Shard
         let listener: String
-        let access: Access?
-        var room: Int
+        let access: RequestAuthorizer?
+        var remainingPartitions: Int
         var response = DescribeTopicPartitionsResponse()
 
         mutating func addMissing(_ name: Identifier) {
@@ -54,7 +54,7 @@ enum DescribeTopicPartitionsHandler {
             var missing = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
             missing.name = name
             missing.errorCode =
-                TopicName.fault(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
+                TopicNameValidator.validationError(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
             missing.topicAuthorizedOperations = access.operations(onTopic: name)
             response.topics.append(missing)
         }
@@ -64,28 +64,28 @@ enum DescribeTopicPartitionsHandler {
         ) {
             guard response.nextCursor == nil else { return }
             let first = start.map { $0.topicName == topic.name ? $0.partitionIndex : 0 } ?? 0
-            guard room > 0 else {
-                turn(at: topic.name, first)
+            guard remainingPartitions > 0 else {
+                setNextCursor(at: topic.name, first)
                 return
             }
-            var shown = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
-            shown.name = topic.name
-            shown.topicID = topic.id.uuid
-            shown.isInternal = InternalTopics.contains(topic.name)
-            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+            var entry = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
+            entry.name = topic.name
+            entry.topicID = topic.id.uuid
+            entry.isInternal = InternalTopics.contains(topic.name)
+            entry.topicAuthorizedOperations = access.operations(onTopic: topic.name)
             topic.forEachPartition { number, partition in
                 guard number >= first, response.nextCursor == nil else { return }
-                guard room > 0 else {
-                    turn(at: topic.name, number)
+                guard remainingPartitions > 0 else {
+                    setNextCursor(at: topic.name, number)
                     return
                 }
-                room -= 1
-                shown.partitions.append(self.partition(number, partition))
+                remainingPartitions -= 1
+                entry.partitions.append(self.partition(number, partition))
             }
-            response.topics.append(shown)
+            response.topics.append(entry)
         }
 
-        private mutating func turn(at topic: Identifier, _ partition: Int32) {
+        private mutating func setNextCursor(at topic: Identifier, _ partition: Int32) {
             var cursor = DescribeTopicPartitionsResponse.Cursor()
             cursor.topicName = topic
             cursor.partitionIndex = partition
@@ -95,25 +95,25 @@ enum DescribeTopicPartitionsHandler {
         private func partition(
             _ number: Int32, _ partition: PartitionImage
         ) -> DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition {
-            var shown =
+            var entry =
                 DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition()
-            shown.partitionIndex = number
-            shown.leaderID = partition.leader?.rawValue ?? -1
-            shown.leaderEpoch = partition.leaderEpoch.rawValue
-            shown.replicaNodes = partition.replicas.map(\.rawValue)
-            shown.isrNodes = partition.isr.map(\.rawValue)
-            shown.eligibleLeaderReplicas = partition.eligibleLeaderReplicas.map(\.rawValue)
-            shown.lastKnownElr = partition.lastKnownELR.map(\.rawValue)
-            shown.offlineReplicas = shard.offlineReplicas(of: partition).map(\.rawValue)
+            entry.partitionIndex = number
+            entry.leaderID = partition.leader?.rawValue ?? -1
+            entry.leaderEpoch = partition.leaderEpoch.rawValue
+            entry.replicaNodes = partition.replicas.map(\.rawValue)
+            entry.isrNodes = partition.isr.map(\.rawValue)
+            entry.eligibleLeaderReplicas = partition.eligibleLeaderReplicas.map(\.rawValue)
+            entry.lastKnownElr = partition.lastKnownELR.map(\.rawValue)
+            entry.offlineReplicas = shard.offlineReplicas(of: partition).map(\.rawValue)
             let isReachable = partition.leader.map {
                 shard.image.endpoint(of: $0, on: listener) != nil
             }
             if isReachable == nil {
-                shown.errorCode = .leaderNotAvailable
+                entry.errorCode = .leaderNotAvailable
             } else if isReachable == false {
-                shown.errorCode = .listenerNotFound
+                entry.errorCode = .listenerNotFound
             }
-            return shown
+            return entry
         }
     }
 }

@@ -10,25 +10,25 @@ internal import WireMessages
 enum ShareGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ShareGroupHeartbeatRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         guard scope.shard.servesShareGroups else {
-            exchange.respond(response(.error(.unsupportedVersion)))
+            context.respond(response(.error(.unsupportedVersion)))
             return
         }
         var request = ShareHeartbeat(wire.groupID)
         request.memberID = wire.memberID
         request.epoch = wire.memberEpoch
-        request.client = GroupClient(of: scope)
+        request.client = GroupClientInfo(of: scope)
         request.rackID = wire.rackID
         request.topics = wire.subscribedTopicNames
-        let asked = request
-        scope.shard.coordinate(asked.groupID) { error in
-            exchange.respond(response(.error(error)))
+        let heartbeat = request
+        scope.shard.withGroupCoordinator(heartbeat.groupID) { error in
+            context.respond(response(.error(error)))
         } _: { coordinator in
-            coordinator.handle(asked.groupID) { reply in
-                exchange.respond(response(reply))
-            } _: { mind, ticket, now, time in
-                mind.heartbeat(asked, ticket, now: now, time: time)
+            coordinator.handle(heartbeat.groupID) { reply in
+                context.respond(response(reply))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.heartbeat(heartbeat, ticket, now: now, time: time)
             }
         }
     }
@@ -36,15 +36,15 @@ enum ShareGroupHeartbeatHandler {
     private static func response(_ reply: GroupReply) -> ShareGroupHeartbeatResponse {
         var response = ShareGroupHeartbeatResponse()
         switch reply {
-        case .heartbeat(let told):
-            response.errorCode = told.error
-            response.errorMessage = told.message
-            response.memberID = told.memberID
-            response.memberEpoch = told.epoch
-            response.heartbeatIntervalMs = Int32(clamping: told.interval.inMilliseconds)
-            response.assignment = told.assignment.map { set in
+        case .heartbeat(let result):
+            response.errorCode = result.error
+            response.errorMessage = result.message
+            response.memberID = result.memberID
+            response.memberEpoch = result.epoch
+            response.heartbeatIntervalMs = Int32(clamping: result.interval.inMilliseconds)
+            response.assignment = result.assignment.map { set in
                 var assignment = ShareGroupHeartbeatResponse.Assignment()
-                assignment.topicPartitions = set.inOrder.map {
+                assignment.topicPartitions = set.sortedByTopic.map {
                     .init(topicID: $0.id.uuid, partitions: $0.partitions)
                 }
                 return assignment

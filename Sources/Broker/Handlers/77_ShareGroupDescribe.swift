@@ -12,41 +12,41 @@ enum ShareGroupDescribeHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ShareGroupDescribeRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let groups = scope.limitingRepeats(wire.groupIDs)
-        let finish = { (shown: [Group]) in
+        let finish = { (described: [Group]) in
             var response = ShareGroupDescribeResponse()
-            response.groups = shown
-            exchange.respond(response)
+            response.groups = described
+            context.respond(response)
         }
         guard scope.shard.servesShareGroups else {
             finish(groups.map { Group(errorCode: .unsupportedVersion, groupID: $0) })
             return
         }
-        let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
+        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let image = scope.shard.image
         let access = scope.access
-        GroupQuery<Group>.run(on: scope.shard, groups) { index, error in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard, groups) { index, error in
             Group(errorCode: error, groupID: groups[index])
-        } ask: { coordinator, index, reply in
+        } query: { coordinator, index, reply in
             let group = groups[index]
             coordinator.whenCommitted(group) { error in
-                var shown = Group(errorCode: error, groupID: group)
+                var described = Group(errorCode: error, groupID: group)
                 if error == .none {
-                    shown.show(coordinator.mind.describeShare(group), image)
-                    guard access.canSee(topics: shown.topicNames) else {
+                    described.populate(coordinator.stateMachine.describeShare(group), image)
+                    guard access.canSee(topics: described.topicNames) else {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: Access.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
                     }
                     if wire.includeAuthorizedOperations {
-                        shown.authorizedOperations = access.operations(onGroup: group)
+                        described.authorizedOperations = access.operations(onGroup: group)
                     }
-                    shown.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.mind.history(of: group), isAsked: wantsHistory)
+                    described.unknownTaggedFields = GroupHistory.fields(
+                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
                 }
-                reply(shown)
+                reply(described)
             }
         } finish: {
             finish($0)
@@ -60,7 +60,7 @@ extension ShareGroupDescribeResponse.DescribedGroup {
         members.flatMap { $0.subscribedTopicNames + $0.assignment.topicPartitions.map(\.topicName) }
     }
 
-    fileprivate mutating func show(_ found: ShareDescription?, _ image: MetadataImage) {
+    fileprivate mutating func populate(_ found: DescribedShareGroup?, _ image: MetadataImage) {
         guard let found else {
             errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound
             errorMessage = "Group \(groupID) is not a share group."
@@ -71,19 +71,19 @@ extension ShareGroupDescribeResponse.DescribedGroup {
         assignmentEpoch = found.targetEpoch
         assignorName = found.assignor
         members = found.members.map { member in
-            var shown = ShareGroupDescribeResponse.Member()
-            shown.memberID = member.id
-            shown.rackID = member.rackID
-            shown.memberEpoch = member.epoch
-            shown.clientID = member.client.id
-            shown.clientHost = member.client.host
-            shown.subscribedTopicNames = member.topics
-            shown.assignment.topicPartitions = member.assigned.inOrder.compactMap { topic in
+            var described = ShareGroupDescribeResponse.Member()
+            described.memberID = member.id
+            described.rackID = member.rackID
+            described.memberEpoch = member.epoch
+            described.clientID = member.client.id
+            described.clientHost = member.client.host
+            described.subscribedTopicNames = member.topics
+            described.assignment.topicPartitions = member.assigned.sortedByTopic.compactMap { topic in
                 guard let name = image.topic(topic.id)?.name else { return nil }
                 return .init(
                     topicID: topic.id.uuid, topicName: name, partitions: topic.partitions)
             }
-            return shown
+            return described
         }
     }
 }

@@ -14,10 +14,10 @@ enum ShareFetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ShareFetchRequest = try scope.request()
         let shard = scope.shard
-        let member: ShareMember
+        let member: ShareSessionKey
         switch shard.shareMember(request.groupID, request.memberID, scope.access) {
         case .success(let found): member = found
-        case .failure(let refusal): return refuse(scope.exchange, refusal.code)
+        case .failure(let rejection): return reject(scope.context, rejection.code)
         }
         // A request that renews acquisition locks must not also fetch records.
         let isRenewal = request.isRenewAck
@@ -25,53 +25,53 @@ enum ShareFetchHandler {
             !isRenewal
                 || (request.maxWaitMs, request.minBytes, request.maxBytes, request.maxRecords)
                     == (0, 0, 0, 0)
-        else { return refuse(scope.exchange, .invalidRequest) }
-        let words = request.words
+        else { return reject(scope.context, .invalidRequest) }
+        let acknowledgements = request.acknowledgements
         let partitions: [PartitionKey]
-        do throws(ShareSessionRefusal) {
-            partitions = try session(of: member, request, hasWords: !words.isEmpty, scope)
+        do throws(ShareSessionError) {
+            partitions = try session(of: member, request, hasAcknowledgements: !acknowledgements.isEmpty, scope)
         } catch .tooMany {
             // The share session cache is full. Delay the error, because the client retries immediately.
             let wait = Duration.milliseconds(max(Int64(request.maxWaitMs), 0))
-            let exchange = scope.exchange
-            shard.loop.arm(at: shard.loop.now + min(wait, refusalPauseMax)) {
-                refuse(exchange, ShareSessionRefusal.tooMany.code)
+            let context = scope.context
+            shard.loop.scheduleTimer(at: shard.loop.now + min(wait, rejectionDelayMax)) {
+                reject(context, ShareSessionError.tooMany.code)
             }
             return
         } catch {
-            return refuse(scope.exchange, error.code)
+            return reject(scope.context, error.code)
         }
-        begin(scope, member, request, words, partitions)
+        begin(scope, member, request, acknowledgements, partitions)
     }
 
-    private static let refusalPauseMax = Duration.seconds(5)
+    private static let rejectionDelayMax = Duration.seconds(5)
 
-    private static func refuse(_ exchange: Exchange, _ error: ErrorCode) {
+    private static func reject(_ context: RequestContext, _ error: ErrorCode) {
         var response = ShareFetchResponse()
         response.errorCode = error
-        exchange.respond(response)
+        context.respond(response)
     }
 
     /// Opens or updates the member's share session and returns the partitions to fetch. Returns no partitions if the
     /// request closes the session.
     private static func session(
-        of member: ShareMember, _ request: ShareFetchRequest, hasWords: Bool, _ scope: RequestScope
-    ) throws(ShareSessionRefusal) -> [PartitionKey] {
+        of member: ShareSessionKey, _ request: ShareFetchRequest, hasAcknowledgements: Bool, _ scope: RequestScope
+    ) throws(ShareSessionError) -> [PartitionKey] {
         let shard = scope.shard
         let sessions = shard.node.shareSessions
         let named = request.named
         let image = shard.image
         switch request.shareSessionEpoch {
-        case ShareSessions.lastEpoch:
-            let isKnown = try sessions.use { $0.has(member) }
+        case ShareSessionCache.lastEpoch:
+            let isKnown = try sessions.withSessions { $0.has(member) }
             guard isKnown else { throw .unknown }
             return []
-        case ShareSessions.firstEpoch:
-            guard !hasWords else { throw .acknowledgesTooEarly }
+        case ShareSessionCache.firstEpoch:
+            guard !hasAcknowledgements else { throw .acknowledgesTooEarly }
             let connection =
-                scope.connection?.shareConnection ?? sessions.nameConnection()
-            scope.connection?.shareConnection = connection
-            return try sessions.use { sessions throws(ShareSessionRefusal) in
+                scope.connection?.shareConnectionID ?? sessions.nextConnectionID()
+            scope.connection?.shareConnectionID = connection
+            return try sessions.withSessions { sessions throws(ShareSessionError) in
                 try sessions.begin(member, with: named, on: connection) {
                     image.partition($0) != nil
                 }
@@ -80,98 +80,98 @@ enum ShareFetchHandler {
             let forgotten = request.forgottenTopicsData.flatMap { topic in
                 topic.partitions.map { PartitionKey(TopicID(topic.topicID), $0) }
             }
-            return try sessions.use { sessions throws(ShareSessionRefusal) in
+            return try sessions.withSessions { sessions throws(ShareSessionError) in
                 try sessions.advance(
                     member, request.shareSessionEpoch, wantsRecords: request.maxRecords > 0,
-                    adding: named, forgetting: forgotten, exists: { image.partition($0) != nil })
+                    adding: named, removing: forgotten, exists: { image.partition($0) != nil })
             }
         }
     }
 
     private static func begin(
-        _ scope: RequestScope, _ member: ShareMember, _ request: ShareFetchRequest,
-        _ words: [ShareWords], _ partitions: [PartitionKey]
+        _ scope: RequestScope, _ member: ShareSessionKey, _ request: ShareFetchRequest,
+        _ acknowledgements: [PartitionAcknowledgements], _ partitions: [PartitionKey]
     ) {
-        let (exchange, shard, connection) = (scope.exchange, scope.shard, scope.connection)
+        let (context, shard, connection) = (scope.context, scope.shard, scope.connection)
         let access = scope.access
-        var told = ToldPartitions(named: request.named)
+        var collected = ShareFetchResponsePartitions(named: request.named)
         for key in request.named where shard.image.partition(key) == nil {
-            told.note(key, ShareAnswer(error: shard.shareRefusal(of: key, access) ?? .none))
+            collected.record(key, SharePartitionResult(error: shard.shareAccessError(of: key, access) ?? .none))
         }
         var allowed: [PartitionKey] = []
         for key in partitions {
-            if let refusal = shard.shareRefusal(of: key, access) {
-                told.note(key, ShareAnswer(error: refusal))
+            if let rejection = shard.shareAccessError(of: key, access) {
+                collected.record(key, SharePartitionResult(error: rejection))
             } else {
                 allowed.append(key)
             }
         }
-        let isLast = request.shareSessionEpoch == ShareSessions.lastEpoch
-        let parts = Gather<[ShareAnswer]>(count: 2) { answers in
-            for (one, answer) in zip(words, answers[0]) { told.note(one.key, said: answer) }
-            for (key, answer) in zip(allowed, answers[1]) { told.note(key, answer) }
-            let pause = answer(exchange, shard, member, told)
-            connection?.mute(for: pause)
+        let isLast = request.shareSessionEpoch == ShareSessionCache.lastEpoch
+        let parts = ResultCollector<[SharePartitionResult]>(count: 2) { results in
+            for (entry, result) in zip(acknowledgements, results[0]) { collected.record(entry.key, acknowledgement: result) }
+            for (key, result) in zip(allowed, results[1]) { collected.record(key, result) }
+            let throttleTime = respond(context, shard, member, collected)
+            connection?.mute(for: throttleTime)
             if isLast { shard.endShareSession(of: member) }
         }
         let maxBytes = min(
-            Int(max(request.maxBytes, 0)), shard.fetchMaxBytes, shard.readingLimit(of: exchange))
+            Int(max(request.maxBytes, 0)), shard.fetchMaxBytes, shard.fetchQuotaLimit(of: context))
         let operation = ShareFetchOperation(
-            home: shard,
-            terms: ShareTerms(
+            homeShard: shard,
+            params: ShareFetchParams(
                 member: member,
-                wish: ShareWish(
+                options: ShareAcquireParams(
                     member: member.id, recordsMax: Int(max(request.maxRecords, 0)),
                     isStrict: request.shareAcquireMode == 1, batchSize: Int(request.batchSize)),
                 minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
                 deadline: shard.loop.now + .milliseconds(max(Int64(request.maxWaitMs), 0))),
             allowed
-        ) { parts.take(1, $0) }
+        ) { parts.record(1, $0) }
         // Apply the acknowledgements first, so that released records can be acquired again. The response must wait
         // until they are persisted, which can outlast the acquisition lock. Records acquired before then could count as
         // delivered without reaching the consumer.
-        shard.acknowledge(words, by: member, access) { answers in
-            parts.take(0, answers)
+        shard.acknowledge(acknowledgements, by: member, access) { results in
+            parts.record(0, results)
             if connection?.isClosed == true {
-                parts.take(1, allowed.map { _ in ShareAnswer() })
+                parts.record(1, allowed.map { _ in SharePartitionResult() })
             } else {
                 operation.begin()
             }
         }
-        if !operation.isAnswered { connection?.park(operation) }
+        if !operation.isCompleted { connection?.park(operation) }
     }
 
     /// Sends the response and returns the client's throttle time.
-    private static func answer(
-        _ exchange: Exchange, _ shard: Shard, _ member: ShareMember, _ told: ToldPartitions
+    private static func respond(
+        _ context: RequestContext, _ shard: Shard, _ member: ShareSessionKey, _ collected: ShareFetchResponsePartitions
     ) -> Duration {
-        var leaders = LeaderEndpoints(image: shard.image, listener: exchange.listener.name)
-        let partitions = told.partitions
+        var leaders = LeaderEndpoints(image: shard.image, listener: context.listener.name)
+        let partitions = collected.partitions
         var bytes = 0
         for partition in partitions {
-            leaders.note(partition.answer.currentLeader)
-            let count = partition.answer.recordBytes
+            leaders.add(partition.result.currentLeader)
+            let count = partition.result.recordBytes
             bytes += count
             if count > 0, let topic = shard.image.topic(partition.key.topicID)?.name {
                 shard.metrics.read(topic: topic, bytes: count, partitions: 1, isFollower: false)
             }
         }
-        let pause = shard.charge(bytes, to: exchange, .consumerByteRate)
-        exchange.respond { () throws(EncodeError) in
+        let throttleTime = shard.charge(bytes, to: context, .consumerByteRate)
+        context.respond { () throws(EncodeError) in
             try ShareFetchResponseRenderer.render(
                 .init(
-                    correlationID: exchange.header.correlationID,
-                    lock: shard.shares.settings(of: member.group).lock, pause: pause),
-                partitions, nodes: leaders.found)
+                    correlationID: context.header.correlationID,
+                    lockTimeout: shard.shares.settings(of: member.group).lockDuration, throttleTime: throttleTime),
+                partitions, nodes: leaders.endpoints)
         }
-        return pause
+        return throttleTime
     }
 }
 
 /// The partitions of a ShareFetch response: those in the request, and those with acquired records or an error.
-private struct ToldPartitions {
-    private var answers: [PartitionKey: ShareAnswer] = [:]
-    private var words: [PartitionKey: ErrorCode] = [:]
+private struct ShareFetchResponsePartitions {
+    private var results: [PartitionKey: SharePartitionResult] = [:]
+    private var acknowledgements: [PartitionKey: ErrorCode] = [:]
     private var order: [PartitionKey] = []
     private var known: Set<PartitionKey> = []
 
@@ -183,38 +183,38 @@ private struct ToldPartitions {
         if known.insert(key).inserted { order.append(key) }
     }
 
-    mutating func note(_ key: PartitionKey, _ answer: ShareAnswer) {
-        answers[key] = answer
-        if answer.error != .none || !answer.acquired.isEmpty { add(key) }
+    mutating func record(_ key: PartitionKey, _ result: SharePartitionResult) {
+        results[key] = result
+        if result.error != .none || !result.acquired.isEmpty { add(key) }
     }
 
-    mutating func note(_ key: PartitionKey, said answer: ShareAnswer) {
-        words[key] = answer.error
-        if answer.currentLeader != nil, answers[key] == nil { answers[key] = answer.leaderOnly }
+    mutating func record(_ key: PartitionKey, acknowledgement result: SharePartitionResult) {
+        acknowledgements[key] = result.error
+        if result.currentLeader != nil, results[key] == nil { results[key] = result.leaderOnly }
     }
 
     /// The partition results, grouped by topic.
     var partitions: [ShareFetchResponseRenderer.Partition] {
-        var place: [TopicID: Int] = [:]
-        for key in order where place[key.topicID] == nil { place[key.topicID] = place.count }
+        var topicOrder: [TopicID: Int] = [:]
+        for key in order where topicOrder[key.topicID] == nil { topicOrder[key.topicID] = topicOrder.count }
         return order.enumerated().sorted {
-            (place[$0.element.topicID] ?? 0, $0.offset) < (
-                place[$1.element.topicID] ?? 0, $1.offset
+            (topicOrder[$0.element.topicID] ?? 0, $0.offset) < (
+                topicOrder[$1.element.topicID] ?? 0, $1.offset
             )
         }.map { _, key in
             .init(
-                key: key, answer: answers[key] ?? ShareAnswer(),
-                acknowledgement: words[key] ?? .none)
+                key: key, result: results[key] ?? SharePartitionResult(),
+                acknowledgement: acknowledgements[key] ?? .none)
         }
     }
 }
 
-extension ShareAnswer {
+extension SharePartitionResult {
     /// A copy with only the current leader. The response reports the error in the acknowledgement error code instead.
-    fileprivate var leaderOnly: ShareAnswer {
-        var answer = ShareAnswer()
-        answer.currentLeader = currentLeader
-        return answer
+    fileprivate var leaderOnly: SharePartitionResult {
+        var result = SharePartitionResult()
+        result.currentLeader = currentLeader
+        return result
     }
 }
 
@@ -226,11 +226,11 @@ extension ShareFetchRequest {
         }
     }
 
-    fileprivate var words: [ShareWords] {
+    fileprivate var acknowledgements: [PartitionAcknowledgements] {
         topics.flatMap { topic in
             topic.partitions.compactMap { partition in
                 guard !partition.acknowledgementBatches.isEmpty else { return nil }
-                return ShareWords(
+                return PartitionAcknowledgements(
                     PartitionKey(TopicID(topic.topicID), partition.partitionIndex),
                     partition.acknowledgementBatches.map {
                         .init(

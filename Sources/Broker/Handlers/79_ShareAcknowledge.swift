@@ -10,74 +10,74 @@ internal import WireMessages
 enum ShareAcknowledgeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ShareAcknowledgeRequest = try scope.request()
-        let (exchange, shard) = (scope.exchange, scope.shard)
-        let member: ShareMember
+        let (context, shard) = (scope.context, scope.shard)
+        let member: ShareSessionKey
         switch shard.shareMember(request.groupID, request.memberID, scope.access) {
         case .success(let found): member = found
-        case .failure(let refusal): return refuse(exchange, refusal.code)
+        case .failure(let rejection): return reject(context, rejection.code)
         }
-        let isLast = request.shareSessionEpoch == ShareSessions.lastEpoch
-        do throws(ShareSessionRefusal) {
-            try shard.node.shareSessions.use { sessions throws(ShareSessionRefusal) in
+        let isLast = request.shareSessionEpoch == ShareSessionCache.lastEpoch
+        do throws(ShareSessionError) {
+            try shard.node.shareSessions.withSessions { sessions throws(ShareSessionError) in
                 guard sessions.has(member) else { throw .unknown }
                 guard !isLast else { return }
                 _ = try sessions.advance(member, request.shareSessionEpoch, wantsRecords: false)
             }
         } catch {
-            return refuse(exchange, error.code)
+            return reject(context, error.code)
         }
-        let words = request.words
-        shard.acknowledge(words, by: member, scope.access) { answers in
-            respond(exchange, shard, member, Array(zip(words.map(\.key), answers)))
+        let acknowledgements = request.acknowledgements
+        shard.acknowledge(acknowledgements, by: member, scope.access) { results in
+            respond(context, shard, member, Array(zip(acknowledgements.map(\.key), results)))
             if isLast { shard.endShareSession(of: member) }
         }
     }
 
-    private static func refuse(_ exchange: Exchange, _ error: ErrorCode) {
+    private static func reject(_ context: RequestContext, _ error: ErrorCode) {
         var response = ShareAcknowledgeResponse()
         response.errorCode = error
-        exchange.respond(response)
+        context.respond(response)
     }
 
     private static func respond(
-        _ exchange: Exchange, _ shard: Shard, _ member: ShareMember,
-        _ answers: [(key: PartitionKey, answer: ShareAnswer)]
+        _ context: RequestContext, _ shard: Shard, _ member: ShareSessionKey,
+        _ results: [(key: PartitionKey, result: SharePartitionResult)]
     ) {
-        var leaders = LeaderEndpoints(image: shard.image, listener: exchange.listener.name)
+        var leaders = LeaderEndpoints(image: shard.image, listener: context.listener.name)
         var response = ShareAcknowledgeResponse()
         response.acquisitionLockTimeoutMs = Int32(
-            clamping: shard.shares.settings(of: member.group).lock.inMilliseconds)
-        response.responses = answers.chunked { $0.key.topicID == $1.key.topicID }.map { topic in
-            var told = ShareAcknowledgeResponse.ShareAcknowledgeTopicResponse()
-            told.topicID = topic.first?.key.topicID.uuid ?? .zero
-            told.partitions = topic.map { key, answer in
-                leaders.note(answer.currentLeader)
+            clamping: shard.shares.settings(of: member.group).lockDuration.inMilliseconds)
+        response.responses = results.chunked { $0.key.topicID == $1.key.topicID }.map { topic in
+            var topicEntry = ShareAcknowledgeResponse.ShareAcknowledgeTopicResponse()
+            topicEntry.topicID = topic.first?.key.topicID.uuid ?? .zero
+            topicEntry.partitions = topic.map { key, result in
+                leaders.add(result.currentLeader)
                 var partition = ShareAcknowledgeResponse.PartitionData()
                 partition.partitionIndex = key.partition
-                partition.errorCode = answer.error
-                partition.currentLeader.leaderID = (answer.currentLeader?.id ?? .none).rawValue
+                partition.errorCode = result.error
+                partition.currentLeader.leaderID = (result.currentLeader?.id ?? .none).rawValue
                 partition.currentLeader.leaderEpoch =
-                    (answer.currentLeader?.epoch ?? .none).rawValue
+                    (result.currentLeader?.epoch ?? .none).rawValue
                 return partition
             }
-            return told
+            return topicEntry
         }
-        response.nodeEndpoints = leaders.found.map {
+        response.nodeEndpoints = leaders.endpoints.map {
             var node = ShareAcknowledgeResponse.NodeEndpoint()
             (node.nodeID, node.host, node.port, node.rack) = (
                 $0.id.rawValue, $0.host, $0.port, $0.rack
             )
             return node
         }
-        exchange.respond(response)
+        context.respond(response)
     }
 }
 
 extension ShareAcknowledgeRequest {
-    fileprivate var words: [ShareWords] {
+    fileprivate var acknowledgements: [PartitionAcknowledgements] {
         topics.flatMap { topic in
             topic.partitions.map { partition in
-                ShareWords(
+                PartitionAcknowledgements(
                     PartitionKey(TopicID(topic.topicID), partition.partitionIndex),
                     partition.acknowledgementBatches.map {
                         .init(

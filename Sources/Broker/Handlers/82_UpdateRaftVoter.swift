@@ -8,11 +8,11 @@ internal import WireMessages
 enum UpdateRaftVoterHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: UpdateRaftVoterRequest = try scope.request()
-        scope.quorum(request.quorumRequest, clusterID: request.clusterID) {
+        scope.handleQuorumRequest(request.quorumRequest, clusterID: request.clusterID) {
             (response, _) -> UpdateRaftVoterResponse? in
-            guard case .change(let answer) = response else { return nil }
-            return UpdateRaftVoterResponse(answer)
-        } refused: {
+            guard case .change(let raftResponse) = response else { return nil }
+            return UpdateRaftVoterResponse(raftResponse)
+        } errorResponse: {
             var response = UpdateRaftVoterResponse()
             response.errorCode = .invalidRequest
             return response

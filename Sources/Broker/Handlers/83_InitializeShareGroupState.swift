@@ -6,18 +6,18 @@ internal import WireMessages
 /// Handles InitializeShareGroupState (v0), which a group coordinator sends when a share group subscribes to new
 /// partitions or its start offsets are altered (KIP-932).
 extension InitializeShareGroupStateRequest: ShareStateRequest {
-    static func ask(
-        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
-        _ ticket: Ticket, _ time: Timestamp
+    static func apply(
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: RequestTicket, _ time: Timestamp
     ) -> [ShareStateEffect] {
-        mind.initialize(
+        stateMachine.initialize(
             key, stateEpoch: part.stateEpoch, startOffset: Offset(part.startOffset), ticket,
             time: time)
     }
 }
 
-extension InitializeShareGroupStateRequest.InitializeStateData: ShareStateTopic {}
-extension InitializeShareGroupStateRequest.PartitionData: ShareStatePart {}
+extension InitializeShareGroupStateRequest.InitializeStateData: ShareStateTopicData {}
+extension InitializeShareGroupStateRequest.PartitionData: ShareStatePartitionData {}
 extension InitializeShareGroupStateResponse: ShareStateResponse {}
-extension InitializeShareGroupStateResponse.InitializeStateResult: ShareStateTopic {}
-extension InitializeShareGroupStateResponse.PartitionResult: ShareStateResult {}
+extension InitializeShareGroupStateResponse.InitializeStateResult: ShareStateTopicData {}
+extension InitializeShareGroupStateResponse.PartitionResult: ShareStatePartitionResult {}

@@ -6,14 +6,14 @@ internal import WireMessages
 /// Handles ReadShareGroupState (v0), with which a partition leader loads the state of a share partition and fences the
 /// previous leader (KIP-932).
 extension ReadShareGroupStateRequest: ShareStateRequest {
-    static func ask(
-        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
-        _ ticket: Ticket, _ time: Timestamp
+    static func apply(
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: RequestTicket, _ time: Timestamp
     ) -> [ShareStateEffect] {
-        mind.read(key, leaderEpoch: LeaderEpoch(part.leaderEpoch), ticket, time: time)
+        stateMachine.read(key, leaderEpoch: LeaderEpoch(part.leaderEpoch), ticket, time: time)
     }
 
-    static func tell(
+    static func copyState(
         _ state: StoredShareState, in result: inout ReadShareGroupStateResponse.PartitionResult
     ) {
         result.stateEpoch = state.stateEpoch
@@ -26,8 +26,8 @@ extension ReadShareGroupStateRequest: ShareStateRequest {
     }
 }
 
-extension ReadShareGroupStateRequest.ReadStateData: ShareStateTopic {}
-extension ReadShareGroupStateRequest.PartitionData: ShareStatePart {}
+extension ReadShareGroupStateRequest.ReadStateData: ShareStateTopicData {}
+extension ReadShareGroupStateRequest.PartitionData: ShareStatePartitionData {}
 extension ReadShareGroupStateResponse: ShareStateResponse {}
-extension ReadShareGroupStateResponse.ReadStateResult: ShareStateTopic {}
-extension ReadShareGroupStateResponse.PartitionResult: ShareStateResult {}
+extension ReadShareGroupStateResponse.ReadStateResult: ShareStateTopicData {}
+extension ReadShareGroupStateResponse.PartitionResult: ShareStatePartitionResult {}

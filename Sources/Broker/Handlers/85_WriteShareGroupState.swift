@@ -8,28 +8,28 @@ internal import WireMessages
 ///
 /// - v1: adds the number of records whose delivery is complete (KIP-1226).
 extension WriteShareGroupStateRequest: ShareStateRequest {
-    static func ask(
-        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
-        _ ticket: Ticket, _ time: Timestamp
+    static func apply(
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: RequestTicket, _ time: Timestamp
     ) -> [ShareStateEffect] {
         let batches = part.stateBatches.compactMap {
-            StoredBatch(
+            PersisterStateBatch(
                 first: Offset($0.firstOffset), last: Offset($0.lastOffset),
                 deliveryState: $0.deliveryState, deliveryCount: $0.deliveryCount)
         }
         guard batches.count == part.stateBatches.count, part.startOffset >= -1 else {
-            return [.reply(ticket, .refused(.invalidRequest))]
+            return [.reply(ticket, .rejected(.invalidRequest))]
         }
         let write = ShareStateWrite(
             stateEpoch: part.stateEpoch, leaderEpoch: LeaderEpoch(part.leaderEpoch),
             startOffset: Offset(part.startOffset),
             deliveryCompleteCount: part.deliveryCompleteCount, batches: batches)
-        return mind.write(key, write, ticket, time: time)
+        return stateMachine.write(key, write, ticket, time: time)
     }
 }
 
-extension WriteShareGroupStateRequest.WriteStateData: ShareStateTopic {}
-extension WriteShareGroupStateRequest.PartitionData: ShareStatePart {}
+extension WriteShareGroupStateRequest.WriteStateData: ShareStateTopicData {}
+extension WriteShareGroupStateRequest.PartitionData: ShareStatePartitionData {}
 extension WriteShareGroupStateResponse: ShareStateResponse {}
-extension WriteShareGroupStateResponse.WriteStateResult: ShareStateTopic {}
-extension WriteShareGroupStateResponse.PartitionResult: ShareStateResult {}
+extension WriteShareGroupStateResponse.WriteStateResult: ShareStateTopicData {}
+extension WriteShareGroupStateResponse.PartitionResult: ShareStatePartitionResult {}

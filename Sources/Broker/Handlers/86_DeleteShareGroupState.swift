@@ -9,16 +9,16 @@ extension DeleteShareGroupStateRequest: ShareStateRequest {
     /// False, because a group's state must be deletable after its topics have been deleted.
     static var needsPartition: Bool { false }
 
-    static func ask(
-        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
-        _ ticket: Ticket, _ time: Timestamp
+    static func apply(
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: RequestTicket, _ time: Timestamp
     ) -> [ShareStateEffect] {
-        mind.delete(key, ticket)
+        stateMachine.delete(key, ticket)
     }
 }
 
-extension DeleteShareGroupStateRequest.DeleteStateData: ShareStateTopic {}
-extension DeleteShareGroupStateRequest.PartitionData: ShareStatePart {}
+extension DeleteShareGroupStateRequest.DeleteStateData: ShareStateTopicData {}
+extension DeleteShareGroupStateRequest.PartitionData: ShareStatePartitionData {}
 extension DeleteShareGroupStateResponse: ShareStateResponse {}
-extension DeleteShareGroupStateResponse.DeleteStateResult: ShareStateTopic {}
-extension DeleteShareGroupStateResponse.PartitionResult: ShareStateResult {}
+extension DeleteShareGroupStateResponse.DeleteStateResult: ShareStateTopicData {}
+extension DeleteShareGroupStateResponse.PartitionResult: ShareStatePartitionResult {}

@@ -8,14 +8,14 @@ internal import WireMessages
 ///
 /// - v1: returns the number of records whose delivery is complete (KIP-1226).
 extension ReadShareGroupStateSummaryRequest: ShareStateRequest {
-    static func ask(
-        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
-        _ ticket: Ticket, _ time: Timestamp
+    static func apply(
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: RequestTicket, _ time: Timestamp
     ) -> [ShareStateEffect] {
-        mind.summarize(key, ticket)
+        stateMachine.summarize(key, ticket)
     }
 
-    static func tell(
+    static func copyState(
         _ state: StoredShareState,
         in result: inout ReadShareGroupStateSummaryResponse.PartitionResult
     ) {
@@ -26,8 +26,8 @@ extension ReadShareGroupStateSummaryRequest: ShareStateRequest {
     }
 }
 
-extension ReadShareGroupStateSummaryRequest.ReadStateSummaryData: ShareStateTopic {}
-extension ReadShareGroupStateSummaryRequest.PartitionData: ShareStatePart {}
+extension ReadShareGroupStateSummaryRequest.ReadStateSummaryData: ShareStateTopicData {}
+extension ReadShareGroupStateSummaryRequest.PartitionData: ShareStatePartitionData {}
 extension ReadShareGroupStateSummaryResponse: ShareStateResponse {}
-extension ReadShareGroupStateSummaryResponse.ReadStateSummaryResult: ShareStateTopic {}
-extension ReadShareGroupStateSummaryResponse.PartitionResult: ShareStateResult {}
+extension ReadShareGroupStateSummaryResponse.ReadStateSummaryResult: ShareStateTopicData {}
+extension ReadShareGroupStateSummaryResponse.PartitionResult: ShareStatePartitionResult {}

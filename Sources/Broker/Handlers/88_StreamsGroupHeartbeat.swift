@@ -13,38 +13,38 @@ internal import WireMessages
 enum StreamsGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupHeartbeatRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         guard scope.shard.servesStreamsGroups else {
-            exchange.respond(response(.error(.unsupportedVersion)))
+            context.respond(response(.error(.unsupportedVersion)))
             return
         }
         if let fault = wire.topology.flatMap(fault) {
-            exchange.respond(response(.error(.streamsInvalidTopology, fault)))
+            context.respond(response(.error(.streamsInvalidTopology, fault)))
             return
         }
-        let request = StreamsHeartbeat(wire, from: GroupClient(of: scope))
+        let request = StreamsHeartbeat(wire, from: GroupClientInfo(of: scope))
         let access = scope.access
-        scope.shard.coordinate(request.groupID) { error in
-            exchange.respond(response(.error(error)))
+        scope.shard.withGroupCoordinator(request.groupID) { error in
+            context.respond(response(.error(error)))
         } _: { coordinator in
-            guard coordinator.mind.settings.streams.isEnabled else {
-                exchange.respond(response(.error(.unsupportedVersion)))
+            guard coordinator.stateMachine.settings.streams.isEnabled else {
+                context.respond(response(.error(.unsupportedVersion)))
                 return
             }
             // Statuses and endpoints name topics of the stored topology, which the request need not contain.
             guard
                 wire.memberEpoch < 0
                     || access.canSee(
-                        topics: Array(coordinator.mind.topics(ofStreams: request.groupID)))
+                        topics: Array(coordinator.stateMachine.topics(ofStreams: request.groupID)))
             else {
-                exchange.respond(response(.error(.topicAuthorizationFailed)))
+                context.respond(response(.error(.topicAuthorizationFailed)))
                 return
             }
             coordinator.handle(request.groupID) { [weak coordinator] reply in
-                let reply = coordinator?.withTopics(reply, of: request.groupID, access) ?? reply
-                exchange.respond(response(reply))
-            } _: { mind, ticket, now, time in
-                mind.heartbeat(request, ticket, now: now, time: time)
+                let reply = coordinator?.creatingMissingTopics(reply, of: request.groupID, access) ?? reply
+                context.respond(response(reply))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.heartbeat(request, ticket, now: now, time: time)
             }
         }
     }
@@ -57,7 +57,7 @@ enum StreamsGroupHeartbeatHandler {
             return "Use of Kafka internal topics \(prohibited.joined(separator: ",")) in a Kafka "
                 + "Streams topology is prohibited."
         }
-        let invalid = names.filter { TopicName.fault(in: $0) != nil }
+        let invalid = names.filter { TopicNameValidator.validationError(in: $0) != nil }
         return invalid.isEmpty
             ? nil : "Topic names \(invalid.joined(separator: ",")) are not valid topic names."
     }
@@ -65,20 +65,20 @@ enum StreamsGroupHeartbeatHandler {
     private static func response(_ reply: GroupReply) -> StreamsGroupHeartbeatResponse {
         var response = StreamsGroupHeartbeatResponse()
         switch reply {
-        case .streams(let told):
-            response.memberID = told.memberID
-            response.memberEpoch = told.epoch
-            response.heartbeatIntervalMs = Int32(clamping: told.interval.inMilliseconds)
-            response.acceptableRecoveryLagLegacy = Int32(clamping: told.acceptableLag)
-            response.taskOffsetIntervalMs = Int32(clamping: told.offsetInterval.inMilliseconds)
-            response.status = told.statuses.map {
+        case .streams(let result):
+            response.memberID = result.memberID
+            response.memberEpoch = result.epoch
+            response.heartbeatIntervalMs = Int32(clamping: result.interval.inMilliseconds)
+            response.acceptableRecoveryLagLegacy = Int32(clamping: result.acceptableLag)
+            response.taskOffsetIntervalMs = Int32(clamping: result.offsetInterval.inMilliseconds)
+            response.status = result.statuses.map {
                 .init(statusCode: $0.kind.rawValue, statusDetail: $0.detail)
             }
-            response.activeTasks = told.tasks.map { .init($0.active) }
-            response.standbyTasks = told.tasks.map { .init($0.standby) }
-            response.warmupTasks = told.tasks.map { .init($0.warmup) }
-            response.endpointInformationEpoch = told.endpointEpoch
-            response.partitionsByUserEndpoint = told.endpoints?.map { .init($0) }
+            response.activeTasks = result.tasks.map { .init($0.active) }
+            response.standbyTasks = result.tasks.map { .init($0.standby) }
+            response.warmupTasks = result.tasks.map { .init($0.warmup) }
+            response.endpointInformationEpoch = result.endpointEpoch
+            response.partitionsByUserEndpoint = result.endpoints?.map { .init($0) }
         case .error(let error, let message):
             response.errorCode = error
             response.errorMessage = message

@@ -11,40 +11,40 @@ enum StreamsGroupDescribeHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupDescribeRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let groups = scope.limitingRepeats(wire.groupIDs)
-        let finish = { (shown: [Group]) in
+        let finish = { (described: [Group]) in
             var response = StreamsGroupDescribeResponse()
-            response.groups = shown
-            exchange.respond(response)
+            response.groups = described
+            context.respond(response)
         }
         guard scope.shard.servesStreamsGroups else {
             finish(groups.map { Group(errorCode: .unsupportedVersion, groupID: $0) })
             return
         }
-        let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
+        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let access = scope.access
-        GroupQuery<Group>.run(on: scope.shard, groups) { index, error in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard, groups) { index, error in
             Group(errorCode: error, groupID: groups[index])
-        } ask: { coordinator, index, reply in
+        } query: { coordinator, index, reply in
             let group = groups[index]
             coordinator.whenCommitted(group) { error in
-                var shown = Group(errorCode: error, groupID: group)
+                var described = Group(errorCode: error, groupID: group)
                 if error == .none {
-                    shown.show(coordinator.mind.describeStreams(group))
-                    guard access.canSee(topics: shown.topicNames) else {
+                    described.populate(coordinator.stateMachine.describeStreams(group))
+                    guard access.canSee(topics: described.topicNames) else {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: Access.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
                     }
                     if wire.includeAuthorizedOperations {
-                        shown.authorizedOperations = access.operations(onGroup: group)
+                        described.authorizedOperations = access.operations(onGroup: group)
                     }
-                    shown.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.mind.history(of: group), isAsked: wantsHistory)
+                    described.unknownTaggedFields = GroupHistory.fields(
+                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
                 }
-                reply(shown)
+                reply(described)
             }
         } finish: {
             finish($0)
@@ -61,7 +61,7 @@ extension StreamsGroupDescribeResponse.DescribedGroup {
         }
     }
 
-    fileprivate mutating func show(_ found: StreamsDescription?) {
+    fileprivate mutating func populate(_ found: DescribedStreamsGroup?) {
         guard let found else {
             errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound
             errorMessage = "Group \(groupID) is not a streams group."
@@ -76,7 +76,7 @@ extension StreamsGroupDescribeResponse.DescribedGroup {
 }
 
 extension StreamsGroupDescribeResponse.Member {
-    fileprivate init(_ member: StreamsDescription.Member) {
+    fileprivate init(_ member: DescribedStreamsGroup.Member) {
         self.init()
         memberID = member.id
         memberEpoch = member.epoch
@@ -95,12 +95,12 @@ extension StreamsGroupDescribeResponse.Member {
 
 extension StreamsGroupDescribeResponse.Assignment {
     fileprivate init(_ tasks: StreamsTasks) {
-        func shown(_ tasks: Set<TaskID>) -> [StreamsGroupDescribeResponse.TaskIds] {
-            tasks.inOrder.map { .init(subtopologyID: $0.subtopology, partitions: $0.partitions) }
+        func taskIDs(_ tasks: Set<TaskID>) -> [StreamsGroupDescribeResponse.TaskIds] {
+            tasks.sortedBySubtopology.map { .init(subtopologyID: $0.subtopology, partitions: $0.partitions) }
         }
         self.init(
-            activeTasks: shown(tasks.active), standbyTasks: shown(tasks.standby),
-            warmupTasks: shown(tasks.warmup))
+            activeTasks: taskIDs(tasks.active), standbyTasks: taskIDs(tasks.standby),
+            warmupTasks: taskIDs(tasks.warmup))
     }
 }
 

@@ -8,25 +8,25 @@ internal import WireMessages
 enum AlterShareGroupOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: AlterShareGroupOffsetsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let image = scope.shard.image
         guard scope.shard.servesShareGroups else {
-            exchange.respond(response(.error(.unsupportedVersion), wire, image))
+            context.respond(response(.error(.unsupportedVersion), wire, image))
             return
         }
         let offsets = wire.topics.flatMap { topic in
             topic.partitions.map {
-                ShareOffset(
+                ShareStartOffset(
                     TopicPartition(topic.topicName, $0.partitionIndex), Offset($0.startOffset))
             }
         }
-        scope.shard.coordinate(wire.groupID) { error in
-            exchange.respond(response(.error(error), wire, image))
+        scope.shard.withGroupCoordinator(wire.groupID) { error in
+            context.respond(response(.error(error), wire, image))
         } _: { coordinator in
             coordinator.handle(wire.groupID) { reply in
-                exchange.respond(response(reply, wire, image))
-            } _: { mind, ticket, now, time in
-                mind.alter(wire.groupID, to: offsets, ticket, now: now, time: time)
+                context.respond(response(reply, wire, image))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.alter(wire.groupID, to: offsets, ticket, now: now, time: time)
             }
         }
     }
@@ -34,21 +34,21 @@ enum AlterShareGroupOffsetsHandler {
     private static func response(
         _ reply: GroupReply, _ wire: AlterShareGroupOffsetsRequest, _ image: MetadataImage
     ) -> AlterShareGroupOffsetsResponse {
-        let codes = OffsetCodes(reply)
+        let codes = OffsetErrorCodes(reply)
         var response = AlterShareGroupOffsetsResponse()
-        response.errorCode = codes.all
+        response.errorCode = codes.topLevel
         response.errorMessage = codes.message
-        guard codes.all == .none else { return response }
+        guard codes.topLevel == .none else { return response }
         var index = 0
         response.responses = wire.topics.map { topic in
-            var shown = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic()
-            shown.topicName = topic.topicName
-            shown.topicID = (image.topicID(named: topic.topicName) ?? .zero).uuid
-            shown.partitions = topic.partitions.map { partition in
+            var entry = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic()
+            entry.topicName = topic.topicName
+            entry.topicID = (image.topicID(named: topic.topicName) ?? .zero).uuid
+            entry.partitions = topic.partitions.map { partition in
                 defer { index += 1 }
                 return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
             }
-            return shown
+            return entry
         }
         return response
     }

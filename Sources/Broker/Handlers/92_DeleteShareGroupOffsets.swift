@@ -9,19 +9,19 @@ internal import WireMessages
 enum DeleteShareGroupOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DeleteShareGroupOffsetsRequest = try scope.request()
-        let exchange = scope.exchange
+        let context = scope.context
         let image = scope.shard.image
         guard scope.shard.servesShareGroups else {
-            exchange.respond(response(.error(.unsupportedVersion), wire, image))
+            context.respond(response(.error(.unsupportedVersion), wire, image))
             return
         }
-        scope.shard.coordinate(wire.groupID) { error in
-            exchange.respond(response(.error(error), wire, image))
+        scope.shard.withGroupCoordinator(wire.groupID) { error in
+            context.respond(response(.error(error), wire, image))
         } _: { coordinator in
             coordinator.handle(wire.groupID) { reply in
-                exchange.respond(response(reply, wire, image))
-            } _: { mind, ticket, now, time in
-                mind.deleteOffsets(
+                context.respond(response(reply, wire, image))
+            } _: { stateMachine, ticket, now, time in
+                stateMachine.deleteOffsets(
                     ofShare: wire.groupID, wire.topics.map(\.topicName), ticket, now: now,
                     time: time)
             }
@@ -31,17 +31,17 @@ enum DeleteShareGroupOffsetsHandler {
     private static func response(
         _ reply: GroupReply, _ wire: DeleteShareGroupOffsetsRequest, _ image: MetadataImage
     ) -> DeleteShareGroupOffsetsResponse {
-        let codes = OffsetCodes(reply)
+        let codes = OffsetErrorCodes(reply)
         var response = DeleteShareGroupOffsetsResponse()
-        response.errorCode = codes.all
+        response.errorCode = codes.topLevel
         response.errorMessage = codes.message
-        guard codes.all == .none else { return response }
+        guard codes.topLevel == .none else { return response }
         response.responses = wire.topics.enumerated().map { index, topic in
             let id = image.topicID(named: topic.topicName)
-            let isUnread = id != nil && codes[index] == .unknownTopicOrPartition
+            let hasNoOffsets = id != nil && codes[index] == .unknownTopicOrPartition
             return .init(
                 topicName: topic.topicName, topicID: (id ?? .zero).uuid, errorCode: codes[index],
-                errorMessage: isUnread ? "There is no offset information to delete." : nil)
+                errorMessage: hasNoOffsets ? "There is no offset information to delete." : nil)
         }
         return response
     }

@@ -17,8 +17,8 @@ enum ControllerAPIs {
                 let request: BrokerHeartbeatRequest = try scope.request()
                 // Remember the broker, because the loss of its heartbeat connection is the earliest sign that it has
                 // failed.
-                scope.connection?.heartbeatOf = BrokerID(request.brokerID)
-                scope.decide(request, BrokerHeartbeatHandler.handle)
+                scope.connection?.heartbeatSender = BrokerID(request.brokerID)
+                scope.runOnController(request, BrokerHeartbeatHandler.handle)
             },
             entry(.allocateProducerIds, 0...0, AllocateProducerIdsHandler.handle),
             entry(.controllerRegistration, 0...0, ControllerRegistrationHandler.handle),
@@ -33,7 +33,7 @@ enum ControllerAPIs {
         admin(.electLeaders, 0...2, ElectLeadersHandler.handle),
         admin(
             .incrementalAlterConfigs, 0...1, IncrementalAlterConfigsHandler.handle,
-            byItself: LoggerLevels.altered, forward: CertificateChanges.forward),
+            localResponse: LoggerLevels.alter, forward: TLSConfigChangeValidator.forward),
         admin(.alterPartitionReassignments, 0...1, AlterPartitionReassignmentsHandler.handle),
         admin(.listPartitionReassignments, 0...0, ListPartitionReassignmentsHandler.handle),
         admin(.createAcls, 1...3, CreateAclsHandler.handle),
@@ -42,13 +42,13 @@ enum ControllerAPIs {
         admin(.alterUserScramCredentials, 0...0, AlterUserScramCredentialsHandler.handle),
         admin(
             .createDelegationToken, 1...3, by: CreateDelegationTokenHandler.handler,
-            byItself: CreateDelegationTokenHandler.refusal),
+            localResponse: CreateDelegationTokenHandler.validate),
         admin(
             .renewDelegationToken, 1...2, by: RenewDelegationTokenHandler.handler,
-            byItself: RenewDelegationTokenHandler.refusal),
+            localResponse: RenewDelegationTokenHandler.errorResponse),
         admin(
             .expireDelegationToken, 1...2, by: ExpireDelegationTokenHandler.handler,
-            byItself: ExpireDelegationTokenHandler.refusal),
+            localResponse: ExpireDelegationTokenHandler.errorResponse),
         admin(.updateFeatures, 0...2, UpdateFeaturesHandler.handle),
         admin(.unregisterBroker, 0...0, UnregisterBrokerHandler.handle),
     ]
@@ -63,39 +63,39 @@ enum ControllerAPIs {
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>
     ) -> APIEntry {
         APIEntry(key, versions, on: [.controller]) { (scope) throws(DecodeError) in
-            scope.decide(try scope.request(Request.self), handler)
+            scope.runOnController(try scope.request(Request.self), handler)
         }
     }
 
-    /// Returns the entry for an admin API, which brokers forward. If `byItself` returns a response, the node sends that
+    /// Returns the entry for an admin API, which brokers forward. If `localResponse` returns a response, the node sends that
     /// response without involving the controller.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>,
-        byItself: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
+        localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
         },
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {
-        admin(key, versions, by: { _ in handler }, byItself: byItself, forward: forward)
+        admin(key, versions, by: { _ in handler }, localResponse: localResponse, forward: forward)
     }
 
     /// Returns the entry for an admin API whose handler needs the request scope, for example for the principal.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>,
         by handler: @escaping @Sendable (RequestScope) -> Handler<Request>,
-        byItself: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
+        localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
         },
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {
         APIEntry(key, versions, on: [.broker, .controller]) { (scope) throws(DecodeError) in
             // The broker also decodes the request, so that it never forwards a malformed one.
             let request = try scope.request(Request.self)
-            if let response = byItself(request, scope) {
-                scope.exchange.respond(response)
+            if let response = localResponse(request, scope) {
+                scope.context.respond(response)
                 return
             }
-            switch scope.exchange.listener.kind {
+            switch scope.context.listener.kind {
             case .broker: forward(request, scope)
-            case .controller: scope.decide(request, handler(scope))
+            case .controller: scope.runOnController(request, handler(scope))
             }
         }
     }
@@ -103,19 +103,19 @@ enum ControllerAPIs {
 
 extension RequestScope {
     /// Runs a controller's handler on the metadata loop.
-    func decide<Request: RequestMessage>(
+    func runOnController<Request: RequestMessage>(
         _ request: Request, _ handler: @escaping ControllerAPIs.Handler<Request>
     ) {
-        let exchange = exchange
+        let context = context
         withController { controller in
             let run = {
-                guard controller.isActive || !exchange.isForwarded else {
-                    exchange.redirect()
+                guard controller.isActive || !context.isForwarded else {
+                    context.redirect()
                     return
                 }
-                handler(request, exchange.version, controller) { exchange.respond($0) }
+                handler(request, context.version, controller) { context.respond($0) }
             }
-            let isAdmin = Request.apiKey.facts?.isForwarded == true
+            let isAdmin = Request.apiKey.descriptor?.isForwarded == true
             if isAdmin { controller.turns.runInOrder(run) } else { run() }
         }
     }
@@ -124,24 +124,24 @@ extension RequestScope {
     func respondFromImage<Response: ResponseMessage>(
         _ response: @escaping @Sendable (MetadataImage) -> Response
     ) {
-        let exchange = exchange
-        switch exchange.listener.kind {
-        case .broker: exchange.respond(response(shard.image))
-        case .controller: withController { exchange.respond(response($0.image)) }
+        let context = context
+        switch context.listener.kind {
+        case .broker: context.respond(response(shard.image))
+        case .controller: withController { context.respond(response($0.image)) }
         }
     }
 
     /// Runs `body` with this node's controller on the metadata loop. Closes the connection if the node has no
     /// controller.
     func withController(_ body: @escaping @Sendable (ControllerDriver) -> Void) {
-        let exchange = exchange
-        guard let cluster = shard.cluster else {
-            exchange.closeConnection()
+        let context = context
+        guard let cluster = shard.controlPlane else {
+            context.closeConnection()
             return
         }
-        cluster.run { link in
-            guard let controller = link.controller else {
-                exchange.closeConnection()
+        cluster.run { controlPlane in
+            guard let controller = controlPlane.controller else {
+                context.closeConnection()
                 return
             }
             body(controller)

@@ -7,21 +7,21 @@ extension GroupHistory {
     /// Encodes a group's recent rebalances as a tagged field. Returns no fields unless the client requested the
     /// history.
     static func fields(
-        _ rebalances: [Groups.Rebalance], isAsked: Bool
+        _ rebalances: [Groups.RebalanceSummary], isRequested: Bool
     ) -> [RawTaggedField] {
-        guard isAsked else { return [] }
+        guard isRequested else { return [] }
         var history = GroupHistory()
         history.rebalances = rebalances.map { done in
-            var shown = GroupHistory.Rebalance()
-            shown.cause = done.cause.text
-            shown.memberID = done.member
-            shown.beganMs = done.began.rawValue
-            shown.tookMs = done.took.inMilliseconds
-            shown.waitedForMemberID = done.waitedFor
-            shown.hasTimedOut = done.hasTimedOut
-            shown.generation = done.generation
-            shown.members = Int32(clamping: done.members)
-            return shown
+            var entry = GroupHistory.Rebalance()
+            entry.cause = done.cause.text
+            entry.memberID = done.member
+            entry.beganMs = done.startTime.rawValue
+            entry.tookMs = done.duration.inMilliseconds
+            entry.waitedForMemberID = done.waitedFor
+            entry.hasTimedOut = done.hasTimedOut
+            entry.generation = done.generation
+            entry.members = Int32(clamping: done.members)
+            return entry
         }
         do throws(EncodeError) {
             return [try history.field()]

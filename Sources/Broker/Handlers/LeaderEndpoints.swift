@@ -3,7 +3,7 @@ internal import Model
 
 /// A collector for the endpoints of the leaders in a response. They save the client a Metadata request (KIP-951).
 struct LeaderEndpoints {
-    struct Found {
+    struct LeaderEndpoint {
         let id: BrokerID
         let host: String
         let port: Int32
@@ -12,20 +12,20 @@ struct LeaderEndpoints {
 
     private let image: MetadataImage
     private let listener: String
-    private(set) var found: [Found] = []
+    private(set) var endpoints: [LeaderEndpoint] = []
 
     init(image: MetadataImage, listener: String) {
         self.image = image
         self.listener = listener
     }
 
-    mutating func note(_ leader: FetchAnswer.Leader?) {
-        guard let id = leader?.id, id != .none, !found.contains(where: { $0.id == id }) else {
+    mutating func add(_ leader: FetchPartitionResult.Leader?) {
+        guard let id = leader?.id, id != .none, !endpoints.contains(where: { $0.id == id }) else {
             return
         }
         guard let endpoint = image.endpoint(of: id, on: listener) else { return }
-        found.append(
-            Found(
+        endpoints.append(
+            LeaderEndpoint(
                 id: id, host: endpoint.host, port: Int32(endpoint.port),
                 rack: image.broker(id)?.rack))
     }

@@ -10,7 +10,7 @@ enum LoggerLevels {
     /// The config source DYNAMIC_BROKER_LOGGER_CONFIG, which is reported for every level.
     private static let source: Int8 = 6
 
-    static func described(_ logging: Logging) -> [DescribeConfigsResponse
+    static func describe(_ logging: Logging) -> [DescribeConfigsResponse
         .DescribeConfigsResourceResult]
     {
         logging.levels.map { logger in
@@ -23,20 +23,20 @@ enum LoggerLevels {
     }
 
     /// Applies the log level changes in `request` and returns the response. Returns nil if it has no logger resources.
-    static func altered(
+    static func alter(
         _ request: IncrementalAlterConfigsRequest, _ scope: RequestScope
     ) -> IncrementalAlterConfigsResponse? {
         guard request.resources.contains(where: { $0.resourceType == resourceType }) else {
             return nil
         }
-        let mayAlter = scope.access?.may(.alterConfigs) ?? true
+        let mayAlter = scope.access?.authorize(.alterConfigs) ?? true
         var response = IncrementalAlterConfigsResponse()
         response.responses = request.resources.map { resource in
             var result = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
             result.resourceType = resource.resourceType
             result.resourceName = resource.resourceName
             result.errorMessage = nil
-            do throws(Refusal) {
+            do throws(LevelChangeError) {
                 let levels = try levels(resource, scope.shard.node, mayAlter: mayAlter)
                 if !request.validateOnly {
                     for (name, level) in levels { scope.shard.node.logging.setLevel(name, level) }
@@ -50,7 +50,7 @@ enum LoggerLevels {
         return response
     }
 
-    private struct Refusal: Error {
+    private struct LevelChangeError: Error {
         let code: ErrorCode
         let reason: String
     }
@@ -59,18 +59,18 @@ enum LoggerLevels {
     private static func levels(
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ node: Node,
         mayAlter: Bool
-    ) throws(Refusal) -> [(name: String, level: LogLevel?)] {
+    ) throws(LevelChangeError) -> [(name: String, level: LogLevel?)] {
         let id = Identifier(node: node.configuration.nodeID)
         guard resource.resourceType == resourceType else {
-            throw Refusal(
+            throw LevelChangeError(
                 code: .invalidRequest,
                 reason: "A request that changes log levels cannot change other resources.")
         }
         guard mayAlter else {
-            throw Refusal(code: .clusterAuthorizationFailed, reason: "Authorization failed.")
+            throw LevelChangeError(code: .clusterAuthorizationFailed, reason: "Authorization failed.")
         }
         guard resource.resourceName == id else {
-            throw Refusal(
+            throw LevelChangeError(
                 code: .invalidRequest,
                 reason: "Node \(id) cannot change the loggers of node \(resource.resourceName). "
                     + "Send the request to that node.")
@@ -79,13 +79,13 @@ enum LoggerLevels {
         var levels: [(name: String, level: LogLevel?)] = []
         for config in resource.configs {
             guard known.contains(config.name) else {
-                throw Refusal(code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
+                throw LevelChangeError(code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
             }
             switch config.configOperation {
             case 0:
                 guard let level = LogLevel(name: config.value ?? "") else {
                     let all = LogLevel.allCases.map(\.name).joined(separator: ", ")
-                    throw Refusal(
+                    throw LevelChangeError(
                         code: .invalidConfig,
                         reason:
                             "Cannot set the log level of \(config.name) to \(config.value ?? "null"). "
@@ -95,7 +95,7 @@ enum LoggerLevels {
             case 1:
                 levels.append((config.name, nil))
             default:
-                throw Refusal(
+                throw LevelChangeError(
                     code: .invalidRequest,
                     reason: "Log levels support only the SET and DELETE operations.")
             }

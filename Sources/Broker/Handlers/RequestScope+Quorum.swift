@@ -10,22 +10,22 @@ extension RequestScope {
     /// - Parameters:
     ///   - request: The Raft request, or nil if the message does not address the metadata partition.
     ///   - translate: Converts the Raft response to a message. Returning nil, for a mismatched response type, traps.
-    ///   - refused: Builds the response to send if `request` is nil.
-    func quorum<Response: ResponseMessage>(
+    ///   - errorResponse: Builds the response to send if `request` is nil.
+    func handleQuorumRequest<Response: ResponseMessage>(
         _ request: Raft.Request?, clusterID: String?,
         translate: @escaping @Sendable (Raft.Response, SharedBytes) -> Response?,
-        refused: () -> Response
+        errorResponse: () -> Response
     ) {
-        let exchange = exchange
+        let context = context
         guard let request else {
-            exchange.respond(refused())
+            context.respond(errorResponse())
             return
         }
-        ask(request, clusterID: clusterID) { response, bytes in
+        submitToRaft(request, clusterID: clusterID) { response, bytes in
             guard let message = translate(response, bytes) else {
                 preconditionFailure("The Raft response type does not match the request.")
             }
-            exchange.respond(message)
+            context.respond(message)
         }
     }
 
@@ -33,37 +33,37 @@ extension RequestScope {
     /// returns NOT_LEADER_OR_FOLLOWER, or NOT_CONTROLLER on the Envelope if the request was forwarded.
     func changeVoters<Response: ResponseMessage>(
         _ request: Raft.Request, clusterID: String?,
-        translate: @escaping @Sendable (Raft.Response.ChangeResponse) -> Response
+        translate: @escaping @Sendable (Raft.Response.VoterChangeResponse) -> Response
     ) {
-        let exchange = exchange
-        guard exchange.listener.kind == .controller else { return forward() }
-        ask(request, clusterID: clusterID) { response, _ in
-            guard case .change(let answer) = response else {
+        let context = context
+        guard context.listener.kind == .controller else { return forward() }
+        submitToRaft(request, clusterID: clusterID) { response, _ in
+            guard case .change(let change) = response else {
                 preconditionFailure("The Raft response type does not match the request.")
             }
-            if answer.error == .notLeaderOrFollower, exchange.isForwarded {
-                exchange.redirect()
+            if change.error == .notLeaderOrFollower, context.isForwarded {
+                context.redirect()
             } else {
-                exchange.respond(translate(answer))
+                context.respond(translate(change))
             }
         }
     }
 
-    private func ask(
+    private func submitToRaft(
         _ request: Raft.Request, clusterID: String?,
-        _ answer: @escaping @Sendable (Raft.Response, SharedBytes) -> Void
+        _ completion: @escaping @Sendable (Raft.Response, SharedBytes) -> Void
     ) {
-        let exchange = exchange
-        guard let cluster = shard.cluster else {
-            exchange.closeConnection()
+        let context = context
+        guard let cluster = shard.controlPlane else {
+            context.closeConnection()
             return
         }
-        cluster.run { link in
-            guard !link.quorum.isOverloaded else {
-                exchange.closeConnection()
+        cluster.run { controlPlane in
+            guard !controlPlane.quorum.isOverloaded else {
+                context.closeConnection()
                 return
             }
-            link.quorum.received(request, clusterID: clusterID, answer: answer)
+            controlPlane.quorum.received(request, clusterID: clusterID, respond: completion)
         }
     }
 }

@@ -16,13 +16,13 @@ extension ExpireDelegationTokenResponse: TokenExpiryResponse {}
 extension TokenExpiryResponse {
     init(_ outcome: Result<Timestamp, ControllerError>) {
         self.init()
-        errorCode = outcome.refusal?.code ?? .none
+        errorCode = outcome.rejection?.code ?? .none
         expiryTimestampMs = (outcome.value ?? .none).rawValue
     }
 
     /// Returns an error response if the client may not use the delegation token APIs, and nil otherwise.
-    static func refusal(of exchange: Exchange) -> Self? {
-        exchange.mayHandleTokens
+    static func errorResponse(of context: RequestContext) -> Self? {
+        context.mayHandleTokens
             ? nil : Self(.failure(ControllerError(.delegationTokenRequestNotAllowed)))
     }
 }

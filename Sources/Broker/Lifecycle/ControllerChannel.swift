@@ -14,20 +14,20 @@ final class ControllerChannel {
     /// Requests that may wait for a controller to be known.
     static let waitingMax = 1_000
 
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let transport: any Transport
     private let security: PeerSecurity
     private let clientID: Identifier
     /// The last known active controller, or nil while the quorum has no leader.
     private(set) var controller: (id: BrokerID, endpoint: Endpoint)?
     private var connection: PeerConnection?
-    private var waiting: [Waiting] = []
+    private var waiting: [QueuedRequest] = []
     /// Called when the connection to the controller broke.
     var disconnected: ((CloseReason) -> Void)?
     /// Called with the controller's supported API versions after version negotiation.
-    var negotiated: ((PeerVersions) -> Void)?
+    var negotiated: ((PeerAPIVersions) -> Void)?
 
-    private struct Waiting {
+    private struct QueuedRequest {
         let timer: TimerID
         let id: UInt64
         let start: () -> Void
@@ -36,7 +36,7 @@ final class ControllerChannel {
     private var nextID: UInt64 = 0
 
     init(
-        clientID: Identifier, loop: any Loop, transport: any Transport, security: PeerSecurity
+        clientID: Identifier, loop: any EventLoop, transport: any Transport, security: PeerSecurity
     ) {
         self.security = security
         self.clientID = clientID
@@ -59,7 +59,7 @@ final class ControllerChannel {
         let ready = waiting
         waiting = []
         for request in ready {
-            loop.disarm(request.timer)
+            loop.cancelTimer(request.timer)
             request.start()
         }
     }
@@ -67,14 +67,14 @@ final class ControllerChannel {
     /// Sends `request` to the active controller, in the newest of `versions` that it offers; `completion` runs
     /// once, on this loop.
     ///
-    /// - Parameter patience: How long the request waits for a controller to become known. Defaults to `timeout`.
+    /// - Parameter discoveryTimeout: How long the request waits for a controller to become known. Defaults to `timeout`.
     func send<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16>, timeout: Duration,
-        patience: Duration? = nil,
+        discoveryTimeout: Duration? = nil,
         completion: @escaping (Result<Request.Response, PeerError>) -> Void
     ) {
-        guard let connection = current() else {
-            wait(patience ?? timeout) { [weak self] in
+        guard let connection = currentConnection() else {
+            wait(discoveryTimeout ?? timeout) { [weak self] in
                 self?.send(request, versions: versions, timeout: timeout, completion: completion)
             } fail: {
                 completion(.failure(.timedOut))
@@ -93,8 +93,8 @@ final class ControllerChannel {
         }
         let id = nextID
         nextID += 1
-        let timer = loop.arm(at: loop.now + timeout) { [weak self] in self?.expired(id) }
-        waiting.append(Waiting(timer: timer, id: id, start: start, fail: fail))
+        let timer = loop.scheduleTimer(at: loop.now + timeout) { [weak self] in self?.expired(id) }
+        waiting.append(QueuedRequest(timer: timer, id: id, start: start, fail: fail))
     }
 
     private func expired(_ id: UInt64) {
@@ -102,16 +102,16 @@ final class ControllerChannel {
         waiting.remove(at: position).fail()
     }
 
-    private func current() -> PeerConnection? {
+    private func currentConnection() -> PeerConnection? {
         if let connection { return connection }
         guard let controller else { return nil }
-        let made = PeerConnection(
+        let newConnection = PeerConnection(
             host: controller.endpoint.host, port: controller.endpoint.port, clientID: clientID,
             loop: loop, transport: transport, security: security.expecting(controller.id))
-        made.disconnected = { [weak self] reason in self?.disconnected?(reason) }
-        made.negotiated = { [weak self] versions in self?.negotiated?(versions) }
-        connection = made
-        return made
+        newConnection.disconnected = { [weak self] reason in self?.disconnected?(reason) }
+        newConnection.negotiated = { [weak self] versions in self?.negotiated?(versions) }
+        connection = newConnection
+        return newConnection
     }
 
     func close() {
@@ -119,7 +119,7 @@ final class ControllerChannel {
         let left = waiting
         waiting = []
         for request in left {
-            loop.disarm(request.timer)
+            loop.cancelTimer(request.timer)
             request.fail()
         }
     }

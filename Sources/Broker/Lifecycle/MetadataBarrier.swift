@@ -19,7 +19,7 @@ final class MetadataBarrier {
         let body: () -> Void
     }
 
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let logEndOffset: () -> Offset
     private let appliedOffset: () -> Offset
     private var waiters: [Waiter] = []
@@ -28,7 +28,7 @@ final class MetadataBarrier {
     ///   - logEndOffset: The end of the local metadata log, including uncommitted records.
     ///   - appliedOffset: The last offset that all shards have applied.
     init(
-        loop: any Loop, logEndOffset: @escaping () -> Offset, appliedOffset: @escaping () -> Offset
+        loop: any EventLoop, logEndOffset: @escaping () -> Offset, appliedOffset: @escaping () -> Offset
     ) {
         self.loop = loop
         self.logEndOffset = logEndOffset
@@ -41,7 +41,7 @@ final class MetadataBarrier {
         guard appliedOffset() < last, waiters.count < Self.waitersMax else { return body() }
         let deadline = loop.now + Self.timeout
         waiters.append(Waiter(offset: last, deadline: deadline, body: body))
-        loop.arm(at: deadline) { [weak self] in self?.release() }
+        loop.scheduleTimer(at: deadline) { [weak self] in self?.release() }
     }
 
     /// Runs the waiters whose records are applied or whose deadline has passed, in order of arrival.

@@ -13,18 +13,18 @@ internal import Telemetry
 /// The lowest acknowledged offset is the broker's applied offset, which heartbeats report.
 final class MetadataPublisher {
     private let node: Node
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let shards: [LoopBound<Shard>]
     /// The shard of the controller listeners, which owns no partitions.
     var listenerShard: LoopBound<Shard>?
-    private var replay = MetadataReplay()
+    private var replay = MetadataBatchLoader()
     /// The last replayed offset, including the records of an open metadata transaction.
     private(set) var replayedOffset = Offset.none
     private var applied: [Offset]
     private var isArmed = false
     /// The condition for publishing the first image to the shards.
-    private var gate: Gate
-    private enum Gate {
+    private var publishingState: PublishingState
+    private enum PublishingState {
         /// The broker is not registered yet.
         case closed
         /// Publishing starts when replay reaches this offset, which is the broker's registration record.
@@ -32,7 +32,7 @@ final class MetadataPublisher {
         case open
     }
     /// Called when `appliedOffset` advances.
-    var appliedMore: (() -> Void)?
+    var appliedOffsetAdvanced: (() -> Void)?
     private let lastOffset: Gauge
     private let lastTimestamp: Gauge
     private let failures: Counter
@@ -42,21 +42,21 @@ final class MetadataPublisher {
         self.shards = shards
         loop = node.world.metadataLoop
         applied = Array(repeating: .none, count: shards.count)
-        gate = node.configuration.isBroker ? .closed : .open
-        lastOffset = node.metrics.gauge(Catalogue.brokerMetadataOffset)
-        lastTimestamp = node.metrics.gauge(Catalogue.brokerMetadataTimestamp)
-        failures = node.metrics.counter(Catalogue.metadataApplyErrors)
+        publishingState = node.configuration.isBroker ? .closed : .open
+        lastOffset = node.metrics.gauge(MetricCatalog.brokerMetadataOffset)
+        lastTimestamp = node.metrics.gauge(MetricCatalog.brokerMetadataTimestamp)
+        failures = node.metrics.counter(MetricCatalog.metadataApplyErrors)
     }
 
     /// True if replayed ACL changes have not been published to the shards yet.
-    private var hasNewAccess = true
+    private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
     /// The log end offset at startup. Until replay reaches it, the shards' credentials are newer than the replayed
     /// ones.
     var storedEnd = Offset.zero
     /// True once the quorum has delivered committed records. The state on disk alone may lack recent ACLs.
-    private var isOfThePresent = false
+    private var hasReceivedCommits = false
 
     /// The newest image, which the shards may not have applied yet.
     var image: MetadataImage { replay.published }
@@ -69,12 +69,12 @@ final class MetadataPublisher {
 
     /// Replays committed records that end at `position`.
     func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
-        isOfThePresent = true
-        replayed(records, endingAt: position)
+        hasReceivedCommits = true
+        replayRecords(records, endingAt: position)
     }
 
-    private func replayed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
-        do throws(ReplayError) {
+    private func replayRecords(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        do throws(MetadataReplayError) {
             try replay.replay(records, endingAt: position)
         } catch {
             // Crash, because this node's state would otherwise diverge from the controllers' state.
@@ -85,16 +85,16 @@ final class MetadataPublisher {
             preconditionFailure("metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         replayedOffset = position.lastOffset
-        hasNewAccess = hasNewAccess || records.contains(where: \.changesAccess)
+        hasACLChanges = hasACLChanges || records.contains(where: \.changesAcls)
         for record in records where record.changesCredentials {
             hasNewCredentials = true
-            tell(record)
+            logCredentialChange(record)
         }
         arm()
     }
 
     /// Logs a new SCRAM credential in Kafka's wording, because scripts that create a user wait for that line.
-    private func tell(_ record: MetadataRecord) {
+    private func logCredentialChange(_ record: MetadataRecord) {
         guard case .userScramCredential(let credential) = record,
             let mechanism = ScramMechanism(rawValue: credential.mechanism)
         else { return }
@@ -110,11 +110,11 @@ final class MetadataPublisher {
 
     /// Replaces all replayed state with the contents of a snapshot.
     func loaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
-        replay = MetadataReplay()
-        hasNewAccess = true
+        replay = MetadataBatchLoader()
+        hasACLChanges = true
         hasNewCredentials = true
         for shard in shards { shard.post { $0.mustReconcile = true } }
-        replayed(records, endingAt: position)
+        replayRecords(records, endingAt: position)
     }
 
     /// Allows publishing once replay reaches the broker's registration record.
@@ -122,18 +122,18 @@ final class MetadataPublisher {
     /// Shards receive no earlier image, because it would be stale. They would become leaders in old epochs, which their
     /// logs must not record, and would delete replicas that were created later.
     func registered(at epoch: BrokerEpoch) {
-        guard case .closed = gate else { return }
-        gate = .opensAt(Offset(epoch.rawValue))
+        guard case .closed = publishingState else { return }
+        publishingState = .opensAt(Offset(epoch.rawValue))
         arm()
     }
 
     private var isOpen: Bool {
-        switch gate {
+        switch publishingState {
         case .closed: return false
         case .open: return true
         case .opensAt(let offset):
             guard replay.published.position.lastOffset >= offset else { return false }
-            gate = .open
+            publishingState = .open
             return true
         }
     }
@@ -146,10 +146,10 @@ final class MetadataPublisher {
 
     private func publish() {
         isArmed = false
-        publishAccess()
+        publishACLs()
         publishCredentials()
         guard isOpen else { return }
-        let (image, delta) = replay.take()
+        let (image, delta) = replay.takeUpdate()
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
         listenerShard?.post { $0.image = image }
@@ -165,20 +165,20 @@ final class MetadataPublisher {
 
     /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker
     /// is registered.
-    private func publishAccess() {
-        guard isOfThePresent, hasNewAccess, !replay.isInTransaction,
+    private func publishACLs() {
+        guard hasReceivedCommits, hasACLChanges, !replay.isInTransaction,
             let settings = node.configuration.authorization
         else { return }
-        hasNewAccess = false
+        hasACLChanges = false
         let authorizer = Authorizer(settings, replay.published)
-        for shard in shards { shard.post { $0.accessChanged(authorizer) } }
-        listenerShard?.post { $0.accessChanged(authorizer) }
+        for shard in shards { shard.post { $0.updateAuthorizer(authorizer) } }
+        listenerShard?.post { $0.updateAuthorizer(authorizer) }
     }
 
     /// Publishes SCRAM credentials independently of the image, because nodes authenticate before the quorum has formed
     /// and while its first records are replicated.
     private func publishCredentials() {
-        guard node.logins.needsCredentials, isOfThePresent, hasNewCredentials,
+        guard node.authConfig.needsCredentials, hasReceivedCommits, hasNewCredentials,
             !replay.isInTransaction, replayedOffset.next >= storedEnd,
             !replay.published.finalizedFeatures.isEmpty
         else { return }
@@ -191,6 +191,6 @@ final class MetadataPublisher {
     private func applied(_ offset: Offset, by shard: Int) {
         let before = appliedOffset
         applied[shard] = offset
-        if appliedOffset > before { appliedMore?() }
+        if appliedOffset > before { appliedOffsetAdvanced?() }
     }
 }

@@ -27,13 +27,13 @@ extension RaftDriver {
                 }
                 for batch in batches {
                     if batch.header.baseOffset >= next {
-                        try Self.apply(try MetadataBatches.decode(batch).records, to: &image)
+                        try Self.apply(try MetadataBatchCodec.decode(batch).records, to: &image)
                     }
                     next = max(next, batch.header.nextOffset)
                 }
             }
         } catch {
-            throw .damaged(path: store.directory, cause: "\(error)")
+            throw .corrupt(path: store.directory, cause: "\(error)")
         }
         return image.scramCredentials
     }
@@ -42,7 +42,7 @@ extension RaftDriver {
         _ records: [MetadataRecord], to image: inout MetadataImage
     ) throws(MetadataBatchError) {
         for record in records where record.changesCredentials {
-            do throws(ReplayError) {
+            do throws(MetadataReplayError) {
                 _ = try image.apply(record)
             } catch {
                 preconditionFailure("Replaying a credential record must not fail: \(error)")

@@ -9,35 +9,35 @@ internal import SASL
 internal import Telemetry
 
 /// The SCRAM credentials in the cluster metadata, by user and mechanism.
-typealias ScramCredentials = PersistentMap<ScramKey, UserScramCredentialRecord>
+typealias ScramCredentials = PersistentMap<ScramCredentialKey, UserScramCredentialRecord>
 
 extension Shard {
     /// Returns the credentials, token keys and current time that the SASL server needs to verify a client.
-    func knowledge(of door: NodeLogins.Door) -> LoginKnowledge {
-        LoginKnowledge(
-            credential: { [self] in credential($0) ?? decoy(for: $0) },
-            tokenKeys: door.keys?.keys(at: loop.now) ?? WebKeySet(), now: loop.wallTime)
+    func authenticationContext(of authConfig: NodeAuthConfig.ListenerAuthConfig) -> SASLServerContext {
+        SASLServerContext(
+            credential: { [self] in credential($0) ?? fakeCredential(for: $0) },
+            tokenKeys: authConfig.keys?.keys(at: loop.now) ?? JWKS(), now: loop.wallTime)
     }
 
-    private func credential(_ name: ScramName) -> ScramCredential? {
+    private func credential(_ name: ScramLookupKey) -> ScramCredential? {
         guard !name.isToken else { return credential(ofToken: name.name, name.mechanism) }
-        let key = ScramKey(user: name.name, mechanism: name.mechanism.rawValue)
+        let key = ScramCredentialKey(user: name.name, mechanism: name.mechanism.rawValue)
         guard let record = credentials[key] else { return nil }
         return ScramCredential(
             keys: ScramKeys(storedKey: record.storedKey, serverKey: record.serverKey),
             salt: record.salt, iterations: record.iterations,
-            identity: ProvenIdentity(principal: "User:\(name.name)"))
+            identity: AuthenticatedIdentity(principal: "User:\(name.name)"))
     }
 
     private func credential(
         ofToken id: Identifier, _ mechanism: ScramMechanism
     ) -> ScramCredential? {
         do throws(CryptographyError) {
-            return try tokenLogin(id, mechanism).map {
+            return try delegationTokenCredential(id, mechanism).map {
                 ScramCredential(
                     keys: $0.keys, salt: $0.salt, iterations: $0.iterations,
-                    identity: ProvenIdentity(
-                        principal: $0.owner, expiry: $0.expiry, isByToken: true))
+                    identity: AuthenticatedIdentity(
+                        principal: $0.owner, expiry: $0.expiry, isTokenAuthenticated: true))
             }
         } catch {
             node.log.write(.error, "tokenAuthenticationFailed", peer: "tokens", ["cause": error])
@@ -47,10 +47,10 @@ extension Shard {
 
     /// Returns a fake credential for an unknown user, so that the SCRAM exchange does not reveal whether the user
     /// exists. It resembles the real credentials and is the same on every node and for every attempt.
-    private func decoy(for name: ScramName) -> ScramCredential {
-        var model: UserScramCredentialRecord?
+    private func fakeCredential(for name: ScramLookupKey) -> ScramCredential {
+        var template: UserScramCredentialRecord?
         for (_, record) in credentials {
-            model = record
+            template = record
             break
         }
         let key = SharedBytes(utf8: node.clusterID)
@@ -59,13 +59,13 @@ extension Shard {
             noise = try name.mechanism.signature(
                 over: SharedBytes(utf8: name.name.text), serverKey: key)
         } catch {
-            noise = SharedBytes(utf8: LoginNonce.make { node.world.entropy.next() })
+            noise = SharedBytes(utf8: SASLNonce.make { node.world.entropy.next() })
         }
         // No client can pass verification, because that would require a hash preimage of `noise`.
         let keys = ScramKeys(storedKey: noise, serverKey: noise)
         return ScramCredential(
-            keys: keys, salt: noise[0..<min(model?.salt.count ?? 24, noise.count)],
-            iterations: model?.iterations ?? ScramMechanism.iterations.lowerBound,
-            identity: ProvenIdentity(principal: "User:\(name.name)"))
+            keys: keys, salt: noise[0..<min(template?.salt.count ?? 24, noise.count)],
+            iterations: template?.iterations ?? ScramMechanism.iterations.lowerBound,
+            identity: AuthenticatedIdentity(principal: "User:\(name.name)"))
     }
 }

@@ -7,7 +7,7 @@ internal import Raft
 internal import Replication
 
 /// One node's view of the metadata quorum.
-public struct QuorumFacts: Equatable, Sendable {
+public struct NodeQuorumStatus: Equatable, Sendable {
     public let term: Term
     public let isLeader: Bool
     /// The high watermark of the metadata log, or nil until a leader has reported it.
@@ -39,7 +39,7 @@ public struct QuorumFacts: Equatable, Sendable {
 }
 
 /// One node's view of one of its partition replicas.
-public struct ReplicaFacts: Equatable, Sendable {
+public struct LocalReplicaStatus: Equatable, Sendable {
     public let key: PartitionKey
     public let partition: TopicPartition
     public let isLeader: Bool
@@ -86,8 +86,8 @@ public struct ReplicaFacts: Equatable, Sendable {
     }
 }
 
-/// A fingerprint of `ReplicaFacts` for cheap change detection. It holds only scalars and needs no reference counting.
-public struct ReplicaGlance: Equatable, Sendable {
+/// A fingerprint of `LocalReplicaStatus` for cheap change detection. It holds only scalars and needs no reference counting.
+public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let key: PartitionKey
     public let isLeader: Bool
     fileprivate let leaderEpoch: LeaderEpoch
@@ -104,7 +104,7 @@ public struct ReplicaGlance: Equatable, Sendable {
 }
 
 /// The state that one of a broker's loops uses to serve requests as a leader.
-public struct StandingFacts: Sendable {
+public struct ShardStatus: Sendable {
     /// The broker epoch of the current registration.
     public let epoch: BrokerEpoch
     public let hasLease: Bool
@@ -117,10 +117,10 @@ public struct StandingFacts: Sendable {
 /// Read access to internal state for external invariant checkers, such as the simulator.
 extension BrokerServer {
     /// This node's view of the quorum. Use only on the metadata loop.
-    public var quorumFacts: QuorumFacts {
-        cluster.take().quorum.look { raft in
+    public var quorumStatus: NodeQuorumStatus {
+        cluster.take().quorum.query { raft in
             let election = raft.electionState
-            return QuorumFacts(
+            return NodeQuorumStatus(
                 term: raft.term, isLeader: raft.isLeader, highWatermark: raft.highWatermark,
                 leader: election.leader, voted: election.voted?.id,
                 votersOffset: raft.log.voters.latestOffset, logEnd: raft.log.end,
@@ -141,28 +141,28 @@ extension BrokerServer {
 
     /// The error of the last operation whose records failed the controller's validation, or nil if none has failed. Use
     /// only on the metadata loop.
-    public var wrongDecision: String? { cluster.take().controller?.wrongDecision?.message }
+    public var controllerValidationError: String? { cluster.take().controller?.lastValidationError?.message }
 
     /// Returns the state of the shard on `loop`, or nil if `loop` has no shard. Call only on that loop.
-    public func standingFacts(on loop: any Loop) -> StandingFacts? {
+    public func shardStatus(on loop: any EventLoop) -> ShardStatus? {
         guard let shard = shards.first(where: { $0.loop === loop })?.take() else { return nil }
-        return StandingFacts(
+        return ShardStatus(
             epoch: shard.brokerEpoch, hasLease: shard.node.lease.isHeld(at: loop.now),
             metadataOffset: shard.image.position.lastOffset,
             hasOfflineDirectory: shard.storage.hasOffline)
     }
 
     /// Returns the metadata image of the shard on `loop`. Call only on that loop.
-    public func standingImage(on loop: any Loop) -> MetadataImage? {
+    public func shardImage(on loop: any EventLoop) -> MetadataImage? {
         shards.first { $0.loop === loop }?.take().image
     }
 
     /// Breaks the reference cycles of the components on `loop`, so that a process that runs many nodes can free this
     /// one. Call only on that loop, after its last event.
-    public func letGo(on loop: any Loop) {
+    public func breakReferenceCycles(on loop: any EventLoop) {
         if let shard = shards.first(where: { $0.loop === loop })?.take() {
             shard.peers = []
-            shard.cluster = nil
+            shard.controlPlane = nil
             // Parked requests in the partitions refer back to the shard.
             shard.partitions = [:]
             for fetcher in shard.fetchers.values { fetcher.connection = nil }
@@ -174,11 +174,11 @@ extension BrokerServer {
             shard.clientRefresher.removeAll()
             shard.sessions = FetchSessionCache(slots: 1)
         } else if let listenerShard, listenerShard.loop === loop {
-            listenerShard.take().cluster = nil
+            listenerShard.take().controlPlane = nil
         } else {
             let link = cluster.take()
             link.failed = nil
-            link.checkpointsWanted = nil
+            link.requestCheckpoints = nil
             link.serving = nil
         }
     }
@@ -186,18 +186,18 @@ extension BrokerServer {
     /// Calls `body` for each replica that `loop` owns, in unspecified order, with its fingerprint and a closure that
     /// computes its full state. Call only on that loop.
     public func forEachReplica(
-        on loop: any Loop, _ body: (ReplicaGlance, () -> ReplicaFacts) -> Void
+        on loop: any EventLoop, _ body: (ReplicaFingerprint, () -> LocalReplicaStatus) -> Void
     ) {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return }
         for partition in shard.take().partitions.values where !partition.isUnconfirmed {
-            body(partition.glance) { partition.facts }
+            body(partition.fingerprint) { partition.replicaStatus }
         }
     }
 }
 
 extension Partition {
-    fileprivate var glance: ReplicaGlance {
-        ReplicaGlance(
+    fileprivate var fingerprint: ReplicaFingerprint {
+        ReplicaFingerprint(
             key: key, isLeader: leader != nil,
             leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
@@ -208,8 +208,8 @@ extension Partition {
             directory: ObjectIdentifier(directory))
     }
 
-    fileprivate var facts: ReplicaFacts {
-        ReplicaFacts(
+    fileprivate var replicaStatus: LocalReplicaStatus {
+        LocalReplicaStatus(
             key: key, partition: name, isLeader: leader != nil,
             leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,

@@ -25,21 +25,21 @@ public struct StartError: Error, CustomStringConvertible {
 public final class BrokerServer: Sendable {
     private let node: Node
     let shards: [LoopBound<Shard>]
-    /// A shard without partitions on `World.controllerListenerLoop`, which serves the controller listeners.
+    /// A shard without partitions on `NodeEnvironment.controllerListenerLoop`, which serves the controller listeners.
     let listenerShard: LoopBound<Shard>?
-    let cluster: LoopBound<ClusterLink>
-    private let upkeep: LoopBound<Upkeep>
+    let cluster: LoopBound<ControlPlane>
+    private let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let listeners: [any Listener]
 
     /// Starts a node.
     ///
     /// - Parameters:
-    ///   - facts: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
+    ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
-        _ configuration: NodeConfiguration, world: World, logging: Logging, metrics: Metrics,
-        facts: @escaping @Sendable () -> ProcessFacts? = { nil },
+        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging, metrics: Metrics,
+        processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) -> BrokerServer {
@@ -48,17 +48,17 @@ public final class BrokerServer: Sendable {
         }
         let security = try NodeSecurity(
             configuration, world.transport, log: logging.log("security"))
-        let checked = try CheckedStorage.check(
+        let checked = try ValidatedLogDirectories.check(
             configuration, world: world, log: logging.log("storage"))
         let node = Node(
             configuration: configuration, world: world, clusterID: checked.clusterID,
-            logging: logging, metrics: metrics, security: security, facts: facts)
-        if let trouble = node.logins.trouble { throw StartError(trouble) }
+            logging: logging, metrics: metrics, security: security, processStats: processStats)
+        if let loadError = node.authConfig.loadError { throw StartError(loadError) }
         return try BrokerServer(node, checked, serving: serving, failed: failed)
     }
 
     private init(
-        _ node: Node, _ checked: CheckedStorage, serving: @escaping @Sendable () -> Void,
+        _ node: Node, _ checked: ValidatedLogDirectories, serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) {
         self.node = node
@@ -75,88 +75,88 @@ public final class BrokerServer: Sendable {
         }
         self.listenerShard = listenerShard
         // Bind before modifying anything on disk. New connections wait in the kernel's backlog.
-        listeners = try Self.listen(node, shards, listenerShard, brokerStorage, .served)
+        listeners = try Self.listen(node, shards, listenerShard, brokerStorage, .supported)
         let storage: NodeStorage
-        let link: ClusterLink
+        let controlPlane: ControlPlane
         do throws(StartError) {
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
-            link = try Self.makeLink(node, storage, shards, listenerShard, brokerStorage)
+            controlPlane = try Self.makeControlPlane(node, storage, shards, listenerShard, brokerStorage)
         } catch {
             for listener in listeners { listener.close() }
             throw error
         }
-        cluster = LoopBound(link, on: node.world.metadataLoop)
-        upkeep = LoopBound(
-            Upkeep(node: node, shards: shards, directories: checked.replicaDirectories),
+        cluster = LoopBound(controlPlane, on: node.world.metadataLoop)
+        logMaintenance = LoopBound(
+            LogMaintenanceScheduler(node: node, shards: shards, directories: checked.replicaDirectories),
             on: node.world.metadataLoop)
-        wire(checked.replicaDirectories, serving: serving, failed: failed)
+        connectComponents(checked.replicaDirectories, serving: serving, failed: failed)
     }
 
-    private func wire(
-        _ directories: [OpenDirectory], serving: @escaping @Sendable () -> Void,
+    private func connectComponents(
+        _ directories: [LockedLogDirectory], serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) {
-        let (node, shards, cluster, upkeep) = (node, shards, cluster, upkeep)
+        let (node, shards, cluster, logMaintenance) = (node, shards, cluster, logMaintenance)
         for shard in shards {
             shard.post { shard in
                 shard.peers = shards
-                shard.cluster = cluster
+                shard.controlPlane = cluster
                 shard.start()
                 shard.startCleaning()
             }
         }
-        listenerShard?.post { $0.cluster = cluster }
-        let loading = LogLoading(
+        listenerShard?.post { $0.controlPlane = cluster }
+        let loading = StartupLogLoader(
             node: node, shards: shards, directories: directories,
             now: node.world.dataLoops[0].wallTime
         ) { outcome in
-            cluster.post { link in
-                node.logsLeft = 0
+            cluster.post { controlPlane in
+                node.remainingLogCount = 0
                 if let fault = outcome.fault {
                     failed(fault)
                     return
                 }
                 // Persist any data loss before rewriting the checkpoints, which are the evidence of that loss.
-                link.logsLoaded(after: outcome.previousRun)
-                upkeep.take().start()
+                controlPlane.logsLoaded(after: outcome.previousRun)
+                logMaintenance.take().start()
             }
         }
-        cluster.post { link in
-            link.failed = failed
-            link.checkpointsWanted = { upkeep.take().checkpointsWanted() }
-            link.serving = {
+        cluster.post { controlPlane in
+            controlPlane.failed = failed
+            controlPlane.requestCheckpoints = { logMaintenance.take().requestCheckpoints() }
+            controlPlane.serving = {
                 node.log.info("started", Self.startedFields(node.configuration))
                 serving()
             }
-            link.start()
-            LoadingWatch(loading, node).start()
-            if !node.configuration.isBroker { link.serving?() }
+            controlPlane.start()
+            LogLoadProgressReporter(loading, node).start()
+            if !node.configuration.isBroker { controlPlane.serving?() }
         }
-        node.logsLeft = .max
+        node.remainingLogCount = .max
         loading.start()
     }
 
     /// Returns log fields with Kafka's startup message, which scripts and test containers wait for.
     private static func startedFields(_ configuration: NodeConfiguration) -> LogFields {
         let node = configuration.nodeID.rawValue
-        var words = "[KafkaRaftServer nodeId=\(node)] Kafka Server started"
+        var message = "[KafkaRaftServer nodeId=\(node)] Kafka Server started"
         if configuration.settings.fromFile["zookeeper.connect"] != nil {
-            words += ", [KafkaServer id=\(node)] started (kafka.server.KafkaServer)"
+            message += ", [KafkaServer id=\(node)] started (kafka.server.KafkaServer)"
         }
         return [
             "node": node,
             "kafkaMessage": configuration.isBroker
-                ? "Transitioning from RECOVERY to RUNNING, \(words)" : words,
+                ? "Transitioning from RECOVERY to RUNNING, \(message)" : message,
         ]
     }
 
     // MARK: Parts
 
-    private static func makeLink(
+    private static func makeControlPlane(
         _ node: Node, _ storage: NodeStorage, _ shards: [LoopBound<Shard>],
         _ listenerShard: LoopBound<Shard>?, _ brokerStorage: BrokerStorage
-    ) throws(StartError) -> ClusterLink {
+    ) throws(StartError) -> ControlPlane {
         let configuration = node.boundConfiguration
         let store = storage.metadata
         let quorum: RaftDriver
@@ -170,7 +170,7 @@ public final class BrokerServer: Sendable {
         } catch {
             throw StartError(error.description)
         }
-        if node.logins.needsCredentials {
+        if node.authConfig.needsCredentials {
             do throws(MetadataStoreError) {
                 let credentials = try quorum.storedCredentials(storage.bootstrap)
                 for shard in shards { shard.post { $0.credentials = credentials } }
@@ -180,20 +180,20 @@ public final class BrokerServer: Sendable {
             }
         }
         let controller = configuration.isController ? makeController(node, quorum, storage) : nil
-        var registration: BrokerLifecycle.Registration?
+        var registration: BrokerLifecycleManager.Registration?
         if configuration.isBroker {
             let isDurable = configuration.settings.flag("log.flush.before.ack")
-            let marks = [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
-            registration = BrokerLifecycle.Registration(
+            let markerFeatures = [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
+            registration = BrokerLifecycleManager.Registration(
                 brokerID: configuration.nodeID, clusterID: storage.clusterID,
                 incarnationID: UUID.random { node.world.entropy.next() },
                 endpoints: configuration.advertisedListeners,
                 features: SupportedFeatures.all.map { ($0.name, $0.levels) }
-                    + marks.map { ($0, 0...1) },
+                    + markerFeatures.map { ($0, 0...1) },
                 rack: configuration.rack,
                 directories: brokerStorage.directories.map(\.id).filter { $0 != .lost })
         }
-        return ClusterLink(
+        return ControlPlane(
             node: node, shards: shards, quorum: quorum, controller: controller,
             registration: registration, storage: brokerStorage, listenerShard: listenerShard)
     }
@@ -205,13 +205,13 @@ public final class BrokerServer: Sendable {
         var settings = ControllerSettings(
             nodeID: configuration.nodeID, clusterID: storage.clusterID,
             broker: configuration.settings)
-        settings.martletSession = configuration.brokerSession
-        settings.brokerLease = configuration.leaseTerms.leaseMax
+        settings.martletSessionTimeout = configuration.brokerSessionTimeout
+        settings.brokerLease = configuration.leaseTiming.leaseMax
         settings.noOpInterval =
             configuration.noOpInterval > .zero ? configuration.noOpInterval : nil
         let isBalancing = configuration.settings.flag("auto.leader.rebalance.enable")
-        let pause = configuration.settings.int("leader.imbalance.check.interval.seconds")
-        settings.balanceInterval = isBalancing ? .seconds(pause) : nil
+        let intervalSeconds = configuration.settings.int("leader.imbalance.check.interval.seconds")
+        settings.balanceInterval = isBalancing ? .seconds(intervalSeconds) : nil
         settings.uncleanInterval = .milliseconds(
             configuration.settings.int("unclean.leader.election.interval.ms"))
         let driver = ControllerDriver(
@@ -281,12 +281,12 @@ public final class BrokerServer: Sendable {
             sendBufferBytes: settings.int("socket.send.buffer.bytes"),
             receiveBufferBytes: settings.int("socket.receive.buffer.bytes"),
             backlog: settings.int("socket.listen.backlog.size"),
-            idleLimit: node.configuration.connectionsMaxIdle,
-            refusesFrom: node.configuration.limitsConnections(to: context)
-                ? .noneForClients : .noneForConnections)
+            idleTimeout: node.configuration.connectionsMaxIdle,
+            rejectionThreshold: node.configuration.limitsConnections(to: context)
+                ? .rejectingClients : .rejectingAllConnections)
         options.usesDescriptorReserve = { shards[0].take().expectsBrokers(on: context) }
         options.connectionRejected = {
-            shards[0].take().metrics.network.listener(context.name).connectionRefused(.descriptors)
+            shards[0].take().metrics.network.listener(context.name).connectionRejected(.descriptors)
         }
         // Two listeners may share a port if each has an address family of its own (KIP-797).
         let endpoints = node.configuration.brokerListeners + node.configuration.controllerListeners
@@ -296,12 +296,12 @@ public final class BrokerServer: Sendable {
             host: endpoint.host, port: endpoint.port, options: options,
             loops: shards.map(\.loop)
         ) { connection in
-            guard let home = shards.first(where: { $0.loop === connection.loop }) else {
+            guard let shard = shards.first(where: { $0.loop === connection.loop }) else {
                 preconditionFailure("A connection was accepted on a loop that has no shard.")
             }
             // Reject clients until the broker has caught up, because it would report an empty cluster.
             guard context.kind == .controller || node.isOpen else { return nil }
-            return home.take().admit(connection, to: context, table: table)
+            return shard.take().admit(connection, to: context, table: table)
         }
         node.boundPorts.withLock { $0[endpoint.listener] = listener.port }
         if endpoint.port == 0 {
@@ -329,14 +329,14 @@ public final class BrokerServer: Sendable {
 
     /// Performs a controlled shutdown. Calls `done`, on any loop, when the process may exit.
     public func stop(_ done: @escaping @Sendable () -> Void) {
-        let upkeep = upkeep
+        let logMaintenance = logMaintenance
         let listeners = listeners
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
-        cluster.post { link in
-            let epoch = link.lifecycle?.epoch ?? .none
-            link.leave {
+        cluster.post { controlPlane in
+            let epoch = controlPlane.lifecycle?.epoch ?? .none
+            controlPlane.shutDown {
                 for listener in listeners { listener.close() }
-                upkeep.take().closeLogs(epoch: epoch, done)
+                logMaintenance.take().closeLogs(epoch: epoch, done)
             }
         }
     }

@@ -8,23 +8,23 @@ public import Telemetry
 /// The state that all components of a running node share. It is immutable or synchronized, so any loop can use it.
 public final class Node: Sendable {
     public let configuration: NodeConfiguration
-    public let world: World
+    public let world: NodeEnvironment
     public let clusterID: String
     public let logging: Logging
     public let log: Log
     public let metrics: Metrics
-    let facts: @Sendable () -> ProcessFacts?
+    let processStats: @Sendable () -> ProcessStats?
     let security: NodeSecurity
     /// The lease that allows this broker to serve requests as a partition leader.
-    let lease = Lease()
+    let lease = SharedLeaseExpiry()
     let health: NodeHealth
     let disconnectedLeaders = DisconnectedLeaders()
-    let fetching: FetchSettings
+    let fetchSettings: FetchSettings
     /// The most fetch sessions across all loops.
     let fetchSessionSlots: Int
-    let shareSessions: ShareSessionKeeper
+    let shareSessions: SynchronizedShareSessions
     /// The connection counts and limits for clients, and for nodes that use the same listener.
-    let connections: ConnectionLimit
+    let connections: ConnectionLimiter
     /// The limit of open file descriptors at startup.
     let descriptorLimit: Int
     /// The ports that the listeners have bound, by listener name. Written only during startup.
@@ -32,9 +32,9 @@ public final class Node: Sendable {
     /// The memory budget for received client requests.
     let requestBudget: RequestBudget
     /// A budget of the same size for requests that are still being received.
-    let arrivalBudget: RequestBudget
+    let partialFrameBudget: RequestBudget
     /// The budget for large incomplete frames on controller listeners.
-    let controllerArrivalBudget: RequestBudget
+    let controllerPartialFrameBudget: RequestBudget
     /// The memory of unread responses on broker listeners.
     let responseBudget: ResponseBudget
     /// A separate budget for controller listeners, which the clients of a broker cannot exhaust.
@@ -45,23 +45,23 @@ public final class Node: Sendable {
     let leaderQuota = ReplicationQuota()
     let followerQuota = ReplicationQuota()
     /// The clients' usage of their quotas.
-    let clientQuotas = ClientQuotas()
+    let clientQuotas = ClientQuotaManager()
     /// The keys for delegation tokens, or nil if tokens are disabled.
-    let tokenKeys: TokenKeys?
+    let tokenKeys: DelegationTokenKeyCache?
     /// The authentication settings for inbound connections and for this node's outbound connections.
-    let logins: NodeLogins
+    let authConfig: NodeAuthConfig
     /// `log.cleaner.io.max.bytes.per.second` and `log.scrub.io.max.bytes.per.second`.
-    let cleaningRate = WorkRate()
-    let cleaningMemory = CleaningMemory()
-    let scrubbingRate = WorkRate()
+    let cleaningRate = IOThrottler()
+    let cleaningMemory = CleanerMemoryPool()
+    let scrubbingRate = IOThrottler()
     /// The thread pool for slow coordinator work.
-    let coordinatorWork: CoordinatorWork
+    let coordinatorWork: CoordinatorThreadPool
     private let open = Atomic<Bool>(false)
     private let loading = Atomic<Int>(0)
-    private let life = Atomic<Int>(Life.starting.rawValue)
+    private let rawState = Atomic<Int>(BrokerState.starting.rawValue)
 
     /// The broker's state as Kafka numbers it in `BrokerState`.
-    enum Life: Int, Sendable {
+    enum BrokerState: Int, Sendable {
         case notRunning = 0
         case starting = 1
         case recovery = 2
@@ -71,11 +71,11 @@ public final class Node: Sendable {
     }
 
     init(
-        configuration: NodeConfiguration, world: World, clusterID: String, logging: Logging,
+        configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String, logging: Logging,
         metrics: Metrics, security: NodeSecurity,
-        facts: @escaping @Sendable () -> ProcessFacts? = { nil }
+        processStats: @escaping @Sendable () -> ProcessStats? = { nil }
     ) {
-        self.facts = facts
+        self.processStats = processStats
         self.security = security
         self.configuration = configuration
         self.world = world
@@ -84,27 +84,27 @@ public final class Node: Sendable {
         self.metrics = metrics
         log = logging.log("broker")
         health = NodeHealth(dataLoopCount: world.dataLoops.count)
-        logins = NodeLogins(configuration, world, log)
-        coordinatorWork = CoordinatorWork(
+        authConfig = NodeAuthConfig(configuration, world, log)
+        coordinatorWork = CoordinatorThreadPool(
             threads: configuration.settings.int("group.coordinator.background.threads"))
-        connections = ConnectionLimit(
+        connections = ConnectionLimiter(
             configuration.settings,
             addresses: Self.overrideAddresses(configuration.settings, world.transport, log))
-        descriptorLimit = facts().map { Int(clamping: $0.openFilesMax) } ?? .max
+        descriptorLimit = processStats().map { Int(clamping: $0.openFilesMax) } ?? .max
         let bytesMax = configuration.settings.int("queued.max.request.bytes")
         requestBudget = RequestBudget(
             limit: bytesMax > 0
-                ? bytesMax : max(RequestBudget.standard, configuration.requestMaxBytes))
-        arrivalBudget = RequestBudget(limit: requestBudget.limit)
-        controllerArrivalBudget = RequestBudget(limit: requestBudget.limit / 2)
-        let responseMax = max(ResponseBudget.standardResponseMax, configuration.requestMaxBytes)
+                ? bytesMax : max(RequestBudget.defaultLimit, configuration.requestMaxBytes))
+        partialFrameBudget = RequestBudget(limit: requestBudget.limit)
+        controllerPartialFrameBudget = RequestBudget(limit: requestBudget.limit / 2)
+        let responseMax = max(ResponseBudget.defaultResponseMax, configuration.requestMaxBytes)
         responseBudget = ResponseBudget(responseMax: responseMax)
         controllerResponseBudget = ResponseBudget(
-            limit: ResponseBudget.standardLimit / 4, responseMax: responseMax)
-        tokenKeys = configuration.settings.tokenSecret.map(TokenKeys.init)
-        fetching = FetchSettings(configuration)
+            limit: ResponseBudget.defaultLimit / 4, responseMax: responseMax)
+        tokenKeys = configuration.settings.tokenSecret.map(DelegationTokenKeyCache.init)
+        fetchSettings = FetchSettings(configuration)
         fetchSessionSlots = configuration.settings.int("max.incremental.fetch.session.cache.slots")
-        shareSessions = ShareSessionKeeper(
+        shareSessions = SynchronizedShareSessions(
             countMax: configuration.settings.int("group.share.max.share.sessions"))
     }
 
@@ -113,9 +113,9 @@ public final class Node: Sendable {
         configuration.advertising(boundPorts: boundPorts.withLock { $0 })
     }
 
-    var state: Life {
-        get { Life(rawValue: life.load(ordering: .acquiring)) ?? .notRunning }
-        set { life.store(newValue.rawValue, ordering: .releasing) }
+    var state: BrokerState {
+        get { BrokerState(rawValue: rawState.load(ordering: .acquiring)) ?? .notRunning }
+        set { rawState.store(newValue.rawValue, ordering: .releasing) }
     }
 
     /// True if the node can serve requests. A broker opens, and accepts clients, once it has replayed its own
@@ -126,7 +126,7 @@ public final class Node: Sendable {
     }
 
     /// The number of logs that remain to be opened at startup, or `Int.max` until they have been counted.
-    var logsLeft: Int {
+    var remainingLogCount: Int {
         get { loading.load(ordering: .acquiring) }
         set { loading.store(newValue, ordering: .releasing) }
     }
@@ -153,7 +153,7 @@ public final class Node: Sendable {
 }
 
 /// The total and per-address connection limits (`max.connections`, KIP-402). Safe to use from any loop.
-final class ConnectionLimit: Sendable {
+final class ConnectionLimiter: Sendable {
     private let limits: Mutex<ConnectionLimits>
     private let addresses: [String: [String]]
     private let counts = Mutex<(all: Int, byAddress: [String: Int])>((0, [:]))
@@ -192,7 +192,7 @@ final class ConnectionLimit: Sendable {
 }
 
 /// The expiry time of this broker's `LeadershipLease`, readable from any loop.
-final class Lease: Sendable {
+final class SharedLeaseExpiry: Sendable {
     private let expiry = Atomic<Int64>(0)
     private let renewalDeadline = Atomic<Int64>(0)
 

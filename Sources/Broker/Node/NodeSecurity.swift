@@ -10,7 +10,7 @@ internal import WireMessages
 final class NodeSecurity: Sendable {
     private let configuration: NodeConfiguration
     private let contexts: [String: any TLSContext]
-    private let mappings: [String: PrincipalMapping]
+    private let mappings: [String: SSLPrincipalMapper]
     private let log: Log
 
     /// Reads the keys and certificates of all encrypted listeners.
@@ -18,7 +18,7 @@ final class NodeSecurity: Sendable {
         _ configuration: NodeConfiguration, _ transport: any Transport, log: Log
     ) throws(StartError) {
         var contexts: [String: any TLSContext] = [:]
-        var mappings: [String: PrincipalMapping] = [:]
+        var mappings: [String: SSLPrincipalMapper] = [:]
         for (listener, security) in configuration.securityProtocols.sorted(by: { $0.key < $1.key })
         where security.isEncrypted {
             do {
@@ -33,7 +33,7 @@ final class NodeSecurity: Sendable {
                         + "listener.name.\(listener.lowercased()).ssl.client.auth."
                     log.warn("configuration", ["listener": listener, "warning": warning])
                 }
-                mappings[listener] = try PrincipalMapping(
+                mappings[listener] = try SSLPrincipalMapper(
                     configuration.settings.text("ssl.principal.mapping.rules", of: listener) ?? "")
             } catch {
                 throw StartError("listener \(listener): \(error)")
@@ -43,7 +43,7 @@ final class NodeSecurity: Sendable {
         self.contexts = contexts
         self.mappings = mappings
         self.log = log
-        try checkOwnRights()
+        try checkNodeIsSuperUser()
     }
 
     private static func logIgnored(
@@ -63,21 +63,21 @@ final class NodeSecurity: Sendable {
     /// Maps a certificate subject to a principal such as `User:ann`. A nil subject maps to the anonymous principal.
     /// Returns nil if no mapping rule matches.
     func principal(ofSubject subject: String?, by listener: String) -> Identifier? {
-        guard let subject else { return AccessRule.anonymous }
+        guard let subject else { return AclBinding.anonymous }
         return mappings[listener]?.name(for: subject).map { "User:\($0)" }
     }
 
     /// Fails startup if the node's own principal is not a super user. Nodes would otherwise deny each other's requests,
     /// and the cluster would fail to form without a clear error.
-    private func checkOwnRights() throws(StartError) {
-        guard let terms = configuration.authorization, !terms.allowsWhatNoRuleNames else { return }
+    private func checkNodeIsSuperUser() throws(StartError) {
+        guard let authorization = configuration.authorization, !authorization.allowsEveryoneIfNoAclFound else { return }
         for listener in [configuration.interBrokerListener] + configuration.controllerListenerNames
         {
             guard configuration.securityProtocols[listener] == .ssl,
                 let subject = contexts[listener]?.subject,
                 configuration.settings.text("ssl.client.auth", of: listener) != "none",
                 let own = principal(ofSubject: subject, by: listener),
-                !terms.superUsers.contains(own)
+                !authorization.superUsers.contains(own)
             else { continue }
             throw StartError(
                 "super.users must include \(own), this node's principal on the listener "
@@ -92,55 +92,55 @@ final class NodeSecurity: Sendable {
     func settingsChanged(_ settings: BrokerSettings) {
         let log = log
         for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
-            do throws(SettingProblem) {
+            do throws(ConfigError) {
                 let wanted = try configuration.tlsSettings(of: listener, settings)
-                context.renew(wanted, isTrial: false) { outcome in
+                context.reload(wanted, validateOnly: false) { outcome in
                     switch outcome {
                     case .unchanged: break
-                    case .renewed:
+                    case .reloaded:
                         log.info("certificatesReloaded", ["listener": listener])
                         Self.logIgnored(settings, context, listener, log)
-                    case .refused(let error): Self.tell(error, listener, log)
+                    case .rejected(let error): Self.logReloadFailure(error, listener, log)
                     }
                 }
             } catch {
-                Self.tell(error, listener, log)
+                Self.logReloadFailure(error, listener, log)
             }
         }
     }
 
-    private static func tell(_ problem: any Error, _ listener: String, _ log: Log) {
+    private static func logReloadFailure(_ problem: any Error, _ listener: String, _ log: Log) {
         log.error("certificateReloadFailed", ["listener": listener, "cause": "\(problem)"])
     }
 
     /// Validates `settings` for all TLS listeners without applying them. `done` receives the error or nil, on any
     /// thread.
     func check(_ settings: BrokerSettings, done: @escaping @Sendable (String?) -> Void) {
-        var trials: [Trial] = []
-        do throws(SettingProblem) {
+        var validations: [PendingValidation] = []
+        do throws(ConfigError) {
             for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
                 let wanted = try configuration.tlsSettings(of: listener, settings)
-                trials.append(Trial(listener: listener, context: context, settings: wanted))
+                validations.append(PendingValidation(listener: listener, context: context, settings: wanted))
             }
         } catch {
             return done("\(error)")
         }
-        Self.make(trials[...], done)
+        Self.runValidations(validations[...], done)
     }
 
-    private struct Trial: Sendable {
+    private struct PendingValidation: Sendable {
         let listener: String
         let context: any TLSContext
         let settings: TLSSettings
     }
 
-    private static func make(
-        _ trials: ArraySlice<Trial>, _ done: @escaping @Sendable (String?) -> Void
+    private static func runValidations(
+        _ validations: ArraySlice<PendingValidation>, _ done: @escaping @Sendable (String?) -> Void
     ) {
-        guard let trial = trials.first else { return done(nil) }
-        trial.context.renew(trial.settings, isTrial: true) { outcome in
-            guard case .refused(let error) = outcome else { return make(trials.dropFirst(), done) }
-            done("listener \(trial.listener): \(error)")
+        guard let validation = validations.first else { return done(nil) }
+        validation.context.reload(validation.settings, validateOnly: true) { outcome in
+            guard case .rejected(let error) = outcome else { return runValidations(validations.dropFirst(), done) }
+            done("listener \(validation.listener): \(error)")
         }
     }
 }
@@ -150,14 +150,14 @@ struct PeerSecurity: Sendable {
     /// The TLS context, or nil for plaintext.
     let tls: (any TLSContext)?
     /// The SASL login, or nil if the listener does not use SASL.
-    let login: NodeLogin?
+    let login: SASLClientConfig?
     private let log: Log?
     /// The identity that the peer must report. Nil matches any value.
     private let clusterID: String?
     private var nodeID: BrokerID?
 
     init(
-        tls: (any TLSContext)? = nil, login: NodeLogin? = nil, log: Log? = nil,
+        tls: (any TLSContext)? = nil, login: SASLClientConfig? = nil, log: Log? = nil,
         clusterID: String? = nil
     ) {
         self.clusterID = clusterID
@@ -193,7 +193,7 @@ struct PeerSecurity: Sendable {
 
     /// Logs a connection that closed because of a security failure. Callers retry silently, so no other message
     /// explains why the nodes cannot connect.
-    func ended(_ reason: CloseReason, to host: String) {
+    func logSecurityFailure(_ reason: CloseReason, to host: String) {
         guard case .failed(let error) = reason, error.kind == .insecure else { return }
         log?.write(
             .warn, "peerTLSFailed", peer: host, ["peer": error.address, "cause": error.reason])
@@ -202,18 +202,18 @@ struct PeerSecurity: Sendable {
 
 extension Node {
     /// For connections to other brokers.
-    var securityAmongBrokers: PeerSecurity {
+    var interBrokerSecurity: PeerSecurity {
         peerSecurity(by: configuration.interBrokerListener)
     }
 
     /// For connections to controllers.
-    var securityToControllers: PeerSecurity {
+    var controllerSecurity: PeerSecurity {
         peerSecurity(by: configuration.controllerListenerNames.first ?? "")
     }
 
     private func peerSecurity(by listener: String) -> PeerSecurity {
         PeerSecurity(
-            tls: security.tls(of: listener), login: logins.own(on: listener), log: log,
+            tls: security.tls(of: listener), login: authConfig.clientConfig(on: listener), log: log,
             clusterID: clusterID)
     }
 }

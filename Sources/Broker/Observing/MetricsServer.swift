@@ -11,25 +11,25 @@ internal import Telemetry
 /// `requestMax` bytes, no request body, and one request per connection.
 final class MetricsServer {
     static let requestMax = 8 << 10
-    static let idleLimit = Duration.seconds(30)
+    static let idleTimeout = Duration.seconds(30)
 
     /// The providers of the response bodies. The server calls them on its loop.
-    struct Source: Sendable {
+    struct ResponseProviders: Sendable {
         /// Returns nil if the node is ready, or else the reason why it is not.
-        let unreadiness: @Sendable (Instant) -> String?
+        let readinessProblem: @Sendable (Instant) -> String?
         /// Nil if the node works or will recover by itself, else why it needs a restart.
-        let fatalProblem: @Sendable (Instant) -> String?
+        let livenessProblem: @Sendable (Instant) -> String?
         let metrics: @Sendable (Instant) -> SharedBytes
     }
 
     /// Starts to listen. Throws if the address cannot be bound.
     static func listen(
-        host: String, port: UInt16, on loop: any Loop, transport: any Transport, source: Source
+        host: String, port: UInt16, on loop: any EventLoop, transport: any Transport, source: ResponseProviders
     ) throws(NetworkError) -> any Listener {
         try transport.listen(
             host: host, port: port,
             options: SocketOptions(
-                framing: .none, idleLimit: idleLimit, refusesFrom: .noneForConnections),
+                framing: .none, idleTimeout: idleTimeout, rejectionThreshold: .rejectingAllConnections),
             loops: [loop]
         ) { _ in MetricsConnection(source) }
     }
@@ -37,55 +37,55 @@ final class MetricsServer {
 
 /// The handler of one HTTP connection, which serves a single scrape or probe.
 private final class MetricsConnection: ConnectionHandler {
-    private let source: MetricsServer.Source
+    private let source: MetricsServer.ResponseProviders
     private var request: [UInt8] = []
-    private var isAnswered = false
+    private var hasResponded = false
 
-    init(_ source: MetricsServer.Source) { self.source = source }
+    init(_ source: MetricsServer.ResponseProviders) { self.source = source }
 
     func connected(_ connection: any Connection) {}
     func drained(_ connection: any Connection) {}
     func closed(_ connection: any Connection, _ reason: CloseReason) {}
 
     func received(_ frames: [SharedBytes], on connection: any Connection) {
-        guard !isAnswered else { return }
+        guard !hasResponded else { return }
         for frame in frames { request += frame.array }
-        guard hasEnd || request.count > MetricsServer.requestMax else { return }
-        isAnswered = true
-        connection.send([.bytes(answer(at: connection.loop.now))])
+        guard isRequestComplete || request.count > MetricsServer.requestMax else { return }
+        hasResponded = true
+        connection.send([.bytes(makeResponse(at: connection.loop.now))])
         connection.close(discarding: false)
     }
 
-    private var hasEnd: Bool {
+    private var isRequestComplete: Bool {
         let tail = request.suffix(4)
         return tail.elementsEqual([13, 10, 13, 10]) || request.suffix(2).elementsEqual([10, 10])
             || String(decoding: request, as: UTF8.self).contains("\r\n\r\n")
     }
 
-    private func answer(at now: Instant) -> SharedBytes {
+    private func makeResponse(at now: Instant) -> SharedBytes {
         guard request.count <= MetricsServer.requestMax else {
             return Self.response("431 Request Header Fields Too Large", "request too long\n")
         }
         let line = String(decoding: request.prefix { $0 != 13 && $0 != 10 }, as: UTF8.self)
-        let words = line.split(separator: " ")
-        guard words.count == 3, words[2].hasPrefix("HTTP/1.") else {
+        let fields = line.split(separator: " ")
+        guard fields.count == 3, fields[2].hasPrefix("HTTP/1.") else {
             return Self.response("400 Bad Request", "not an HTTP/1 request\n")
         }
-        guard words[0] == "GET" || words[0] == "HEAD" else {
+        guard fields[0] == "GET" || fields[0] == "HEAD" else {
             return Self.response("405 Method Not Allowed", "use GET or HEAD\n")
         }
-        let isHead = words[0] == "HEAD"
-        switch words[1].split(separator: "?").first ?? "" {
+        let isHead = fields[0] == "HEAD"
+        switch fields[1].split(separator: "?").first ?? "" {
         case "/metrics":
             return Self.response(
                 "200 OK", source.metrics(now), type: "text/plain; version=0.0.4", isHead: isHead)
         case "/ready":
-            guard let cause = source.unreadiness(now) else {
+            guard let cause = source.readinessProblem(now) else {
                 return Self.response("200 OK", "ready\n", isHead: isHead)
             }
             return Self.response("503 Service Unavailable", "\(cause)\n", isHead: isHead)
         case "/live":
-            guard let cause = source.fatalProblem(now) else {
+            guard let cause = source.livenessProblem(now) else {
                 return Self.response("200 OK", "live\n", isHead: isHead)
             }
             return Self.response("503 Service Unavailable", "\(cause)\n", isHead: isHead)
@@ -112,16 +112,16 @@ private final class MetricsConnection: ConnectionHandler {
     }
 }
 
-extension MetricsServer.Source {
+extension MetricsServer.ResponseProviders {
     /// Returns the source that reports the health and metrics of `node`.
-    static func of(_ node: Node, _ storage: BrokerStorage) -> MetricsServer.Source {
+    static func of(_ node: Node, _ storage: BrokerStorage) -> MetricsServer.ResponseProviders {
         let storageFailure: @Sendable () -> String? = {
             guard node.configuration.isBroker, storage.directories.allSatisfy(\.isOffline) else {
                 return nil
             }
             return "all log directories have failed: repair the disks and restart the node"
         }
-        return MetricsServer.Source { now in
+        return MetricsServer.ResponseProviders { now in
             if let problem = storageFailure() ?? node.health.readinessProblem(at: now) {
                 return problem
             }
@@ -133,21 +133,21 @@ extension MetricsServer.Source {
             case .running where !node.lease.isRenewing(at: now - .seconds(1)):
                 "no controller responds: the quorum may have no leader"
             case .running: nil
-            case .starting where node.logsLeft == .max: "scanning the log directories"
-            case .starting where node.logsLeft > 0: "opening logs, \(node.logsLeft) left"
+            case .starting where node.remainingLogCount == .max: "scanning the log directories"
+            case .starting where node.remainingLogCount > 0: "opening logs, \(node.remainingLogCount) left"
             case .notRunning, .starting: "not registered with a controller yet"
             case .recovery: "catching up with the metadata, or fenced"
             case .pendingControlledShutdown, .shuttingDown: "shutting down"
             }
-        } fatalProblem: { now in
+        } livenessProblem: { now in
             storageFailure() ?? node.health.livenessProblem(at: now)
         } metrics: { now in
             let own = [
-                MetricSample(Catalogue.brokerState, [], Int64(node.state.rawValue)),
-                MetricSample(Catalogue.clusterID, [node.clusterID], 1),
+                MetricSample(MetricCatalog.brokerState, [], Int64(node.state.rawValue)),
+                MetricSample(MetricCatalog.clusterID, [node.clusterID], 1),
             ]
-            let process = node.facts()?.samples ?? []
-            return Exposition.render(node.metrics.snapshot(at: now) + own + process)
+            let process = node.processStats()?.samples ?? []
+            return PrometheusEncoder.render(node.metrics.snapshot(at: now) + own + process)
         }
     }
 }

@@ -15,18 +15,18 @@ final class NetworkMetrics {
 
     init(registry: Metrics) {
         self.registry = registry
-        paused = registry.counter(Catalogue.readsPaused)
+        paused = registry.counter(MetricCatalog.readsPaused)
         for limit in RequestLimit.allCases {
-            limits[limit] = registry.counter(Catalogue.requestLimitsReached, limit.rawValue)
+            limits[limit] = registry.counter(MetricCatalog.requestLimitsReached, limit.rawValue)
         }
     }
 
     /// Returns a listener's metrics. Each connection looks them up once.
     func listener(_ name: String) -> ListenerMetrics {
         if let known = listeners[name] { return known }
-        let made = ListenerMetrics(registry, name)
-        listeners[name] = made
-        return made
+        let newMetrics = ListenerMetrics(registry, name)
+        listeners[name] = newMetrics
+        return newMetrics
     }
 
     func readingPaused() { paused.add() }
@@ -34,20 +34,20 @@ final class NetworkMetrics {
     func limitReached(_ limit: RequestLimit) { limits[limit]?.add() }
 
     /// Records the total time from a request's arrival to its response, including waits for replicas or records.
-    func requestAnswered(_ api: ApiKey, isFollower: Bool, took: Duration, at now: Instant) {
+    func requestCompleted(_ api: ApiKey, isFollower: Bool, latency: Duration, at now: Instant) {
         let key = Int32(api.rawValue) << 1 | (isFollower ? 1 : 0)
         if let histogram = times[key] {
-            histogram.record(took, at: now)
+            histogram.record(latency, at: now)
             return
         }
-        let metric = Catalogue.requestTotalTime
+        let metric = MetricCatalog.requestTotalTime
         let histogram = registry.histogram(metric, Self.name(api, isFollower))
         if api == .fetch { registry.join(histogram, metric, "\(api)") }
         times[key] = histogram
-        histogram.record(took, at: now)
+        histogram.record(latency, at: now)
     }
 
-    func requestBegun(_ api: ApiKey, version: Int16, isFollower: Bool = false) {
+    func requestStarted(_ api: ApiKey, version: Int16, isFollower: Bool = false) {
         let key =
             Int64(api.rawValue) << 17 | Int64(UInt16(bitPattern: version)) << 1
             | (isFollower ? 1 : 0)
@@ -56,8 +56,8 @@ final class NetworkMetrics {
             return
         }
         let counter = registry.counter(
-            Catalogue.requests, Self.name(api, isFollower), "\(version)")
-        if api == .fetch { registry.join(counter, Catalogue.requests, "\(api)", "\(version)") }
+            MetricCatalog.requests, Self.name(api, isFollower), "\(version)")
+        if api == .fetch { registry.join(counter, MetricCatalog.requests, "\(api)", "\(version)") }
         requests[key] = counter
         counter.add()
     }
@@ -75,28 +75,28 @@ final class ListenerMetrics {
     private let connections: Gauge
     private let created: Counter
     private let closed: Counter
-    private let refusedFrames: Counter
-    private let refused: [ConnectionRejection: Counter]
-    private let logins: Counter
-    private let loginsFailed: Counter
-    private let renewals: Counter
-    private let renewalsFailed: Counter
+    private let rejectedFrames: Counter
+    private let rejectedConnections: [ConnectionRejection: Counter]
+    private let authentications: Counter
+    private let failedAuthentications: Counter
+    private let reauthentications: Counter
+    private let failedReauthentications: Counter
     private let sessionsExpired: Counter
 
     init(_ registry: Metrics, _ name: String) {
-        connections = registry.gauge(Catalogue.connections, name)
-        created = registry.counter(Catalogue.connectionsCreated, name)
-        closed = registry.counter(Catalogue.connectionsClosed, name)
-        refusedFrames = registry.counter(Catalogue.framesRefused, name)
-        refused = Dictionary(
+        connections = registry.gauge(MetricCatalog.connections, name)
+        created = registry.counter(MetricCatalog.connectionsCreated, name)
+        closed = registry.counter(MetricCatalog.connectionsClosed, name)
+        rejectedFrames = registry.counter(MetricCatalog.framesRejected, name)
+        rejectedConnections = Dictionary(
             uniqueKeysWithValues: ConnectionRejection.allCases.map {
-                ($0, registry.counter(Catalogue.connectionsRefused, name, $0.rawValue))
+                ($0, registry.counter(MetricCatalog.connectionsRejected, name, $0.rawValue))
             })
-        logins = registry.counter(Catalogue.logins, name)
-        loginsFailed = registry.counter(Catalogue.loginsFailed, name)
-        renewals = registry.counter(Catalogue.loginRenewals, name)
-        renewalsFailed = registry.counter(Catalogue.loginRenewalsFailed, name)
-        sessionsExpired = registry.counter(Catalogue.sessionsExpired, name)
+        authentications = registry.counter(MetricCatalog.authentications, name)
+        failedAuthentications = registry.counter(MetricCatalog.authenticationsFailed, name)
+        reauthentications = registry.counter(MetricCatalog.reauthentications, name)
+        failedReauthentications = registry.counter(MetricCatalog.reauthenticationsFailed, name)
+        sessionsExpired = registry.counter(MetricCatalog.sessionsExpired, name)
     }
 
     func connectionOpened() {
@@ -109,9 +109,9 @@ final class ListenerMetrics {
         closed.add()
     }
 
-    func requestRefused() { refusedFrames.add() }
-    func connectionRefused(_ reason: ConnectionRejection) { refused[reason]?.add() }
-    func loginSucceeded(isRenewal: Bool) { (isRenewal ? renewals : logins).add() }
-    func loginFailed(isRenewal: Bool) { (isRenewal ? renewalsFailed : loginsFailed).add() }
+    func requestRejected() { rejectedFrames.add() }
+    func connectionRejected(_ reason: ConnectionRejection) { rejectedConnections[reason]?.add() }
+    func authenticationSucceeded(isReauthentication: Bool) { (isReauthentication ? reauthentications : authentications).add() }
+    func authenticationFailed(isReauthentication: Bool) { (isReauthentication ? failedReauthentications : failedAuthentications).add() }
     func sessionExpired() { sessionsExpired.add() }
 }

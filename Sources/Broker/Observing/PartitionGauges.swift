@@ -31,19 +31,19 @@ final class PartitionGauges {
 
     init(registry: Metrics) {
         self.registry = registry
-        partitions = registry.gauge(Catalogue.partitions)
-        leaders = registry.gauge(Catalogue.leaders)
-        underReplicated = registry.gauge(Catalogue.underReplicated)
-        underMinISR = registry.gauge(Catalogue.underMinISR)
-        atMinISR = registry.gauge(Catalogue.atMinISR)
-        offline = registry.gauge(Catalogue.offlineReplicas)
-        offlineDirectories = registry.gauge(Catalogue.offlineDirectories)
-        producers = registry.gauge(Catalogue.producerIDs)
-        lag = registry.gauge(Catalogue.fetcherMaxLag, "Replica")
-        requestBytes = registry.gauge(Catalogue.memoryPoolUsed)
-        requestBytesLeft = registry.gauge(Catalogue.memoryPoolAvailable)
-        responseBytes = registry.gauge(Catalogue.responseMemoryUsed)
-        responsesWaiting = registry.gauge(Catalogue.responsesWaiting)
+        partitions = registry.gauge(MetricCatalog.partitions)
+        leaders = registry.gauge(MetricCatalog.leaders)
+        underReplicated = registry.gauge(MetricCatalog.underReplicated)
+        underMinISR = registry.gauge(MetricCatalog.underMinISR)
+        atMinISR = registry.gauge(MetricCatalog.atMinISR)
+        offline = registry.gauge(MetricCatalog.offlineReplicas)
+        offlineDirectories = registry.gauge(MetricCatalog.offlineDirectories)
+        producers = registry.gauge(MetricCatalog.producerIDs)
+        lag = registry.gauge(MetricCatalog.fetcherMaxLag, "Replica")
+        requestBytes = registry.gauge(MetricCatalog.memoryPoolUsed)
+        requestBytesLeft = registry.gauge(MetricCatalog.memoryPoolAvailable)
+        responseBytes = registry.gauge(MetricCatalog.responseMemoryUsed)
+        responsesWaiting = registry.gauge(MetricCatalog.responsesWaiting)
     }
 
     func count(_ shard: Shard) {
@@ -59,9 +59,9 @@ final class PartitionGauges {
         lag.set(shard.fetchers.values.map(\.maxLag).max() ?? 0)
         if shard.index == 0 {
             // Only the first shard reports the node-wide gauges.
-            let (budget, arrivals) = (shard.node.requestBudget, shard.node.arrivalBudget)
+            let (budget, partialFrames) = (shard.node.requestBudget, shard.node.partialFrameBudget)
             let used = budget.used
-            requestBytes.set(Int64(used + arrivals.used))
+            requestBytes.set(Int64(used + partialFrames.used))
             let failed = shard.storage.directories.filter(\.isOffline)
             offlineDirectories.set(Int64(failed.count))
             requestBytesLeft.set(Int64(max(0, budget.limit - used)))
@@ -70,21 +70,21 @@ final class PartitionGauges {
             responsesWaiting.set(Int64(responses.reduce(0) { $0 + $1.waitingCount }))
         }
         shard.metrics.sessionPartitions.set(Int64(shard.sessions.partitionCount))
-        if round % Self.roundsBetweenSizes == 0 { measure(shard) }
+        if round % Self.roundsBetweenSizes == 0 { updateLogSizes(shard) }
         round += 1
     }
 
-    private func measure(_ shard: Shard) {
+    private func updateLogSizes(_ shard: Shard) {
         for (key, size) in sizes where shard.partitions[key] == nil {
             registry.retire(
-                size.cell, of: Catalogue.logSize, size.name.topic.text, "\(size.name.partition)")
+                size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)")
             sizes[key] = nil
         }
         for (key, partition) in shard.partitions {
             let name = partition.name
             let cell =
                 sizes[key]?.cell
-                ?? registry.gauge(Catalogue.logSize, name.topic.text, "\(name.partition)")
+                ?? registry.gauge(MetricCatalog.logSize, name.topic.text, "\(name.partition)")
             cell.set(partition.log.size)
             sizes[key] = (name, cell)
         }
@@ -104,7 +104,7 @@ final class PartitionGauges {
             guard let leader = partition.leader else { return }
             let inSync = leader.inSyncReplicas.count
             leaders += 1
-            if inSync < leader.replicas.count, inSync < leader.replicas.count - partition.added {
+            if inSync < leader.replicas.count, inSync < leader.replicas.count - partition.addingReplicaCount {
                 underReplicated += 1
             }
             if inSync < leader.effectiveMinInSync { underMinISR += 1 }
@@ -115,7 +115,7 @@ final class PartitionGauges {
 
 extension Partition {
     /// The number of replicas that a reassignment is adding. They are not expected to be in sync yet.
-    fileprivate var added: Int {
+    fileprivate var addingReplicaCount: Int {
         let state = shard.image.topic(key.topicID)?.partition(key.partition)
         return state?.addingReplicas.count ?? 0
     }

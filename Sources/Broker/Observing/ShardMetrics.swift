@@ -22,7 +22,7 @@ final class ShardMetrics {
     let sessions: Gauge
     let sessionPartitions: Gauge
     let fetchPartitionsRead: Counter
-    let descriptorRefusals: Counter
+    let descriptorRejections: Counter
 
     /// The most topics with metrics of their own. Further topics share the label `other`, which bounds memory use.
     static let topicsMax = 10_000
@@ -46,13 +46,13 @@ final class ShardMetrics {
                 cells.append((metric, cell))
                 return cell
             }
-            messagesIn = counter(Catalogue.messagesIn)
-            bytesIn = counter(Catalogue.bytesIn)
-            bytesOut = counter(Catalogue.bytesOut)
-            produceRequests = counter(Catalogue.produceRequests)
-            fetchRequests = counter(Catalogue.fetchRequests)
-            failedProduce = counter(Catalogue.failedProduceRequests)
-            failedFetch = counter(Catalogue.failedFetchRequests)
+            messagesIn = counter(MetricCatalog.messagesIn)
+            bytesIn = counter(MetricCatalog.bytesIn)
+            bytesOut = counter(MetricCatalog.bytesOut)
+            produceRequests = counter(MetricCatalog.produceRequests)
+            fetchRequests = counter(MetricCatalog.fetchRequests)
+            failedProduce = counter(MetricCatalog.failedProduceRequests)
+            failedFetch = counter(MetricCatalog.failedFetchRequests)
             self.cells = cells
         }
 
@@ -64,34 +64,34 @@ final class ShardMetrics {
     init(registry: Metrics, shard: Int) {
         self.registry = registry
         network = NetworkMetrics(registry: registry)
-        replicationIn = registry.counter(Catalogue.replicationBytesIn)
-        replicationOut = registry.counter(Catalogue.replicationBytesOut)
-        shrinks = registry.counter(Catalogue.isrShrinks)
-        expands = registry.counter(Catalogue.isrExpands)
-        failedChanges = registry.counter(Catalogue.failedISRUpdates)
-        flushTime = registry.histogram(Catalogue.flushes)
-        flushed = registry.histogram(Catalogue.flushedFiles)
-        expiredProduces = registry.counter(Catalogue.delayedProduceExpires)
+        replicationIn = registry.counter(MetricCatalog.replicationBytesIn)
+        replicationOut = registry.counter(MetricCatalog.replicationBytesOut)
+        shrinks = registry.counter(MetricCatalog.isrShrinks)
+        expands = registry.counter(MetricCatalog.isrExpands)
+        failedChanges = registry.counter(MetricCatalog.failedISRUpdates)
+        flushTime = registry.histogram(MetricCatalog.flushes)
+        flushed = registry.histogram(MetricCatalog.flushedFiles)
+        expiredProduces = registry.counter(MetricCatalog.delayedProduceExpires)
         expiredFetches = (
-            registry.counter(Catalogue.delayedFetchExpires, "consumer"),
-            registry.counter(Catalogue.delayedFetchExpires, "follower")
+            registry.counter(MetricCatalog.delayedFetchExpires, "consumer"),
+            registry.counter(MetricCatalog.delayedFetchExpires, "follower")
         )
-        invalidMagic = registry.counter(Catalogue.invalidMagic)
-        invalidCRC = registry.counter(Catalogue.invalidCRC)
-        invalidOffset = registry.counter(Catalogue.invalidOffsetOrSequence)
-        sessions = registry.gauge(Catalogue.fetchSessions)
-        sessionPartitions = registry.gauge(Catalogue.fetchSessionPartitions)
-        fetchPartitionsRead = registry.counter(Catalogue.fetchPartitionsRead)
-        descriptorRefusals = registry.counter(Catalogue.descriptorRefusals)
+        invalidMagic = registry.counter(MetricCatalog.invalidMagic)
+        invalidCRC = registry.counter(MetricCatalog.invalidCRC)
+        invalidOffset = registry.counter(MetricCatalog.invalidOffsetOrSequence)
+        sessions = registry.gauge(MetricCatalog.fetchSessions)
+        sessionPartitions = registry.gauge(MetricCatalog.fetchSessionPartitions)
+        fetchPartitionsRead = registry.counter(MetricCatalog.fetchPartitionsRead)
+        descriptorRejections = registry.counter(MetricCatalog.descriptorRejections)
     }
 
     private func counters(of topic: Identifier) -> TopicCounters {
         if let known = topics[topic] { return known }
         let name = topics.count < Self.topicsMax ? topic : "other"
         if let known = topics[name] { return known }
-        let made = TopicCounters(registry, name.text)
-        topics[name] = made
-        return made
+        let newMetrics = TopicCounters(registry, name.text)
+        topics[name] = newMetrics
+        return newMetrics
     }
 
     /// Removes the metrics of a topic that was deleted or recreated.
@@ -145,8 +145,8 @@ final class ShardMetrics {
 
     func isrChangeFailed() { failedChanges.add() }
 
-    func synced(files: Int, took: Duration, at now: Instant) {
-        flushTime.record(took, at: now)
+    func synced(files: Int, latency: Duration, at now: Instant) {
+        flushTime.record(latency, at: now)
         flushed.record(Int64(files), at: now)
     }
 }

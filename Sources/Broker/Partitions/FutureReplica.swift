@@ -19,11 +19,11 @@ internal import Telemetry
 /// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
 /// If the current log has a corrupt range that cannot be repaired in place, the first part of the copy is fetched from
-/// the leader (`Renewal`).
+/// the leader (`ReplicaResync`).
 final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
-    static let pieceMax = 1 << 20
-    static let retryPause = Duration.seconds(1)
+    static let chunkBytesMax = 1 << 20
+    static let retryBackoff = Duration.seconds(1)
 
     private enum State {
         case copying
@@ -34,11 +34,11 @@ final class FutureReplica {
     let directory: LogDirectoryHandle
     let log: PartitionLog
     private unowned let partition: Partition
-    private let loop: any Loop
+    private let loop: any EventLoop
     private var state = State.copying
     /// The part of the log to fetch from the leader, or nil for an ordinary move.
-    let renewal: Renewal?
-    private var hasLeadersPart = false
+    let resync: ReplicaResync?
+    private var hasFetchedLeaderRange = false
     /// True while the copy waits for corrupt source data to be repaired.
     private var waitsForRepair = false
     /// Incremented when the source log changes in a way that invalidates a chunk in flight.
@@ -46,9 +46,9 @@ final class FutureReplica {
 
     init(
         _ log: PartitionLog, in directory: LogDirectoryHandle, of partition: Partition,
-        _ renewal: Renewal? = nil
+        _ resync: ReplicaResync? = nil
     ) {
-        self.renewal = renewal
+        self.resync = resync
         self.log = log
         self.directory = directory
         self.partition = partition
@@ -63,13 +63,13 @@ final class FutureReplica {
     /// Stops the copy. The results of operations in flight are ignored.
     func stop() {
         state = .stopped
-        renewal?.reader.close()
+        resync?.reader.close()
     }
 
     /// Handles a truncation of the source log, or its restart at another offset.
     func sourceChanged() {
         // The local records that were to follow the leader's part may have been truncated.
-        guard renewal == nil else { return beginAnew() }
+        guard resync == nil else { return abandonResync() }
         generation += 1
         guard state == .copying else { return }
         let source = partition.log
@@ -84,32 +84,32 @@ final class FutureReplica {
 
     private func step() {
         guard state == .copying, !partition.isOffline else { return }
-        guard !directory.isFull else { return foundNoRoom() }
+        guard !directory.isFull else { return handleTargetFull() }
         let source = partition.log
         attempt { () throws(LogError) in
             if log.logEndOffset < source.logStartOffset {
                 try log.truncateFully(andStartAt: source.logStartOffset, now: loop.wallTime)
             }
-            if partition.shard.node.world.fileSystem.descriptorSupply > .ample {
+            if partition.shard.node.world.fileSystem.descriptorPressure > .ample {
                 // The copy holds four open files per segment until its next checkpoint, and each chunk may roll a
                 // segment.
                 source.releaseFiles()
-                if let ticket = try log.prepareCheckpoint() { return sync(ticket, isAll: false) }
+                if let ticket = try log.prepareCheckpoint() { return sync(ticket, coversSource: false) }
             }
-            if let renewal, !hasLeadersPart { return fetch(renewal) }
-            guard next < source.logEndOffset else { return try approach() }
-            guard let slice = fromSource(piece) else { return }
-            guard !slice.isEmpty else { return again(after: Self.retryPause) }
+            if let resync, !hasFetchedLeaderRange { return fetch(resync) }
+            guard next < source.logEndOffset else { return try syncBeforeSwap() }
+            guard let slice = fromSource(readChunk) else { return }
+            guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
             copy(slice)
         }
     }
 
     /// The next offset to copy from the source log.
-    private var next: Offset { max(log.logEndOffset, renewal?.end ?? .zero) }
+    private var next: Offset { max(log.logEndOffset, resync?.end ?? .zero) }
 
-    private func piece() throws(LogError) -> LogSlice {
+    private func readChunk() throws(LogError) -> LogSlice {
         try partition.log.read(
-            from: next, upTo: partition.log.logEndOffset, maxBytes: Self.pieceMax,
+            from: next, upTo: partition.log.logEndOffset, maxBytes: Self.chunkBytesMax,
             minOneBatch: true)
     }
 
@@ -122,11 +122,11 @@ final class FutureReplica {
             } catch {
                 bytes = .failure(error)
             }
-            me.post { $0.loaded(bytes, began) }
+            me.post { $0.handleChunk(bytes, began) }
         }
     }
 
-    private func loaded(_ bytes: Result<SharedBytes, LogError>, _ began: Int) {
+    private func handleChunk(_ bytes: Result<SharedBytes, LogError>, _ began: Int) {
         guard state == .copying, !partition.isOffline else { return }
         // If the source log was truncated during the read, the bytes may be stale.
         guard began == generation else { return step() }
@@ -136,117 +136,117 @@ final class FutureReplica {
             attempt { () throws(LogError) in
                 _ = try log.append(replicated: bytes, now: loop.wallTime)
                 waitsForRepair = false
-                again(after: pause(for: bytes.count))
+                scheduleStep(after: throttleDelay(for: bytes.count))
             }
         }
     }
 
     /// Returns the delay after a chunk of `count` bytes that enforces `replica.alter.log.dirs.io.max.bytes.per.second`.
-    private func pause(for count: Int) -> Duration {
+    private func throttleDelay(for count: Int) -> Duration {
         let rate = partition.shard.brokerSettings.int(
             "replica.alter.log.dirs.io.max.bytes.per.second")
         guard rate < .max, rate > 0 else { return .zero }
         return .nanoseconds(Int64(Double(count) / Double(rate) * 1e9))
     }
 
-    private func again(after pause: Duration) {
-        guard pause > .zero else {
+    private func scheduleStep(after delay: Duration) {
+        guard delay > .zero else {
             let me = LoopBound(self, on: loop)
             return me.post { $0.step() }
         }
-        loop.arm(at: loop.now + pause) { [weak self] in self?.step() }
+        loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.step() }
     }
 
     // MARK: Fetching from the leader
 
-    private func fetch(_ renewal: Renewal) {
-        guard partition.role == .follower(of: renewal.leader),
-            partition.assigned.leaderEpoch == renewal.epoch
+    private func fetch(_ resync: ReplicaResync) {
+        guard partition.role == .follower(of: resync.leader),
+            partition.assigned.leaderEpoch == resync.epoch
         else {
             // Each replica compacts independently, so data from two different leaders must not be combined.
-            return beginAnew()
+            return abandonResync()
         }
-        renewal.reader.read(from: log.logEndOffset, at: renewal.leader) { [weak self] answer in
+        resync.reader.read(from: log.logEndOffset, at: resync.leader) { [weak self] result in
             guard let self, self.state == .copying, !self.partition.isOffline else { return }
-            switch answer {
+            switch result {
             case .success(let bytes):
-                self.attempt { () throws(LogError) in try self.take(bytes, below: renewal.end) }
-            case .failure(let refusal) where refusal.isPassing:
-                self.again(after: Self.retryPause)
-            case .failure: self.partition.endRenewal()
+                self.attempt { () throws(LogError) in try self.appendFromLeader(bytes, below: resync.end) }
+            case .failure(let rejection) where rejection.isRetriable:
+                self.scheduleStep(after: Self.retryBackoff)
+            case .failure: self.partition.endResync()
             }
         }
     }
 
     /// Abandons the resync and has the scrubber re-examine the corrupt ranges.
-    private func beginAnew() {
-        partition.endRenewal()
-        partition.lookAgainAtHoles()
+    private func abandonResync() {
+        partition.endResync()
+        partition.retryUnrepairedRanges()
     }
 
-    private func take(_ bytes: SharedBytes, below end: Offset) throws(LogError) {
+    private func appendFromLeader(_ bytes: SharedBytes, below end: Offset) throws(LogError) {
         var batches = RecordBatchSequence(bytes)
         var size = 0
         do throws(RecordBatchError) {
-            while !hasLeadersPart, let batch = try batches.next() {
+            while !hasFetchedLeaderRange, let batch = try batches.next() {
                 if batch.baseOffset < end { size = batches.position }
-                hasLeadersPart = batch.nextOffset >= end
+                hasFetchedLeaderRange = batch.nextOffset >= end
             }
         } catch {
             throw .corruptBatch(error)
         }
         _ = try log.append(replicated: bytes[0..<size], now: loop.wallTime)
-        again(after: size > 0 ? pause(for: size) : Self.retryPause)
+        scheduleStep(after: size > 0 ? throttleDelay(for: size) : Self.retryBackoff)
     }
 
     // MARK: Swapping the logs
 
     /// Syncs the copy once it has caught up. The first sync runs while the partition still accepts appends, which keeps
     /// the pause for the swap short.
-    private func approach() throws(LogError) {
-        guard let ticket = try log.prepareCheckpoint() else { return try reached() }
-        sync(ticket, isAll: true)
+    private func syncBeforeSwap() throws(LogError) {
+        guard let ticket = try log.prepareCheckpoint() else { return try catchUpAndSwap() }
+        sync(ticket, coversSource: true)
     }
 
-    /// Syncs the copy. Copying resumes afterwards unless `isAll` indicates that the ticket covers the whole source log.
-    private func sync(_ ticket: FlushTicket, isAll: Bool) {
+    /// Syncs the copy. Copying resumes afterwards unless `coversSource` indicates that the ticket covers the whole source log.
+    private func sync(_ ticket: FlushRequest, coversSource: Bool) {
         let (me, began) = (LoopBound(self, on: loop), generation)
         directory.flusher.sync([ticket], on: loop) { failure in
-            me.take().synced(ticket, failure, began, isAll: isAll)
+            me.take().synced(ticket, failure, began, coversSource: coversSource)
         }
     }
 
-    private func synced(_ ticket: FlushTicket, _ failure: FileError?, _ began: Int, isAll: Bool) {
+    private func synced(_ ticket: FlushRequest, _ failure: FileError?, _ began: Int, coversSource: Bool) {
         guard state != .stopped, !partition.isOffline else { return }
         attempt { () throws(LogError) in
-            if let failure { throw .file(failure.ofSync) }
+            if let failure { throw .file(failure.asSyncFailure) }
             guard began == generation else { return step() }
             log.flushCompleted(ticket)
-            if isAll { try reached() } else { step() }
+            if coversSource { try catchUpAndSwap() } else { step() }
         }
     }
 
     /// Continues after the copy has been synced to its end: copies the remaining records, or swaps the logs if none
     /// remain.
-    private func reached() throws(LogError) {
+    private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard state == .copying else {
-            if partition.mayHaveGaps { try log.markCopy() }
+            if partition.mayHaveGaps { try log.writeCopyMarker() }
             let left = fromSource { () throws(LogError) in
-                try partition.noteMove(to: directory)
+                try partition.writeMoveMarker(to: directory)
                 let id = UUID.random { partition.shard.node.world.entropy.next() }
-                return try source.makeWay(id)
+                return try source.renameForReplacement(id)
             }
             guard let left else { return }
-            return try partition.exchange(for: self, leaving: left)
+            return try partition.swapLog(for: self, leaving: left)
         }
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
-        guard missing <= Int64(Self.pieceMax) else { return step() }
+        guard missing <= Int64(Self.chunkBytesMax) else { return step() }
         // Appends are blocked from here on. The remaining records were written recently, so they are read on the loop.
         state = .closing
-        partition.freeze()
+        partition.blockAppends()
         while next < source.logEndOffset {
-            guard let slice = fromSource(piece) else { return }
+            guard let slice = fromSource(readChunk) else { return }
             precondition(!slice.isEmpty, "a read below the log end must return data")
             guard let bytes = fromSource({ () throws(LogError) in try slice.load() }) else {
                 return
@@ -254,9 +254,9 @@ final class FutureReplica {
             _ = try log.append(replicated: bytes, now: loop.wallTime)
         }
         // The leader's part may end before the local log end offset if no local records follow it.
-        guard log.logEndOffset == source.logEndOffset else { return partition.endRenewal() }
-        if source.isOnDisk { try log.makeFiles() }
-        try approach()
+        guard log.logEndOffset == source.logEndOffset else { return partition.endResync() }
+        if source.isOnDisk { try log.createFiles() }
+        try syncBeforeSwap()
     }
 
     // MARK: Failures
@@ -267,19 +267,19 @@ final class FutureReplica {
         do throws(LogError) {
             return try body()
         } catch {
-            partition.thaw()
+            partition.unblockAppends()
             sourceFailed(error)
             return nil
         }
     }
 
     private func sourceFailed(_ error: LogError) {
-        if error.isDamage { return waitForRepair(error) }
+        if error.isCorruption { return waitForRepair(error) }
         partition.storageFailed(error)
         // The source directory is too full even for a rename. Retry later.
         guard error.isNoSpace else { return }
         state = .copying
-        again(after: Self.retryPause)
+        scheduleStep(after: Self.retryBackoff)
     }
 
     /// Retries later after reading corrupt data from the source log. Corruption does not take a directory offline. The
@@ -292,10 +292,10 @@ final class FutureReplica {
         }
         waitsForRepair = true
         state = .copying
-        again(after: Self.retryPause)
+        scheduleStep(after: Self.retryBackoff)
     }
 
-    private func foundNoRoom() {
+    private func handleTargetFull() {
         partition.shard.node.log.error(
             "replicaMoveFailed",
             ["partition": partition.name, "to": directory.path, "cause": directory.noSpace])
@@ -308,24 +308,24 @@ final class FutureReplica {
         do throws(LogError) {
             try body()
         } catch {
-            partition.thaw()
-            if error.isDamage { return waitForRepair(error) }
+            partition.unblockAppends()
+            if error.isCorruption { return waitForRepair(error) }
             guard !error.isNoSpace else {
-                directory.noteFull()
-                return foundNoRoom()
+                directory.markFull()
+                return handleTargetFull()
             }
             partition.shard.node.log.error(
                 "replicaMoveFailed",
                 ["partition": partition.name, "to": directory.path, "cause": error])
             stop()
-            partition.shard.failed(directory, error, partition.name)
+            partition.shard.failDirectory(directory, error, partition.name)
         }
     }
 }
 
 /// The part of a log that is fetched again from the leader because the local replica has a corrupt range in its
 /// compacted section.
-struct Renewal {
+struct ReplicaResync {
     let leader: BrokerID
     let epoch: LeaderEpoch
     /// The high watermark when the resync began. No replica has compacted records above it.

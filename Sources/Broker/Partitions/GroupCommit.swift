@@ -10,84 +10,84 @@ internal import Ports
 /// per partition.
 final class GroupCommit {
     /// The sync state of a partition.
-    enum Stage {
+    enum SyncState {
         case idle
         /// Queued for a sync that starts at the end of the current loop iteration.
-        case listed
+        case queued
         case syncing
         /// A sync is in flight, and more records were appended after it was requested.
         case syncingAndWritten
     }
 
     /// The partitions queued for a sync, by log directory.
-    private var listed: [DirectoryID: [Partition]] = [:]
+    private var queued: [DirectoryID: [Partition]] = [:]
     /// The number of checkpoint syncs in flight, by log directory.
     private(set) var checkpointCounts: [DirectoryID: Int] = [:]
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let metrics: ShardMetrics
 
-    init(loop: any Loop, metrics: ShardMetrics) {
+    init(loop: any EventLoop, metrics: ShardMetrics) {
         self.loop = loop
         self.metrics = metrics
     }
 
     /// Queues `partition` so that its unsynced records are included in the next group.
     func add(_ partition: Partition) {
-        switch partition.commitStage {
-        case .listed, .syncingAndWritten: break
-        case .syncing: partition.commitStage = .syncingAndWritten
+        switch partition.syncState {
+        case .queued, .syncingAndWritten: break
+        case .syncing: partition.syncState = .syncingAndWritten
         case .idle:
-            partition.commitStage = .listed
+            partition.syncState = .queued
             let directory = partition.directory
-            if listed[directory.id] == nil { loop.atEndOfTurn { self.begin(in: directory) } }
-            listed[directory.id, default: []].append(partition)
+            if queued[directory.id] == nil { loop.atEndOfTurn { self.begin(in: directory) } }
+            queued[directory.id, default: []].append(partition)
         }
     }
 
     private func begin(in directory: LogDirectoryHandle) {
-        let written = listed.removeValue(forKey: directory.id) ?? []
-        var group: [Asked] = []
+        let written = queued.removeValue(forKey: directory.id) ?? []
+        var group: [PartitionSyncRequest] = []
         // Skip partitions that have moved. If they need a sync, they are queued under their new directory.
         for partition in written where partition.directory === directory {
             let ticket = partition.log.prepareFlush()
-            partition.commitStage = ticket == nil ? .idle : .syncing
-            if let ticket { group.append(Asked(partition, ticket)) }
+            partition.syncState = ticket == nil ? .idle : .syncing
+            if let ticket { group.append(PartitionSyncRequest(partition, ticket)) }
         }
         guard !group.isEmpty else { return }
         let began = loop.now
         let bound = LoopBound((self, group, directory), on: loop)
         directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
             let (commit, group, directory) = bound.take()
-            commit.ended(group, directory, failure, began: began)
+            commit.complete(group, directory, failure, began: began)
         }
     }
 
-    private func ended(
-        _ group: [Asked], _ directory: LogDirectoryHandle, _ failure: FileError?, began: Instant
+    private func complete(
+        _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?, began: Instant
     ) {
-        metrics.synced(files: group.count, took: loop.now - began, at: loop.now)
-        for asked in group where asked.partition.directory === directory {
-            let partition = asked.partition
-            let stage = partition.commitStage
-            if stage != .listed { partition.commitStage = .idle }
+        metrics.synced(files: group.count, latency: loop.now - began, at: loop.now)
+        for request in group where request.partition.directory === directory {
+            let partition = request.partition
+            let stage = partition.syncState
+            if stage != .queued { partition.syncState = .idle }
             if stage == .syncingAndWritten { add(partition) }
         }
-        settle(group, directory, failure)
+        reportResult(group, directory, failure)
     }
 
     /// Reports the result of a sync to the partitions of a group.
     ///
     /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
     /// synced. This is not a failure of the log directory, so the other partitions of the group retry.
-    private func settle(
-        _ group: [Asked], _ directory: LogDirectoryHandle, _ failure: FileError?
+    private func reportResult(
+        _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?
     ) {
-        guard failure?.kind == .notFound, group.contains(where: \.isLetGo) else {
-            for asked in group { asked.ended(failure, in: directory) }
+        guard failure?.kind == .notFound, group.contains(where: \.isLogClosed) else {
+            for request in group { request.complete(failure, in: directory) }
             return
         }
-        for asked in group where !asked.isLetGo && !asked.partition.isOffline {
-            add(asked.partition)
+        for request in group where !request.isLogClosed && !request.partition.isOffline {
+            add(request.partition)
         }
     }
 
@@ -98,12 +98,12 @@ final class GroupCommit {
         do throws(LogError) {
             guard let ticket = try partition.log.prepareCheckpoint() else { return }
             let directory = partition.directory
-            let bound = LoopBound((self, Asked(partition, ticket), directory), on: loop)
+            let bound = LoopBound((self, PartitionSyncRequest(partition, ticket), directory), on: loop)
             checkpointCounts[directory.id, default: 0] += 1
             directory.flusher.sync([ticket], on: loop) { failure in
-                let (commit, asked, directory) = bound.take()
+                let (commit, request, directory) = bound.take()
                 commit.checkpointCounts[directory.id, default: 0] -= 1
-                commit.settle([asked], directory, failure)
+                commit.reportResult([request], directory, failure)
             }
         } catch {
             partition.storageFailed(error)
@@ -112,21 +112,21 @@ final class GroupCommit {
 }
 
 /// The sync request of one partition.
-private struct Asked {
+private struct PartitionSyncRequest {
     let partition: Partition
-    let ticket: FlushTicket
+    let ticket: FlushRequest
     private let log: PartitionLog
 
-    init(_ partition: Partition, _ ticket: FlushTicket) {
+    init(_ partition: Partition, _ ticket: FlushRequest) {
         self.partition = partition
         self.ticket = ticket
         log = partition.log
     }
 
     /// True if the log was deleted or its replica moved to another directory.
-    var isLetGo: Bool { log.isClosed }
+    var isLogClosed: Bool { log.isClosed }
 
-    func ended(_ failure: FileError?, in directory: LogDirectoryHandle) {
+    func complete(_ failure: FileError?, in directory: LogDirectoryHandle) {
         if let failure {
             partition.syncFailed(failure, in: directory)
             return

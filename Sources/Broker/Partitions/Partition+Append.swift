@@ -8,35 +8,35 @@ internal import Replication
 
 extension Partition {
     /// The result of an append.
-    enum Appended {
-        case refused(ProduceOutcome)
+    enum AppendOutcome {
+        case rejected(ProducePartitionResult)
         /// The records are in the log. They are committed when the high watermark reaches `requiredOffset`.
-        case appended(ProduceOutcome, requiredOffset: Offset)
+        case appended(ProducePartitionResult, requiredOffset: Offset)
         /// The batch is too large to decompress on the event loop and must be validated on a background thread.
-        case isLarge
+        case needsBackgroundValidation
     }
 
     /// Validates a producer's records, assigns their offsets and appends them. Does not wait for them to be committed.
-    func append(_ part: ProducePart, acknowledgement: Acknowledgement, version: Int16) -> Appended {
-        shard.appendAllowance.work += AppendAllowance.workEach
+    func append(_ part: PartitionProduceRequest, acknowledgement: RequiredAcks, version: Int16) -> AppendOutcome {
+        shard.appendAllowance.work += AppendWorkBudget.workPerBatch
         guard !isOffline, !directory.isOffline else {
-            return .refused(.failure(.kafkaStorageError))
+            return .rejected(.failure(.kafkaStorageError))
         }
         guard let leader else {
-            var outcome = ProduceOutcome.failure(.notLeaderOrFollower)
+            var outcome = ProducePartitionResult.failure(.notLeaderOrFollower)
             outcome.currentLeader = currentLeader
-            return .refused(outcome)
+            return .rejected(outcome)
         }
         guard !directory.isFull else {
-            return .refused(.failure(.kafkaStorageError, directory.noSpace.description))
+            return .rejected(.failure(.kafkaStorageError, directory.noSpace.description))
         }
-        guard part.isCoordinators || shard.descriptors.mayOpenFiles() else {
-            return .refused(.failure(.kafkaStorageError, "The broker has too many open files."))
+        guard part.isFromCoordinator || shard.descriptors.mayOpenFiles() else {
+            return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
         // The error is retriable, so the producer sends the batch again.
-        guard !isHeld else { return .refused(.failure(.notLeaderOrFollower)) }
+        guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, !leader.hasEnoughInSync {
-            return .refused(
+            return .rejected(
                 .failure(
                     .notEnoughReplicas,
                     "The ISR has size \(leader.inSyncReplicas.count), but acks=all requires "
@@ -46,49 +46,49 @@ extension Partition {
         if let end = part.end { return append(end, epoch: leader.leaderEpoch) }
         let validated: ValidatedBatch
         do throws(BatchRejection) {
-            if let checked = part.checked {
+            if let checked = part.validationResult {
                 validated = try checked.get()
             } else {
                 var rules = settings.validation(produceVersion: version)
                 // A coordinator's batch is uncompressed and must be appended in this loop iteration.
-                if !part.isCoordinators {
-                    rules.unpackedMax = min(rules.unpackedMax, LargeBatches.unpackedMin)
+                if !part.isFromCoordinator {
+                    rules.maxDecompressedBytes = min(rules.maxDecompressedBytes, OffloadedValidationQueue.inlineDecompressedBytesMax)
                 }
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: shard.loop.wallTime)
                 shard.appendAllowance.work +=
-                    (part.records.count + validated.unpackedBytes)
-                    * (validated.isRepacked ? AppendAllowance.recompressionFactor : 1)
+                    (part.records.count + validated.decompressedBytes)
+                    * (validated.isRecompressed ? AppendWorkBudget.recompressionFactor : 1)
             }
         } catch {
             // A rejection does not report how much was decompressed.
             let isCompressed = part.weight > part.records.count
-            shard.appendAllowance.work += isCompressed ? LargeBatches.unpackedMin : part.weight
-            if part.checked == nil, error.exceedsUnpackedMax { return .isLarge }
+            shard.appendAllowance.work += isCompressed ? OffloadedValidationQueue.inlineDecompressedBytesMax : part.weight
+            if part.validationResult == nil, error.exceedsDecompressionLimit { return .needsBackgroundValidation }
             shard.metrics.rejected(error)
-            return .refused(ProduceOutcome(error))
+            return .rejected(ProducePartitionResult(error))
         }
-        guard part.isCoordinators || !validated.batch.header.isTransactional || part.wish != nil
+        guard part.isFromCoordinator || !validated.batch.header.isTransactional || part.verification != nil
         else {
             // No coordinator could ever commit or abort this transaction.
-            return .refused(.failure(.invalidTxnState, "A transactional batch requires a producer ID."))
+            return .rejected(.failure(.invalidTxnState, "A transactional batch requires a producer ID."))
         }
         return append(
             validated.batch, epoch: leader.leaderEpoch,
-            origin: part.isCoordinators ? .coordinator : .client, mustStartAtZero: part.mustBeKnown)
+            origin: part.isFromCoordinator ? .coordinator : .client, mustStartAtZero: part.requiresProducerState)
     }
 
     /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The
     /// marker is rejected while that coordinator is loading, because the coordinator would miss it.
-    private func append(_ end: TransactionEnd, epoch: LeaderEpoch) -> Appended {
-        guard name.topic != InternalTopics.offsets || isCoordinated else {
-            return .refused(.failure(.notLeaderOrFollower))
+    private func append(_ end: TransactionMarkerWrite, epoch: LeaderEpoch) -> AppendOutcome {
+        guard name.topic != InternalTopics.offsets || isCoordinatorActive else {
+            return .rejected(.failure(.notLeaderOrFollower))
         }
         // A retried marker must not end the producer's next transaction if that has already begun (KIP-1228).
-        if end.hasOwnEpoch,
+        if end.isEpochBumped,
             log.producers?.hasOpenTransaction(end.producerID, epoch: end.producerEpoch) == true
         {
-            return .refused(.failure(.invalidProducerEpoch, "The marker belongs to an earlier transaction."))
+            return .rejected(.failure(.invalidProducerEpoch, "The marker belongs to an earlier transaction."))
         }
         let bytes = RecordBatchBuilder.endTransaction(
             end.marker, producerID: end.producerID, producerEpoch: end.producerEpoch,
@@ -99,7 +99,7 @@ extension Partition {
         } catch {
             preconditionFailure("a newly built marker must be valid: \(error)")
         }
-        shard.transactions.enlistments.ended(end.producerID, in: key)
+        shard.transactions.verifier.invalidate(end.producerID, in: key)
         let appended = append(batch, epoch: epoch, origin: .coordinator, mustStartAtZero: false)
         if case .appended(_, let required) = appended {
             let groups = coordinator as? GroupCoordinator
@@ -109,13 +109,13 @@ extension Partition {
     }
 
     /// True if this partition's coordinator has loaded and accepts requests.
-    private var isCoordinated: Bool { coordinator.map { $0.refusal == nil } ?? false }
+    private var isCoordinatorActive: Bool { coordinator.map { $0.rejection == nil } ?? false }
 
     private func append(
         _ batch: RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin, mustStartAtZero: Bool
-    ) -> Appended {
+    ) -> AppendOutcome {
         var batch = batch
-        var outcome = ProduceOutcome()
+        var outcome = ProducePartitionResult()
         do throws(LogError) {
             switch try log.append(
                 &batch, epoch: epoch, origin: origin, mustStartAtZero: mustStartAtZero,
@@ -125,7 +125,7 @@ extension Partition {
                 outcome.baseOffset = result.firstOffset
                 outcome.logAppendTime = result.logAppendTime
                 outcome.logStartOffset = result.logStartOffset
-                newest = shard.newestBatches.keep(
+                tailBatchTicket = shard.tailBatchCache.insert(
                     batch.bytes, result.firstOffset..<result.lastOffset.next, epoch: epoch)
                 appendedAsLeader(bytes: result.bytes, records: Int(batch.header.recordCount))
                 return .appended(outcome, requiredOffset: result.lastOffset.next)
@@ -136,7 +136,7 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
-            return .refused(failed(error))
+            return .rejected(handleAppendError(error))
         }
     }
 
@@ -150,22 +150,22 @@ extension Partition {
 
     /// Maps an append error to a produce result. A full disk blocks writes until space is freed, and other storage
     /// errors take the log directory offline. The remaining errors reject only the batch.
-    private func failed(_ error: LogError) -> ProduceOutcome {
+    private func handleAppendError(_ error: LogError) -> ProducePartitionResult {
         switch error {
         case .batchTooLarge: return .failure(.recordListTooLarge, error.description)
         case .producer(let fault): return .failure(fault.errorCode, error.description)
         case .corruptBatch: return .failure(.corruptMessage, error.description)
-        case .file, .damagedTail, .hole, .corruptFile, .oldFormat, .topicIDMismatch, .closed:
+        case .file, .partialWrite, .midLogCorruption, .corruptFile, .oldFormat, .topicIDMismatch, .closed:
             storageFailed(error)
             return .failure(.kafkaStorageError, error.description)
-        case .offsetOutOfRange, .unexpectedOffset, .epochGoesBack, .unexpectedEpoch:
+        case .offsetOutOfRange, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch:
             preconditionFailure("the leader assigned an invalid offset or epoch: \(error)")
         }
     }
 
     /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
     func appendFetched(_ records: SharedBytes) throws(LogError) {
-        guard !records.isEmpty, !isFrozen else { return }
+        guard !records.isEmpty, !isSwappingLog else { return }
         guard !directory.isFull else { throw directory.noSpace }
         defer {
             // If the disk filled up during the append, only the first of several segments may have been written. If the
@@ -183,7 +183,7 @@ extension Partition {
     }
 }
 
-extension ProduceOutcome {
+extension ProducePartitionResult {
     /// Creates the result for a batch that failed validation, including the per-record errors (KIP-467).
     init(_ error: BatchRejection) {
         self.init()

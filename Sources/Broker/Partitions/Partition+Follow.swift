@@ -8,7 +8,7 @@ extension Partition {
     /// Truncates the log to the last offset at which it may still match the leader's, after the leader reported a
     /// diverging epoch (KIP-595).
     func truncate(divergingEpoch: LeaderEpoch, leaderEnd: Offset) throws(LogError) {
-        guard let follower, !isFrozen else { return }
+        guard let follower, !isSwappingLog else { return }
         let own = log.endOffset(of: divergingEpoch)
         let point = follower.truncationPoint(
             divergingEpoch: divergingEpoch, leaderEnd: leaderEnd, ownEpoch: own.epoch,
@@ -30,45 +30,45 @@ extension Partition {
                 "leaderEpoch": follower.leaderEpoch.rawValue,
             ])
         _ = try log.truncate(to: target, now: shard.loop.wallTime)
-        forgetHolesAtEnd()
+        removeTruncatedCorruptRanges()
         self.follower?.truncated(to: log.logEndOffset)
         future?.sourceChanged()
         // Appends are blocked until the lowered recovery point has been checkpointed.
-        if log.isRecoveryPointLowered { shard.cluster?.run { $0.checkpointsWanted?() } }
+        if log.isRecoveryPointLowered { shard.controlPlane?.run { $0.requestCheckpoints?() } }
         syncIfNeeded()
-        shard.fetchAgain(self)
+        shard.followerOffsetsChanged(self)
     }
 
     /// Restarts the log at `offset`, the leader's log start offset, because the leader no longer has the records that
     /// this follower needs next.
     func restart(at offset: Offset) throws(LogError) {
-        guard !isFrozen else { return }
+        guard !isSwappingLog else { return }
         shard.node.log.warn(
             "restartedAtLeaderStart",
             ["partition": name, "from": log.logEndOffset.rawValue, "to": offset.rawValue])
         let isEmpty = log.logStartOffset == log.logEndOffset
         if isEmpty || offset > log.logEndOffset || offset < log.logStartOffset {
             try log.truncateFully(andStartAt: offset, now: shard.loop.wallTime)
-            holes = []
-            if log.isRecoveryPointLowered { shard.cluster?.run { $0.checkpointsWanted?() } }
-            follower?.restarted(at: offset, acknowledgedEnd: countedEnd)
+            corruptRanges = []
+            if log.isRecoveryPointLowered { shard.controlPlane?.run { $0.requestCheckpoints?() } }
+            follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
             future?.sourceChanged()
         } else {
             try log.advanceLogStart(to: offset)
             // Records that the leader has deleted were committed, so the high watermark may advance.
             if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
         }
-        fetchWatches.noteChange()
+        fetchWatches.recordChange()
         syncIfNeeded()
     }
 
     /// Applies the high watermark and log start offset from the leader's fetch response.
-    func leaderToldHighWatermark(_ told: Offset, logStart: Offset) {
-        if follower?.leaderHighWatermark(told) == true { highWatermarkMoved() }
+    func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
+        if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.logStartOffset, logStart <= highWatermark else { return }
         do throws(LogError) {
             try log.advanceLogStart(to: logStart)
-            fetchWatches.noteChange()
+            fetchWatches.recordChange()
             shard.removeSegmentsBelowStart(of: self)
         } catch {
             storageFailed(error)

@@ -7,25 +7,25 @@ internal import Telemetry
 
 /// Moves a replica between the log directories of this broker.
 extension Partition {
-    /// Blocks appends until `thaw` is called.
-    func freeze() {
-        isFrozen = true
-        shard.fetchAgain(self)
+    /// Blocks appends until `unblockAppends` is called.
+    func blockAppends() {
+        isSwappingLog = true
+        shard.followerOffsetsChanged(self)
     }
 
-    func thaw() {
-        guard isFrozen else { return }
-        isFrozen = false
-        shard.fetchAgain(self)
+    func unblockAppends() {
+        guard isSwappingLog else { return }
+        isSwappingLog = false
+        shard.followerOffsetsChanged(self)
     }
 
     /// Starts moving the replica to `target`, or resumes from the log that was `copied` before a restart. Cancels a
     /// move to any other directory. If `target` is the current directory, the call only cancels.
     func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let future, future.directory === target { return }
-        let wasRenewed = future?.renewal != nil
+        let wasResyncing = future?.resync != nil
         endMove()
-        defer { if wasRenewed { lookAgainAtHoles() } }
+        defer { if wasResyncing { retryUnrepairedRanges() } }
         guard target !== directory else {
             // This copy belonged to a resync from the leader. A new resync starts if the log is still corrupt.
             if let copied { shard.remove(copied, of: self, in: target, after: .zero) }
@@ -37,17 +37,17 @@ extension Partition {
     /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
     /// range could resurrect deleted keys, because each replica compacts independently. If the replica is being moved,
     /// the new log is built in the target directory. Returns false if the resync cannot start now.
-    func renew() -> Bool {
-        if future?.renewal != nil { return true }
+    func beginResync() -> Bool {
+        if future?.resync != nil { return true }
         let target = future?.directory ?? directory
-        guard case .follower(let leader) = role, hasRoomForCopy(in: target) else { return false }
+        guard case .follower(let leader) = role, hasSpaceForCopy(in: target) else { return false }
         endMove()
         // The cleaner checkpoint of this log must not be applied to the copy.
-        log.forgetCompactions()
-        shard.cluster?.run { $0.checkpointsWanted?() }
+        log.resetCleanerOffset()
+        shard.controlPlane?.run { $0.requestCheckpoints?() }
         copy(
             into: target,
-            renewal: Renewal(
+            resync: ReplicaResync(
                 leader: leader, epoch: assigned.leaderEpoch, end: highWatermark,
                 reader: ReplicaReader(self, shard: shard)))
         return future != nil
@@ -55,14 +55,14 @@ extension Partition {
 
     /// Abandons a resync. The replica keeps its current log, and a move to another directory starts again from that
     /// log.
-    func endRenewal() {
+    func endResync() {
         guard let target = future?.directory else { return }
         endMove()
         move(to: target)
     }
 
     /// Returns true if `target` has at least twice the log's size in free space.
-    private func hasRoomForCopy(in target: LogDirectoryHandle) -> Bool {
+    private func hasSpaceForCopy(in target: LogDirectoryHandle) -> Bool {
         do throws(FileError) {
             let free = try shard.node.world.fileSystem.freeBytes(at: target.path)
             return !target.isFull && log.size <= free / 2
@@ -74,21 +74,21 @@ extension Partition {
 
     private func copy(
         into target: LogDirectoryHandle, resuming copied: PartitionLog? = nil,
-        renewal: Renewal? = nil
+        resync: ReplicaResync? = nil
     ) {
         do throws(LogError) {
             try log.endCompaction()
             let copy =
                 if let copied { try resumed(copied) } else { try emptyCopy(in: target) }
-            let made = FutureReplica(copy, in: target, of: self, renewal)
-            future = made
-            shard.storage.took(target)
+            let futureReplica = FutureReplica(copy, in: target, of: self, resync)
+            future = futureReplica
+            shard.storage.addReplica(target)
             shard.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
-            made.start()
+            futureReplica.start()
         } catch {
             shard.node.log.error(
                 "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
-            if error.isNoSpace { target.noteFull() } else { shard.failed(target, error, name) }
+            if error.isNoSpace { target.markFull() } else { shard.failDirectory(target, error, name) }
         }
     }
 
@@ -98,7 +98,7 @@ extension Partition {
     /// Prepares a copy left by a previous run for reuse. Empties the copy if it may no longer match the log.
     private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
-        try copy.unmarkCopy()
+        try copy.removeCopyMarker()
         // The log may have been compacted while the copy was not being updated.
         if mayHaveGaps || !begins(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: shard.loop.wallTime)
@@ -124,7 +124,7 @@ extension Partition {
             configuration: settings.log, on: shard.node.world.fileSystem, now: shard.loop.wallTime)
         try copy.truncateFully(andStartAt: log.logStartOffset, now: shard.loop.wallTime)
         // Create the directory now, because a restart resumes the move only if it finds that directory.
-        if log.isOnDisk { try copy.makeFiles() }
+        if log.isOnDisk { try copy.createFiles() }
         return copy
     }
 
@@ -133,23 +133,23 @@ extension Partition {
         guard let ended = future else { return }
         future = nil
         ended.stop()
-        if ended.renewal != nil { holesAreLeft() }
-        thaw()
-        shard.storage.released(ended.directory)
+        if ended.resync != nil { markAllUnrepaired() }
+        unblockAppends()
+        shard.storage.removeReplica(ended.directory)
         guard !ended.directory.isOffline else { return }
         shard.remove(ended.log, of: self, in: ended.directory, after: .zero)
     }
 
     /// Writes a marker file recording that the log is moving to `target`. The marker stays until the controller has
     /// recorded the new directory. Blocks on disk I/O.
-    func noteMove(to target: LogDirectoryHandle) throws(LogError) {
+    func writeMoveMarker(to target: LogDirectoryHandle) throws(LogError) {
         guard target !== directory, log.isOnDisk, shard.image.metadataVersion.hasDirectories else {
             return
         }
-        let mark = MoveMark(key, to: target.id, from: directory.path)
+        let mark = ReplicaMoveMarker(key, to: target.id, from: directory.path)
         do throws(FileError) {
             try mark.write(on: shard.node.world.fileSystem)
-            shard.moveMarks.append(mark)
+            shard.moveMarkers.append(mark)
         } catch {
             guard error.kind == .noSpace else { throw .file(error) }
             // A full disk must not prevent a replica from moving off it.
@@ -164,7 +164,7 @@ extension Partition {
     /// log without a current log and promotes it.
     ///
     /// - Parameter path: The path of the renamed old log, or nil if it has no files.
-    func exchange(for moved: FutureReplica, leaving path: String?) throws(LogError) {
+    func swapLog(for moved: FutureReplica, leaving path: String?) throws(LogError) {
         let (old, oldDirectory, new) = (log, directory, moved.directory)
         precondition(
             moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
@@ -172,21 +172,21 @@ extension Partition {
         do throws(LogError) {
             opened = try openInPlace(moved)
         } catch {
-            comeBack(from: path, instead: moved)
+            rollBackSwap(from: path, instead: moved)
             throw error
         }
-        old.letGo()
+        old.closeWithoutSync()
         if let path {
-            oldDirectory.checkpointsOutlive(name)
+            oldDirectory.markCheckpointsStale(name)
             shard.remove(path, of: self, in: oldDirectory)
         }
         future = nil
-        shard.storage.released(oldDirectory)
+        shard.storage.removeReplica(oldDirectory)
         install(opened, in: new)
-        holes.removeAll()
+        corruptRanges.removeAll()
         shard.logReplaced(key)
-        if new.mayInherit(name) { log.recoveryPointUnknown() }
-        shard.cluster?.run { $0.checkpointsWanted?() }
+        if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
+        shard.controlPlane?.run { $0.requestCheckpoints?() }
         shard.node.log.info(
             "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
     }
@@ -204,13 +204,13 @@ extension Partition {
             do throws(FileError) {
                 try fileSystem.syncDirectory(new.path)
             } catch {
-                throw .file(error.ofSync)
+                throw .file(error.asSyncFailure)
             }
         }
         let end = log.logEndOffset
         let opened = try PartitionLog.open(
             name, topicID: key.topicID, in: target, configuration: settings.log,
-            history: LogHistory(
+            history: LogCheckpointState(
                 recoveryPoint: end, logStartOffset: log.logStartOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: shard.loop.wallTime)
@@ -219,7 +219,7 @@ extension Partition {
     }
 
     /// Rolls back a failed swap. The copy gets its future name back, or the next startup would find two current logs.
-    private func comeBack(from path: String?, instead moved: FutureReplica) {
+    private func rollBackSwap(from path: String?, instead moved: FutureReplica) {
         let (fileSystem, target) = (shard.node.world.fileSystem, moved.directory.path(of: name))
         do throws(FileError) {
             if moved.log.isOnDisk, !fileSystem.exists(moved.log.directory) {
@@ -230,9 +230,9 @@ extension Partition {
         }
         guard let path else { return }
         do throws(LogError) {
-            try log.comeBack(from: path)
+            try log.undoRename(from: path)
         } catch {
-            shard.failed(directory, error, name)
+            shard.failDirectory(directory, error, name)
         }
     }
 
@@ -240,9 +240,9 @@ extension Partition {
     private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
         let isFollowing = follower != nil
         if isFollowing { shard.followingEnded(self) }
-        if new !== directory { commitStage = .idle }
+        if new !== directory { syncState = .idle }
         replaceLog(opened, in: new)
-        isFrozen = false
+        isSwappingLog = false
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
         } catch {
@@ -251,6 +251,6 @@ extension Partition {
         log.highWatermarkAdvanced(to: highWatermark)
         if isFollowing { shard.followingBegan(self) }
         syncIfNeeded()
-        shard.tellDirectory(of: self)
+        shard.reportDirectory(of: self)
     }
 }

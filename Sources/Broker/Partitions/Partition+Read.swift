@@ -15,9 +15,9 @@ extension Partition {
 
     /// Checks a request's leader epoch (KIP-320) and this replica's role. Returns the error result, or nil if the
     /// request may proceed. If `reader` is nil, only the leader accepts the request.
-    func refusal(
-        currentLeaderEpoch: LeaderEpoch, to reader: FetchReader? = nil
-    ) -> FetchAnswer? {
+    func rejection(
+        currentLeaderEpoch: LeaderEpoch, to reader: FetchClient? = nil
+    ) -> FetchPartitionResult? {
         if isOffline { return .failure(.kafkaStorageError) }
         if currentLeaderEpoch != .none {
             if currentLeaderEpoch < assigned.leaderEpoch {
@@ -32,27 +32,27 @@ extension Partition {
     }
 
     /// Returns true if the replica's current role allows it to serve `reader`. A nil reader requires the leader.
-    func serves(_ reader: FetchReader?) -> Bool {
-        leader != nil || (follower != nil && reader.map(mayFollow(for:)) == true)
+    func serves(_ reader: FetchClient?) -> Bool {
+        leader != nil || (follower != nil && reader.map(followerCanServe(for:)) == true)
     }
 
     /// Returns true if a follower may serve `reader`. A follower serves the leader when that repairs its log, tools
     /// that compare replicas, and consumers if fetching from followers is enabled (KIP-392).
-    private func mayFollow(for reader: FetchReader) -> Bool {
+    private func followerCanServe(for reader: FetchClient) -> Bool {
         switch reader {
         case .follower(let id, _): return id == assigned.leader
         case .consumer(_, let place):
             guard let place else { return false }
-            return place.isTool || shard.node.fetching.sendsConsumersNear
+            return place.isTool || shard.node.fetchSettings.usesRackAwareReplicas
         }
     }
 
     /// Returns a value if the reader's next fetch can skip this partition as long as it does not change. The reader
     /// must be caught up and have received no error. A follower must also be in the ISR with its fetch offset recorded.
-    func settled(
-        after answer: FetchAnswer, to target: FetchTarget, of reader: FetchReader
-    ) -> Settled? {
-        guard target.fetchOffset == answer.readableEnd, !answer.isUrgent, holes.isEmpty else {
+    func caughtUpState(
+        after result: FetchPartitionResult, to target: FetchTarget, of reader: FetchClient
+    ) -> CaughtUpState? {
+        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty else {
             return nil
         }
         if case .follower(let id, _) = reader {
@@ -60,27 +60,27 @@ extension Partition {
                 leader?.acknowledgedEnd(of: id) == target.fetchOffset
             else { return nil }
         }
-        return Settled(partition: key, changeCount: fetchWatches.changeCount)
+        return CaughtUpState(partition: key, changeCount: fetchWatches.changeCount)
     }
 
     /// Records a follower's fetch as its acknowledgement of all offsets below the fetch offset. Returns an error result
     /// if the fetch is rejected, otherwise nil.
     func acknowledge(
         fetch target: FetchTarget, by follower: BrokerID, brokerEpoch: BrokerEpoch
-    ) -> FetchAnswer? {
+    ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
         guard
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,
-                isEligible: !target.isForFull && shard.isEligibleForISR(follower, brokerEpoch),
+                isEligible: !target.isFollowerDiskFull && shard.isEligibleForISR(follower, brokerEpoch),
                 now: shard.loop.now)
         else { return nil }
         switch outcome {
         case .recorded(let moved, let change):
-            leader?.followerTold(follower, logStart: target.logStartOffset)
+            leader?.followerReported(follower, logStart: target.logStartOffset)
             finishDeletions()
             if let change { shard.propose(change, for: self) }
-            if target.isForFull, let change = leader?.followerIsFull(follower) {
+            if target.isFollowerDiskFull, let change = leader?.followerDiskIsFull(follower) {
                 shard.propose(change, for: self)
             }
             if moved { highWatermarkMoved() }
@@ -98,24 +98,24 @@ extension Partition {
     ///
     /// - Parameters:
     ///   - limit: The number of bytes still available in the response.
-    ///   - takesOversized: True if the first batch is returned even when it exceeds `limit` (KIP-74).
-    ///   - isArrival: True for the request's first read, false for a read after it has waited.
+    ///   - allowsOversizedBatch: True if the first batch is returned even when it exceeds `limit` (KIP-74).
+    ///   - isFirstRead: True for the request's first read, false for a read after it has waited.
     func read(
-        _ target: FetchTarget, for reader: FetchReader, limit: Int, takesOversized: Bool,
-        isArrival: Bool
-    ) -> FetchAnswer {
-        let refusal = refusal(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
-        if let refusal { return refusal }
+        _ target: FetchTarget, for reader: FetchClient, limit: Int, allowsOversizedBatch: Bool,
+        isFirstRead: Bool
+    ) -> FetchPartitionResult {
+        let rejection = rejection(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
+        if let rejection { return rejection }
         // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
-            let answer = divergence(from: target)
+            let result = divergence(from: target)
         {
-            return answer
+            return result
         }
-        if case .follower(let id, let epoch) = reader, isArrival,
-            let refusal = acknowledge(fetch: target, by: id, brokerEpoch: epoch)
+        if case .follower(let id, let epoch) = reader, isFirstRead,
+            let rejection = acknowledge(fetch: target, by: id, brokerEpoch: epoch)
         {
-            return refusal
+            return rejection
         }
         // An isolated leader still serves committed records, but new ones arrive only at its successor.
         if shard.isIsolatedLeader(of: key), !reader.isFollower,
@@ -123,42 +123,42 @@ extension Partition {
         {
             return .failure(.notLeaderOrFollower)
         }
-        var answer = FetchAnswer()
-        answer.highWatermark = highWatermark
-        answer.logStartOffset = log.logStartOffset
-        answer.lastStableOffset = log.lastStableOffset(highWatermark: highWatermark)
-        answer.readableEnd = readableEnd(for: reader)
-        answer.tellsHighWatermark = target.lacks(highWatermark)
-        answer.preferredReplica = nearReplica(for: reader, from: target.fetchOffset)
-        guard answer.preferredReplica == nil else { return answer }
-        if case .follower(let id, _) = reader, isHeldBack(for: id) { return answer }
-        let hole = hole(from: target.fetchOffset)
-        if let hole, hole.from <= target.fetchOffset {
-            return .failure(hole.isLeft ? .corruptMessage : .kafkaStorageError)
+        var result = FetchPartitionResult()
+        result.highWatermark = highWatermark
+        result.logStartOffset = log.logStartOffset
+        result.lastStableOffset = log.lastStableOffset(highWatermark: highWatermark)
+        result.readableEnd = readableEnd(for: reader)
+        result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
+        result.preferredReplica = preferredReadReplica(for: reader, from: target.fetchOffset)
+        guard result.preferredReplica == nil else { return result }
+        if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
+        let corruptRange = firstCorruptRange(from: target.fetchOffset)
+        if let corruptRange, corruptRange.from <= target.fetchOffset {
+            return .failure(corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError)
         }
-        let end = min(answer.readableEnd, hole?.from ?? answer.readableEnd)
+        let end = min(result.readableEnd, corruptRange?.from ?? result.readableEnd)
         guard target.fetchOffset >= end || shard.descriptors.mayOpenFiles() else {
             return .failure(.kafkaStorageError)
         }
         do throws(LogError) {
             let slice = try log.read(
                 from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),
-                minOneBatch: takesOversized)
-            answer.hasMore = slice.end < end
-            answer.isFull = limit < target.maxBytes && answer.hasMore
-            answer.lacksAcknowledged = !reader.isFollower && readBarrierOffset != nil
+                minOneBatch: allowsOversizedBatch)
+            result.hasMore = slice.end < end
+            result.isResponseFull = limit < target.maxBytes && result.hasMore
+            result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
             guard let pieces = try pieces(of: slice) else { return .failure(.kafkaStorageError) }
-            answer.records = pieces
+            result.records = pieces
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {
-                shard.node.leaderQuota.copied(slice.count, at: shard.loop.now)
+                shard.node.leaderQuota.record(slice.count, at: shard.loop.now)
             }
             if case .consumer(readCommitted: true, _) = reader {
                 // List only the aborted transactions in the returned range. The rest of the log may contain many more.
-                answer.abortedTransactions = try log.abortedTransactions(
+                result.abortedTransactions = try log.abortedTransactions(
                     from: target.fetchOffset, to: slice.end
                 ).map { .init(producerID: $0.producerID, firstOffset: $0.firstOffset) }
             }
-            return answer
+            return result
         } catch {
             // Return only the error code, without offsets: an out-of-range offset may be valid in another replica's
             // log.
@@ -172,7 +172,7 @@ extension Partition {
     /// Returns true if this leader may have been replaced without knowing it, for example during a process pause. It
     /// may lack records that its successor has. OFFSET_OUT_OF_RANGE would then make the consumer reset its position and
     /// reread or skip records.
-    private func mayBeReplaced(for reader: FetchReader, at offset: Offset) -> Bool {
+    private func mayBeReplaced(for reader: FetchClient, at offset: Offset) -> Bool {
         guard case .consumer = reader, leader != nil else { return false }
         // Records below the log start were deleted, whichever replica leads. A slow controller must not hide that.
         if offset < log.logStartOffset { return !shard.node.lease.isRenewing(at: shard.loop.clock) }
@@ -181,12 +181,12 @@ extension Partition {
 
     /// Returns the preferred read replica: a follower in the consumer's rack, if this leader is in another rack
     /// (KIP-392).
-    private func nearReplica(for reader: FetchReader, from offset: Offset) -> BrokerID? {
+    private func preferredReadReplica(for reader: FetchClient, from offset: Offset) -> BrokerID? {
         guard case .consumer(_, let place?) = reader, let leader, !place.rack.isEmpty,
-            shard.node.fetching.sendsConsumersNear,
-            shard.node.fetching.rack != place.rack
+            shard.node.fetchSettings.usesRackAwareReplicas,
+            shard.node.fetchSettings.rack != place.rack
         else { return nil }
-        return leader.nearReplica(holding: offset) { id in
+        return leader.preferredReadReplica(holding: offset) { id in
             guard let broker = shard.image.broker(id), !broker.isFenced else { return false }
             return broker.rack == place.rack
                 && broker.endpoints.contains { $0.listener == place.listener }
@@ -195,29 +195,29 @@ extension Partition {
 
     /// Returns the response pieces for `slice`, or nil if it is corrupt. The client retries while the scrubber checks
     /// it.
-    func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingPiece]? {
+    func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
         guard slice.count > Self.copiedRunMax || shard.mayCopy(slice.count) else {
-            return slice.piece(check(from: slice.start.offset)).map { [$0] } ?? []
+            return slice.piece(crcCheck(from: slice.start.offset)).map { [$0] } ?? []
         }
         if let epoch = leader?.leaderEpoch,
-            let bytes = shard.newestBatches.bytes(newest, ifAllOf: slice, in: epoch)
+            let bytes = shard.tailBatchCache.bytes(tailBatchTicket, matching: slice, in: epoch)
         {
             return [.bytes(bytes)]
         }
-        let check = check(from: slice.start.offset)
+        let check = crcCheck(from: slice.start.offset)
         guard slice.count <= Self.copiedRunMax else { return slice.piece(check).map { [$0] } ?? [] }
         let bytes = try slice.load()
-        guard let whole = check.wholeBytes(bytes) else { return nil }
-        slice.noteChecked(whole)
+        guard let whole = check.validPrefixLength(bytes) else { return nil }
+        slice.markVerified(whole)
         return [.bytes(bytes)]
     }
 
     /// Returns a check that verifies batch CRCs before sending. It applies to the data that passes through this
     /// process, which is the data that has to be read from disk. A failed check has the segment scrubbed immediately.
-    private func check(from start: Offset) -> PieceCheck {
+    private func crcCheck(from start: Offset) -> FileRegionVerifier {
         let (shard, key) = (LoopBound(shard, on: shard.loop), key)
-        return PieceCheck { bytes in
+        return FileRegionVerifier { bytes in
             var batches = RecordBatchSequence(bytes)
             var place = start..<start.next
             do throws(RecordBatchError) {
@@ -229,8 +229,8 @@ extension Partition {
                 }
                 return batches.position
             } catch {
-                let damaged = place
-                shard.post { $0.damageRead(in: key, damaged) }
+                let corruptOffsets = place
+                shard.post { $0.reportCorruption(in: key, corruptOffsets) }
                 return nil
             }
         }
@@ -238,7 +238,7 @@ extension Partition {
 
     /// Returns a result with the diverging epoch if the fetcher's last fetched epoch and offset do not match this log
     /// (KIP-595).
-    private func divergence(from target: FetchTarget) -> FetchAnswer? {
+    private func divergence(from target: FetchTarget) -> FetchPartitionResult? {
         let own = log.endOffset(of: target.lastFetchedEpoch)
         guard own.offset != .none, own.epoch != .none else {
             return .failure(.offsetOutOfRange)
@@ -246,11 +246,11 @@ extension Partition {
         guard own.epoch < target.lastFetchedEpoch || own.offset < target.fetchOffset else {
             return nil
         }
-        var answer = FetchAnswer()
-        answer.highWatermark = highWatermark
-        answer.logStartOffset = log.logStartOffset
-        answer.divergingEpoch = own
-        return answer
+        var result = FetchPartitionResult()
+        result.highWatermark = highWatermark
+        result.logStartOffset = log.logStartOffset
+        result.divergingEpoch = own
+        return result
     }
 
     /// Maps a read error to an error code. A corrupt batch does not take the log directory offline.
@@ -258,10 +258,10 @@ extension Partition {
         switch error {
         case .offsetOutOfRange: return .offsetOutOfRange
         case .corruptBatch, .corruptFile: return .corruptMessage
-        case .file, .damagedTail, .hole, .oldFormat, .topicIDMismatch, .closed:
+        case .file, .partialWrite, .midLogCorruption, .oldFormat, .topicIDMismatch, .closed:
             storageFailed(error)
             return .kafkaStorageError
-        case .unexpectedOffset, .epochGoesBack, .unexpectedEpoch, .batchTooLarge, .producer:
+        case .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch, .batchTooLarge, .producer:
             preconditionFailure("a read returned an append error: \(error)")
         }
     }

@@ -26,24 +26,24 @@ final class Partition {
     /// The future replica, while the log is being copied to another log directory.
     var future: FutureReplica?
     /// True while appends are blocked because the future log is about to replace the current log.
-    var isFrozen = false
+    var isSwappingLog = false
     unowned let shard: Shard
     var settings: TopicSettings
     /// The state last applied from the metadata.
-    private(set) var assigned: AssignedState
+    private(set) var assigned: ReplicaAssignmentState
 
     /// The leader state machine, or nil if this replica is not the leader.
     var leader: LeaderReplica?
     /// The follower state machine, or nil if this replica is not a follower.
     var follower: FollowerReplica?
     /// The cache ticket of the last batch appended as leader, if that batch was small enough to cache.
-    var newest: NewestBatches.Ticket?
+    var tailBatchTicket: TailBatchCache.Ticket?
     /// The high watermark while the replica is neither leader nor follower.
     private var idleHighWatermark: Offset
 
-    var produceWaiters: [ProduceWaiter] = []
-    var deletionWaiters: [DeletionWaiter] = []
-    var fetchWatches = WatchList()
+    var produceWaiters: [DelayedProduce] = []
+    var deletionWaiters: [DelayedDeleteRecords] = []
+    var fetchWatches = PartitionWatchers()
     /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.
     var uncommittedAckEnd = Offset.zero
     /// Reads that wait for the high watermark to reach an offset.
@@ -51,15 +51,15 @@ final class Partition {
     /// The coordinator that stores its state in this partition. Set only on the leader.
     weak var coordinator: (any Coordinator)?
     /// The share partitions of the share groups that consume this partition while this replica is the leader.
-    var sharers: [SharedPartition] = []
+    var sharePartitions: [SharePartitionDriver] = []
     /// The partition's sync state, managed by `GroupCommit`.
-    var commitStage = GroupCommit.Stage.idle
+    var syncState = GroupCommit.SyncState.idle
     /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false
     /// The corrupt ranges found in this log that have not been repaired.
-    var holes: [Hole] = []
+    var corruptRanges: [CorruptRange] = []
     /// The leadership transfer in progress, if this leader has a corrupt range and is looking for a successor.
-    var handover: LeadershipHandover?
+    var leadershipTransfer: LeadershipTransfer?
     /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
     private(set) var isOffline = false
 
@@ -86,7 +86,7 @@ final class Partition {
 
     /// True while appends are temporarily blocked: after a truncation until the checkpoint is written, or during a log
     /// swap.
-    var isHeld: Bool { isFrozen || log.isRecoveryPointLowered }
+    var areAppendsBlocked: Bool { isSwappingLog || log.isRecoveryPointLowered }
 
     var role: RoleKind {
         if leader != nil { return .leader }
@@ -99,7 +99,7 @@ final class Partition {
     }
 
     /// Returns the offset up to which `reader` may read, exclusive.
-    func readableEnd(for reader: FetchReader) -> Offset {
+    func readableEnd(for reader: FetchClient) -> Offset {
         switch reader {
         case .follower: log.logEndOffset
         case .consumer(let readCommitted, _):
@@ -108,8 +108,8 @@ final class Partition {
     }
 
     /// The leader hint for a NOT_LEADER_OR_FOLLOWER response (KIP-951).
-    var currentLeader: FetchAnswer.Leader {
-        FetchAnswer.Leader(id: assigned.leader, epoch: assigned.leaderEpoch)
+    var currentLeader: FetchPartitionResult.Leader {
+        FetchPartitionResult.Leader(id: assigned.leader, epoch: assigned.leaderEpoch)
     }
 
     // MARK: Roles
@@ -117,12 +117,12 @@ final class Partition {
     /// Applies partition state from the metadata or, if `isAnswer` is true, from an AlterPartition response. Ignores
     /// older partition epochs. The current epoch is applied again only to complete a response: a response has no
     /// replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
-    func apply(_ state: AssignedState, isAnswer: Bool = false) {
-        let isTold =
-            state.replicas == assigned.replicas && (isAnswer || leader?.leaving.isEmpty != false)
+    func apply(_ state: ReplicaAssignmentState, isFromResponse: Bool = false) {
+        let isAlreadyApplied =
+            state.replicas == assigned.replicas && (isFromResponse || leader?.pendingRemovals.isEmpty != false)
         guard
             state.partitionEpoch > assigned.partitionEpoch
-                || (state.partitionEpoch == assigned.partitionEpoch && !isTold)
+                || (state.partitionEpoch == assigned.partitionEpoch && !isAlreadyApplied)
         else { return }
         guard !isOffline else {
             assigned = state
@@ -130,13 +130,13 @@ final class Partition {
         }
         let before = assigned
         assigned = state
-        fetchWatches.noteChange()
+        fetchWatches.recordChange()
         if state.leader == shard.nodeID {
-            lead(state, isAnswer: isAnswer)
+            becomeLeader(state, isFromResponse: isFromResponse)
         } else if state.leader == .none {
             stepDown()
         } else {
-            follow(state)
+            becomeFollower(state)
         }
         if before.leaderEpoch != state.leaderEpoch || before.leader != state.leader {
             shard.node.log.debug(
@@ -146,13 +146,13 @@ final class Partition {
                     "epoch": state.leaderEpoch.rawValue, "logEnd": log.logEndOffset.rawValue,
                     "highWatermark": highWatermark.rawValue,
                 ])
-            lookAgainAtHoles()
+            retryUnrepairedRanges()
         }
     }
 
     /// Returns true if the log has a newer leader epoch than the metadata, which means that metadata was lost. The
     /// replica must not lead until the metadata has caught up.
-    private func isNewer(_ log: PartitionLog, than state: AssignedState) -> Bool {
+    private func isNewer(_ log: PartitionLog, than state: ReplicaAssignmentState) -> Bool {
         guard let latest = log.latestEpoch, latest > state.leaderEpoch else { return false }
         shard.node.log.error(
             "metadataOlderThanLog",
@@ -163,10 +163,10 @@ final class Partition {
         return true
     }
 
-    private func lead(_ state: AssignedState, isAnswer: Bool) {
+    private func becomeLeader(_ state: ReplicaAssignmentState, isFromResponse: Bool) {
         if leader?.leaderEpoch == state.leaderEpoch {
             let moved =
-                leader?.stateChanged(state, isAnswer: isAnswer, now: shard.loop.now) ?? false
+                leader?.stateChanged(state, isResponse: isFromResponse, now: shard.loop.now) ?? false
             if moved { highWatermarkMoved() }
             // Another state change has superseded the pending proposal, so propose it again.
             if let change = leader?.recoveryFinished() { shard.propose(change, for: self) }
@@ -188,18 +188,18 @@ final class Partition {
         // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
         if leader == nil { stepDown() }
         leader = LeaderReplica(
-            id: shard.nodeID, state: state, logEnd: log.logEndOffset, durableEnd: countedEnd,
+            id: shard.nodeID, state: state, logEnd: log.logEndOffset, durableEnd: acknowledgeableEnd,
             highWatermark: known, minInSync: settings.minInSync, now: shard.loop.now)
         shard.leadershipBegan(self, state.leaderEpoch)
         fetchWatches.fireAll()
         syncIfNeeded()
-        if leader?.begin() == true { highWatermarkMoved() }
+        if leader?.initializeHighWatermark() == true { highWatermarkMoved() }
         if state.isRecovering, let change = leader?.recoveryFinished() {
             shard.propose(change, for: self)
         }
     }
 
-    private func follow(_ state: AssignedState) {
+    private func becomeFollower(_ state: ReplicaAssignmentState) {
         if follower?.leaderEpoch == state.leaderEpoch {
             follower?.stateChanged(state)
             return
@@ -207,7 +207,7 @@ final class Partition {
         let known = highWatermark
         stepDown()
         follower = FollowerReplica(
-            state: state, logEnd: log.logEndOffset, acknowledgedEnd: countedEnd,
+            state: state, logEnd: log.logEndOffset, acknowledgedEnd: acknowledgeableEnd,
             highWatermark: known)
         syncIfNeeded()
         shard.followingBegan(self)
@@ -220,7 +220,7 @@ final class Partition {
         if leader != nil {
             leader = nil
             uncommittedAckEnd = .zero
-            handover?.end()
+            leadershipTransfer?.end()
             shard.leadershipEnded(self)
             failWaiters(.notLeaderOrFollower)
             fetchWatches.fireAll()
@@ -233,8 +233,8 @@ final class Partition {
     }
 
     /// The end offset that counts for acknowledgements: the durable end with `flush.before.ack`, otherwise the log end.
-    var countedEnd: Offset {
-        settings.flushBeforeAck ? log.keptEnd : log.logEndOffset
+    var acknowledgeableEnd: Offset {
+        settings.flushBeforeAck ? log.durableEndOffset : log.logEndOffset
     }
 
     /// Applies a topic configuration change. Relaxed settings take effect only after `useNewSettings`.
@@ -262,17 +262,17 @@ final class Partition {
     /// True if a truncation has not been synced yet. A follower must not fetch until it is. Otherwise a newer high
     /// watermark could be checkpointed first, and truncated records that reappear after a power loss would count as
     /// committed.
-    var awaitsCut: Bool { log.isCutUnsynced && settings.flushBeforeAck }
+    var hasUnsyncedTruncation: Bool { log.isTruncationUnsynced && settings.flushBeforeAck }
 
     /// True if this follower may send its log end offset as its fetch offset: the log is as durable as the topic
     /// requires.
-    var mayPromiseEnd: Bool {
-        follower.map { $0.acknowledgedEnd == $0.logEnd } == true && !awaitsCut
+    var canAcknowledgeLogEnd: Bool {
+        follower.map { $0.acknowledgedEnd == $0.logEnd } == true && !hasUnsyncedTruncation
     }
 
     /// Acknowledges the log end offset locally, after a sync if the topic requires one.
     func syncIfNeeded() {
-        guard log.durableOffset < log.logEndOffset || awaitsCut else {
+        guard log.durableOffset < log.logEndOffset || hasUnsyncedTruncation else {
             acknowledged(upTo: log.logEndOffset)
             return
         }
@@ -292,7 +292,7 @@ final class Partition {
         }
         guard let interval = settings.flushInterval, !isFlushArmed else { return }
         isFlushArmed = true
-        shard.loop.arm(at: shard.loop.now + interval) { [weak self] in
+        shard.loop.scheduleTimer(at: shard.loop.now + interval) { [weak self] in
             guard let self else { return }
             self.isFlushArmed = false
             if !self.isOffline { self.shard.groupCommit.add(self) }
@@ -319,12 +319,12 @@ final class Partition {
         if leader != nil { finishWaiters(upTo: committed) }
         coordinator?.highWatermarkMoved()
         fetchWatches.fireForHighWatermark()
-        for sharer in sharers { sharer.logAdvanced() }
+        for sharePartition in sharePartitions { sharePartition.logAdvanced() }
         releaseReadBarriers(upTo: committed)
     }
 
     /// Inserts a waiter in order of required offset. A retried batch may wait for a lower offset than earlier waiters.
-    func wait(_ waiter: ProduceWaiter) {
+    func wait(_ waiter: DelayedProduce) {
         var place = produceWaiters.count
         while place > 0, produceWaiters[place - 1].requiredOffset > waiter.requiredOffset {
             place -= 1
@@ -366,7 +366,7 @@ final class Partition {
 
     /// Fails the log directory after any sync error, even a full disk, because written data may have been lost.
     func syncFailed(_ error: FileError, in directory: LogDirectoryHandle) {
-        shard.failed(directory, .file(error), name)
+        shard.failDirectory(directory, .file(error), name)
     }
 
     /// Called by the shard for every replica of a failed directory.

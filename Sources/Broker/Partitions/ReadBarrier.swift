@@ -11,12 +11,12 @@ final class ReadBarrier {
     /// The longest delay. After it the read is served from the current high watermark.
     static let waitMax = Duration.seconds(2)
 
-    private let loop: any Loop
+    private let loop: any EventLoop
     private var pendingCount: Int
     private var read: (() -> Void)?
     fileprivate var timer: TimerID?
 
-    fileprivate init(loop: any Loop, partitionCount: Int, read: @escaping () -> Void) {
+    fileprivate init(loop: any EventLoop, partitionCount: Int, read: @escaping () -> Void) {
         self.loop = loop
         self.read = read
         pendingCount = partitionCount
@@ -25,7 +25,7 @@ final class ReadBarrier {
     fileprivate func partitionPassed() {
         pendingCount -= 1
         guard pendingCount == 0, let read = read.take() else { return }
-        if let timer = timer.take() { loop.disarm(timer) }
+        if let timer = timer.take() { loop.cancelTimer(timer) }
         // The partition that calls this may be in the middle of a state change.
         loop.atEndOfTurn(read)
     }
@@ -52,7 +52,7 @@ extension Shard {
         guard !lagging.isEmpty else { return read() }
         let barrier = ReadBarrier(loop: loop, partitionCount: lagging.count, read: read)
         for (partition, offset) in lagging { partition.readBarriers.append((offset, barrier)) }
-        barrier.timer = loop.arm(at: loop.now + ReadBarrier.waitMax) { [lagging] in
+        barrier.timer = loop.scheduleTimer(at: loop.now + ReadBarrier.waitMax) { [lagging] in
             for (partition, _) in lagging {
                 partition.readBarriers.removeAll { $0.barrier === barrier }
             }

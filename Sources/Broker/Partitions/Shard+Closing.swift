@@ -10,17 +10,17 @@ extension Shard {
     /// The number of logs that all loops together close per sync. Each log holds about four open files until that sync.
     private static let closedTogetherMax = 500
 
-    private typealias Closed = (partition: Partition, ticket: FlushTicket)
+    private typealias Closed = (partition: Partition, ticket: FlushRequest)
 
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close. The writes block the event loop.
-    func closeLogs(_ done: @escaping (CloseGather.Offsets, Set<DirectoryID>) -> Void) {
+    func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void) {
         isClosed = true
         let highWatermarks = offsets(.highWatermark)
-        let partitions = partitionsInOrder + twins
+        let partitions = partitionsInOrder + duplicateLogs
         for partition in partitions { partition.goOffline() }
         close(partitions[...], failed: []) { [self] failed in
-            var offsets: CloseGather.Offsets = [.highWatermark: highWatermarks]
+            var offsets: CheckpointOffsetCollector.Offsets = [.highWatermark: highWatermarks]
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
             }

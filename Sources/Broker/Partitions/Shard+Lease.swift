@@ -6,32 +6,32 @@ internal import Replication
 /// and during a controller failover. Requests wait a short time instead of failing, because clients would report the
 /// error to the application or write their records again.
 extension Shard {
-    private static let lapseMax = Duration.seconds(1)
-    private static let lapseStep = Duration.milliseconds(20)
+    private static let leaseWaitMax = Duration.seconds(1)
+    private static let leasePollInterval = Duration.milliseconds(20)
 
-    /// Calls `body` with true as soon as the lease is valid. Calls it with false if the wait times out or `isOver`
+    /// Calls `body` with true as soon as the lease is valid. Calls it with false if the wait times out or `isCancelled`
     /// returns true.
     ///
     /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
     /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).
     /// The wait is longer while the controller responds slowly.
     func whenLeased(
-        unless isOver: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
+        unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {
-        waitForLease(covering: loop.clock, unless: isOver, body)
+        waitForLease(covering: loop.clock, unless: isCancelled, body)
     }
 
     private func waitForLease(
-        covering start: Instant, unless isOver: @escaping () -> Bool,
+        covering start: Instant, unless isCancelled: @escaping () -> Bool,
         _ body: @escaping (Bool) -> Void
     ) {
-        guard !isOver() else { return body(false) }
+        guard !isCancelled() else { return body(false) }
         guard !node.lease.isHeld(at: start) else { return body(true) }
         let isSlow = node.lease.isRenewing(at: loop.now)
-        let end = start + (isSlow ? LeadershipLease.renewalWaitMax : Self.lapseMax)
+        let end = start + (isSlow ? LeadershipLease.renewalWaitMax : Self.leaseWaitMax)
         guard loop.now < end else { return body(false) }
-        loop.arm(at: min(loop.now + Self.lapseStep, end)) {
-            self.waitForLease(covering: start, unless: isOver, body)
+        loop.scheduleTimer(at: min(loop.now + Self.leasePollInterval, end)) {
+            self.waitForLease(covering: start, unless: isCancelled, body)
         }
     }
 }

@@ -12,7 +12,7 @@ extension Shard {
         // Nothing may be written after the clean shutdown marker.
         guard !isClosed else { return }
         image = next
-        guard chooseAmongTwins() else { return }
+        guard resolveDuplicateLogs() else { return }
         if mustReconcile {
             reconcile()
         } else if delta.configs.contains(ConfigResource(.broker, ""))
@@ -42,12 +42,12 @@ extension Shard {
         for id in delta.brokers.elements { brokerChanged(id) }
         var deleted: [TopicID: Identifier] = [:]
         delta.deletedTopics.forEach { id, topic in deleted[id] = topic.name }
-        forgetOffsets(inTopics: deleted)
+        removeOffsets(inTopics: deleted)
         if !deleted.isEmpty { shareState.partitionsDeleted() }
         if delta.features.contains(FeatureName.transactionVersion) {
             transactions.settingsChanged()
         }
-        tellGroups(next, delta)
+        notifyGroupCoordinators(next, delta)
         checkTopicWaits()
         isFirstImage = false
     }
@@ -65,16 +65,16 @@ extension Shard {
         }
         for (key, _) in unreadable.sorted(by: { $0.value.name < $1.value.name })
         where image.partition(key)?.replicas.contains(nodeID) != true {
-            forgetUnplaceable(key, isStray: image.partition(key) == nil)
+            removeUnplaceable(key, isStray: image.partition(key) == nil)
         }
-        for mark in moveMarks where image.partition(mark.key)?.replicas.contains(nodeID) != true {
-            forgetMoves(of: mark.key)
+        for mark in moveMarkers where image.partition(mark.key)?.replicas.contains(nodeID) != true {
+            removeMoveMarkers(of: mark.key)
         }
     }
 
-    private func apply(_ change: MetadataDelta.PartitionChange) {
+    private func apply(_ change: MetadataDelta.ChangedPartition) {
         guard change.after.replicas.contains(nodeID) else {
-            forgetUnplaceable(change.key)
+            removeUnplaceable(change.key)
             if let partition = partitions.removeValue(forKey: change.key) { discard(partition) }
             return
         }
@@ -84,30 +84,30 @@ extension Shard {
     private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
         guard let partition = partitions[key] ?? open(state, key, of: topic) else { return }
         partitions[key] = partition
-        guard !waitsForTwin(partition, state) else { return }
-        partition.apply(AssignedState(state))
-        tellDirectory(of: partition)
+        guard !waitsForOfflineDuplicate(partition, state) else { return }
+        partition.apply(ReplicaAssignmentState(state))
+        reportDirectory(of: partition)
     }
 
     /// Reports the replica's log directory to the controller if the metadata has a different directory or none. The
     /// controller needs it to move leadership away from a failed directory (KIP-858).
-    func tellDirectory(of partition: Partition) {
+    func reportDirectory(of partition: Partition) {
         let directory = partition.directory
         guard image.metadataVersion.hasDirectories, !directory.isOffline, !partition.isUnconfirmed,
             let state = image.partition(partition.key)
         else { return }
         guard state.directory(on: nodeID) != directory.id else {
-            return forgetMoves(of: partition.key)
+            return removeMoveMarkers(of: partition.key)
         }
         let (key, id) = (partition.key, directory.id)
-        cluster?.run { $0.directoryAssignments.assign(key, to: id) }
+        controlPlane?.run { $0.directoryAssignments.assign(key, to: id) }
     }
 
     /// Deletes a replica's move markers once the controller has recorded its directory or the replica has been removed.
-    private func forgetMoves(of key: PartitionKey) {
-        guard !moveMarks.isEmpty else { return }
-        for mark in moveMarks where mark.key == key {
-            storage.directory(at: mark.left)?.background.perform { [node] in
+    private func removeMoveMarkers(of key: PartitionKey) {
+        guard !moveMarkers.isEmpty else { return }
+        for mark in moveMarkers where mark.key == key {
+            storage.directory(at: mark.sourcePath)?.background.perform { [node] in
                 do throws(FileError) {
                     try mark.remove(on: node.world.fileSystem)
                 } catch {
@@ -115,38 +115,38 @@ extension Shard {
                 }
             }
         }
-        moveMarks.removeAll { $0.key == key }
+        moveMarkers.removeAll { $0.key == key }
     }
 
     /// Whether the log was moved into a directory that is offline.
-    private func isOutOfReach(_ key: PartitionKey) -> Bool {
-        moveMarks.contains { $0.key == key && storage.directory($0.target) == nil }
+    private func isInOfflineDirectory(_ key: PartitionKey) -> Bool {
+        moveMarkers.contains { $0.key == key && storage.directory($0.target) == nil }
     }
 
     /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
     /// replica belongs in a directory that is unavailable.
-    private func home(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
+    private func chooseDirectory(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
         -> LogDirectoryHandle?
     {
-        let told = state.directory(on: nodeID) ?? .unassigned
-        if told != .lost, isOutOfReach(key) {
-            cluster?.run { $0.directoryAssignments.assign(key, to: .lost) }
+        let assignedDirectory = state.directory(on: nodeID) ?? .unassigned
+        if assignedDirectory != .lost, isInOfflineDirectory(key) {
+            controlPlane?.run { $0.directoryAssignments.assign(key, to: .lost) }
             return nil
         }
-        guard told.isUnknown else {
-            guard let directory = storage.directory(told) else { return nil }
-            storage.took(directory)
+        guard assignedDirectory.isUnknown else {
+            guard let directory = storage.directory(assignedDirectory) else { return nil }
+            storage.addReplica(directory)
             return directory
         }
-        guard !storage.hasOffline || told != .lost && !isFirstImage, !unplaceable.contains(key)
+        guard !storage.hasOffline || assignedDirectory != .lost && !isFirstImage, !unplaceable.contains(key)
         else {
             // The log may be in the offline directory, so it must not be replaced with an empty one.
             unplaceable.insert(key)
-            if told != .lost { cluster?.run { $0.directoryAssignments.assign(key, to: .lost) } }
+            if assignedDirectory != .lost { controlPlane?.run { $0.directoryAssignments.assign(key, to: .lost) } }
             return nil
         }
         // The last in-sync replica waits for its lost log instead of starting empty.
-        guard told != .lost || !state.isr.contains(nodeID) else { return nil }
+        guard assignedDirectory != .lost || !state.isr.contains(nodeID) else { return nil }
         return storage.place(TopicPartition(topic, key.partition))
     }
 
@@ -154,20 +154,20 @@ extension Shard {
     private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
         -> Partition?
     {
-        guard let directory = home(of: key, in: topic, state) else { return nil }
+        guard let directory = chooseDirectory(of: key, in: topic, state) else { return nil }
         var isOpen = false
-        defer { if !isOpen { storage.released(directory) } }
+        defer { if !isOpen { storage.removeReplica(directory) } }
         let name = TopicPartition(topic, key.partition)
         let settings = settings(of: topic)
         do throws(LogError) {
             let log = try PartitionLog.open(
                 name, topicID: key.topicID, in: directory.path(of: name),
                 configuration: settings.log, on: node.world.fileSystem, now: loop.wallTime)
-            if directory.mayInherit(name) {
+            if directory.hasStaleCheckpoints(name) {
                 // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
                 // name.
-                log.recoveryPointUnknown()
-                cluster?.run { $0.checkpointsWanted?() }
+                log.markRecoveryPointUnknown()
+                controlPlane?.run { $0.requestCheckpoints?() }
             }
             isOpen = true
             return Partition(
@@ -179,7 +179,7 @@ extension Shard {
         } catch .oldFormat {
             // The unsupported format was reported at startup. Do not replace the log with an empty one.
             unplaceable.insert(key)
-            cluster?.run { $0.directoryAssignments.assign(key, to: .lost) }
+            controlPlane?.run { $0.directoryAssignments.assign(key, to: .lost) }
         } catch
             where error.isNotFound
             && !node.world.fileSystem.exists(directory.path(of: name))
@@ -187,20 +187,20 @@ extension Shard {
             // The directory of a deleted topic of the same name was renamed while this loop was opening it.
             openLater(key)
         } catch  where error.isNoSpace {
-            directory.noteFull()
+            directory.markFull()
             openLater(key)
         } catch {
             node.log.error("replicaOpenFailed", ["partition": name, "cause": error])
-            failed(directory, error, name)
+            failDirectory(directory, error, name)
         }
         return nil
     }
 
-    private static let openingPause = Duration.milliseconds(20)
+    private static let openRetryBackoff = Duration.milliseconds(20)
 
     private func openLater(_ key: PartitionKey) {
         if unopened.isEmpty {
-            loop.arm(at: loop.now + Self.openingPause) { self.openWaiting() }
+            loop.scheduleTimer(at: loop.now + Self.openRetryBackoff) { self.openWaiting() }
         }
         unopened.append(key)
     }
@@ -218,7 +218,7 @@ extension Shard {
     }
 
     /// Adds a log that was found on disk at startup.
-    func adopt(_ found: FoundLog) {
+    func adopt(_ found: LoadedLog) {
         guard !isClosed else { return }
         let name = found.log.partition
         guard !found.isFuture else {
@@ -231,17 +231,17 @@ extension Shard {
         }
         // The log was opened before the topic's configuration was known.
         found.log.configuration = settings(of: name.topic).log
-        storage.took(found.directory)
+        storage.addReplica(found.directory)
         let partition = Partition(
             key: found.key, name: name, log: found.log, directory: found.directory,
             settings: settings(of: name.topic), highWatermark: found.highWatermark, shard: self)
-        if found.isTwin { twins.append(partition) } else { partitions[found.key] = partition }
+        if found.isDuplicate { duplicateLogs.append(partition) } else { partitions[found.key] = partition }
     }
 
     private func remove(_ topic: TopicImage) {
         topic.forEachPartition { number, _ in
             let key = PartitionKey(topic.id, number)
-            forgetUnplaceable(key)
+            removeUnplaceable(key)
             if let partition = partitions.removeValue(forKey: key) { discard(partition) }
         }
     }
@@ -254,11 +254,11 @@ extension Shard {
     func discard(_ partition: Partition, isStray: Bool = false) {
         partition.retire()
         // Keep the move markers if a duplicate log of this replica stays in use.
-        if partitions[partition.key] == nil { forgetMoves(of: partition.key) }
-        storage.released(partition.directory)
+        if partitions[partition.key] == nil { removeMoveMarkers(of: partition.key) }
+        storage.removeReplica(partition.directory)
         if partition.log.isOnDisk {
-            partition.directory.checkpointsOutlive(partition.name)
-            cluster?.run { $0.checkpointsWanted?() }
+            partition.directory.markCheckpointsStale(partition.name)
+            controlPlane?.run { $0.requestCheckpoints?() }
         }
         guard isStray else {
             remove(partition.log, of: partition, in: partition.directory)
@@ -286,12 +286,12 @@ extension Shard {
 
     /// Removes a replica that has no usable log directory. An unreadable log of that replica is handled as in
     /// `discard`.
-    private func forgetUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
+    private func removeUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
         unplaceable.remove(key)
         guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
         else { return }
-        directory.checkpointsOutlive(name)
-        cluster?.run { $0.checkpointsWanted?() }
+        directory.markCheckpointsStale(name)
+        controlPlane?.run { $0.requestCheckpoints?() }
         let (path, fileSystem) = (directory.path(of: name), node.world.fileSystem)
         if isStray {
             keepStray(name, in: directory) { id throws(LogError) in
@@ -327,7 +327,7 @@ extension Shard {
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
         let round = directory.round
-        loop.arm(at: loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
+        loop.scheduleTimer(at: loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
     }
 
     /// Renames a log and schedules a sync of its parent directory. Returns the new path, or nil if the log has no files
@@ -339,7 +339,7 @@ extension Shard {
         do throws(LogError) {
             let path = try renaming(UUID.random { node.world.entropy.next() })
             guard path != nil else { return nil }
-            directory.syncNamesSoon(on: node.world.fileSystem) { [log = node.log] error in
+            directory.scheduleDirectorySync(on: node.world.fileSystem) { [log = node.log] error in
                 log.error("directorySyncFailed", ["path": directory.path, "cause": error])
             }
             return path
@@ -349,9 +349,9 @@ extension Shard {
         }
     }
 
-    private static let removalPause = Duration.seconds(1)
+    private static let removalRetryBackoff = Duration.seconds(1)
 
-    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `LogLoading` treats
+    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `StartupLogLoader` treats
     /// a checkpoint entry without files as a lost log. On a full disk the files are deleted first, because the
     /// checkpoints need the space.
     ///
@@ -359,9 +359,9 @@ extension Shard {
     func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int) {
         // Files left in a failed directory are deleted after the next startup.
         guard !paths.isEmpty, !directory.isOffline else { return }
-        guard directory.areRowsGone(since: round) || directory.isFull else {
-            cluster?.run { $0.checkpointsWanted?() }
-            loop.arm(at: loop.now + Self.removalPause) {
+        guard directory.areStaleEntriesRemoved(since: round) || directory.isFull else {
+            controlPlane?.run { $0.requestCheckpoints?() }
+            loop.scheduleTimer(at: loop.now + Self.removalRetryBackoff) {
                 self.removeDeleted(paths, in: directory, since: round)
             }
             return
@@ -383,15 +383,15 @@ extension Shard {
     func settings(of topic: Identifier) -> TopicSettings {
         if let known = settingsByTopic[topic] { return known }
         let overrides = image.config(of: ConfigResource(.topic, topic))
-        if overrides.isEmpty, let usualSettings { return usualSettings }
+        if overrides.isEmpty, let defaultTopicSettings { return defaultTopicSettings }
         var texts: [String: String] = [:]
         for (name, value) in overrides { texts[name] = value }
-        let made = TopicSettings(
+        let topicSettings = TopicSettings(
             TopicConfiguration(overrides: texts, broker: brokerSettings),
             producerExpiration: brokerSettings.duration("producer.id.expiration.ms"))
         // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
-        if overrides.isEmpty { usualSettings = made } else { settingsByTopic[topic] = made }
-        return made
+        if overrides.isEmpty { defaultTopicSettings = topicSettings } else { settingsByTopic[topic] = topicSettings }
+        return topicSettings
     }
 
     private func topicSettingsChanged(_ topic: Identifier) {
@@ -405,21 +405,21 @@ extension Shard {
 
     private func brokerSettingsChanged() {
         let problems = brokerSettings.replaceDynamic(
-            clusterDefault: texts(of: ""), own: texts(of: "\(nodeID.rawValue)"))
+            clusterDefault: dynamicConfigs(of: ""), perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
         if index == 0 {
             for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
             node.security.settingsChanged(brokerSettings)
             node.connections.settingsChanged(brokerSettings)
         }
         settingsByTopic = [:]
-        usualSettings = nil
+        defaultTopicSettings = nil
         groupSettingsChanged()
         shares.settingsChanged()
         transactions.settingsChanged()
         for partition in partitionsInOrder { partition.apply(settings(of: partition.name.topic)) }
     }
 
-    private func texts(of broker: Identifier) -> [String: String] {
+    private func dynamicConfigs(of broker: Identifier) -> [String: String] {
         var texts: [String: String] = [:]
         for (name, value) in image.config(of: ConfigResource(.broker, broker)) {
             texts[name] = value
@@ -433,7 +433,7 @@ extension Shard {
         for fetcher in fetchersInOrder where fetcher.leader == id { fetcher.leaderChanged() }
         for partition in partitionsInOrder {
             partition.finishDeletions()
-            if partition.assigned.replicas.contains(id) { partition.lookAgainAtHoles() }
+            if partition.assigned.replicas.contains(id) { partition.retryUnrepairedRanges() }
         }
         transactions.brokerChanged(id)
         endOffsets.brokerChanged(id)
@@ -448,7 +448,7 @@ extension DirectoryID {
     }
 }
 
-extension AssignedState {
+extension ReplicaAssignmentState {
     /// Creates the state from a partition's metadata image.
     init(_ partition: PartitionImage) {
         self.init(

@@ -14,7 +14,7 @@ internal import Telemetry
 /// no weak references to a shard (decision 0062).
 final class Shard {
     let index: Int
-    let loop: any Loop
+    let loop: any EventLoop
     let node: Node
     let nodeID: BrokerID
     let metrics: ShardMetrics
@@ -26,17 +26,17 @@ final class Shard {
     var image = MetadataImage()
     var partitions: [PartitionKey: Partition] = [:]
     /// Logs whose name was found in several directories at startup. They stay here until the metadata is known.
-    var twins: [Partition] = []
+    var duplicateLogs: [Partition] = []
     var sessions: FetchSessionCache
     var fetchers: [FetcherKey: ReplicaFetcher] = [:]
     /// All shards of the node by index, this one included. Set before the loops serve.
     var peers: [LoopBound<Shard>] = []
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
-    var cluster: LoopBound<ClusterLink>?
+    var controlPlane: LoopBound<ControlPlane>?
     /// Cached settings of topics that have overrides, by topic name.
     var settingsByTopic: [Identifier: TopicSettings] = [:]
     /// Cached settings shared by all topics without overrides. Nil until first used.
-    var usualSettings: TopicSettings?
+    var defaultTopicSettings: TopicSettings?
     /// The ACL authorizer, or nil if authorization is disabled.
     var authorizer: Authorizer?
     /// The credentials for SCRAM authentication.
@@ -49,14 +49,14 @@ final class Shard {
     private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
     let storage: BrokerStorage
-    let turns: TurnScheduler
-    var largeBatches = LargeBatches()
+    let turns: TimeSliceScheduler
+    var validationQueue = OffloadedValidationQueue()
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
-    var appendAllowance = AppendAllowance()
+    var appendAllowance = AppendWorkBudget()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = Shard.copiedBytesMax
-    var newestBatches = NewestBatches()
+    var tailBatchCache = TailBatchCache()
     /// The partitions whose settings changed in the metadata update that is being applied.
     var partitionsWithNewSettings: [Partition] = []
     /// True if the next image is a full reload (at startup or from a snapshot), so unassigned replicas must be removed.
@@ -71,7 +71,7 @@ final class Shard {
     /// The locations of unreadable logs. They are deleted with their topics, so that the topic names can be reused.
     var unreadable: [PartitionKey: (name: TopicPartition, directory: LogDirectoryHandle)] = [:]
     /// Markers of moves between log directories that the controller has not recorded yet.
-    var moveMarks: [MoveMark] = []
+    var moveMarkers: [ReplicaMoveMarker] = []
     /// The last round in which recovery points were gathered for the checkpoint files.
     var recoveryRound = 0
     /// True once the logs have been closed for shutdown.
@@ -82,44 +82,44 @@ final class Shard {
     /// The transaction state of this shard.
     private(set) lazy var transactions = ShardTransactions(self)
     /// Looks up the end offset of any partition in the cluster.
-    private(set) lazy var endOffsets = EndOffsets(self)
+    private(set) lazy var endOffsets = EndOffsetClient(self)
     /// The share coordinators of the `__share_group_state` partitions that this shard leads.
-    private(set) lazy var shareState = ShardShareState(self)
+    private(set) lazy var shareState = ShardShareCoordinators(self)
     /// Sends requests to the share coordinator of any share partition.
     private(set) lazy var sharePersister = SharePersister(self)
     /// The share group delivery state of the partitions that this shard leads.
-    private(set) lazy var shares = ShardShares(self)
-    private(set) lazy var descriptors = DescriptorRelief(self)
+    private(set) lazy var shares = SharePartitionManager(self)
+    private(set) lazy var descriptors = FileDescriptorLimiter(self)
     private(set) lazy var metadataResponder = MetadataResponder(self)
-    private(set) lazy var clientRefresher = ClientRefresher(self)
+    private(set) lazy var clientRefresher = ClientMetadataRefresher(self)
     /// The followers that have stopped fetching while this broker has no lease.
-    var isolation = LeaderIsolation.Status()
+    var isolation = LeaderIsolationDetector.Status()
     private(set) lazy var provisionalConnections = ProvisionalConnections(
         loop: loop, descriptorLimit: node.descriptorLimit, loopCount: node.world.dataLoops.count)
     /// The maintenance rounds in progress.
-    var rounds: Set<Round> = []
+    var rounds: Set<MaintenanceRound> = []
     /// The producers whose last batch failed with a retriable error.
-    var passingRefusals = PassingRefusals()
+    var retriableErrors = RetriableErrorTracker()
     /// Responses that are waiting for topics to appear in this shard's metadata.
-    var topicWaits: [TopicWait] = []
+    var topicWaits: [TopicCreationWaiter] = []
     /// The last known active controller.
     var controllerID: BrokerID?
     /// The last known `kraft.version`. It comes from the quorum and is not part of the metadata image.
     var kraftVersion: Int16 = 0
     /// The API versions of the active controller, or nil until this broker has received them.
-    var controllerVersions: PeerVersions?
+    var controllerVersions: PeerAPIVersions?
     /// The epoch of this broker's registration, or `.none` until it has registered.
     var brokerEpoch = BrokerEpoch.none
 
-    init(index: Int, loop: any Loop, node: Node, storage: BrokerStorage) {
+    init(index: Int, loop: any EventLoop, node: Node, storage: BrokerStorage) {
         self.index = index
         self.loop = loop
         self.node = node
         self.storage = storage
-        turns = TurnScheduler(on: loop)
+        turns = TimeSliceScheduler(on: loop)
         brokerSettings = node.configuration.settings
         fetchMaxBytes = node.configuration.settings.int(Self.fetchMaxBytesName)
-        authorizer = node.configuration.authorization.map { Authorizer(beforeRulesOf: $0) }
+        authorizer = node.configuration.authorization.map { Authorizer(beforeAclsLoaded: $0) }
         nodeID = node.configuration.nodeID
         metrics = ShardMetrics(registry: node.metrics, shard: index)
         gauges = PartitionGauges(registry: node.metrics)
@@ -141,28 +141,28 @@ final class Shard {
     }
 
     /// Notifies the log cleaner that a log's corrupt segments have been repaired or replaced.
-    func damageEnded(in key: PartitionKey) { cleaner?.repaired(key) }
+    func corruptionRepaired(in key: PartitionKey) { cleaner?.markRepaired(key) }
 
     /// Discards the corruption state of a partition whose log was replaced.
     func logReplaced(_ key: PartitionKey) {
-        damageEnded(in: key)
-        scrubber?.forget(key)
+        corruptionRepaired(in: key)
+        scrubber?.clearCorruption(key)
     }
 
     /// Has the scrubber check a range in which a read found corrupt data.
-    func damageRead(in key: PartitionKey, _ range: Range<Offset>) {
-        scrubber?.look(at: key, range)
+    func reportCorruption(in key: PartitionKey, _ range: Range<Offset>) {
+        scrubber?.scheduleUrgentCheck(at: key, range)
     }
 
     /// Starts the periodic update of this loop's liveness and gauges.
     func start() {
-        loop.arm(at: loop.now + PartitionGauges.interval) {
+        loop.scheduleTimer(at: loop.now + PartitionGauges.interval) {
             self.node.health.dataLoopRan(self.index, at: self.loop.now)
             self.gauges.count(self)
-            self.groupMetrics.count(
+            self.groupMetrics.updateGauges(
                 self.coordinatorsInOrder, work: self.node.coordinatorWork.count)
-            self.transactions.count()
-            self.shareState.count()
+            self.transactions.updateGauges()
+            self.shareState.updateGauges()
             self.shares.countRecords()
             self.start()
         }
@@ -171,42 +171,42 @@ final class Shard {
     // MARK: Producing
 
     /// Appends the parts of a Produce request that belong to this shard.
-    func produce(_ batch: ProduceBatch) {
-        var outcomes: [(Int, ProduceOutcome)] = []
-        var waiters: [ProduceWaiter] = []
+    func produce(_ batch: ShardProduceRequest) {
+        var outcomes: [(Int, ProducePartitionResult)] = []
+        var waiters: [DelayedProduce] = []
         var waiting: [Partition] = []
         for part in batch.parts {
             guard let partition = partitions[part.key] else {
-                outcomes.append((part.index, answer(missing(part.key), to: part)))
+                outcomes.append((part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
                 continue
             }
             if defers(part, of: batch) { continue }
             if let error = isolationError(for: part.key, acks: batch.acknowledgement) {
                 metrics.produceFailed(topic: partition.name.topic)
-                outcomes.append((part.index, answer(error, to: part)))
+                outcomes.append((part.index, rejectionOutcome(error, to: part)))
                 continue
             }
-            if part.wish != nil, !part.isEnlisted, holds(part, of: batch, for: partition) {
+            if part.verification != nil, !part.isVerified, holdsForVerification(part, of: batch, for: partition) {
                 continue
             }
             switch partition.append(
                 part, acknowledgement: batch.acknowledgement, version: batch.version)
             {
-            case .refused(let outcome):
+            case .rejected(let outcome):
                 metrics.produceFailed(topic: partition.name.topic)
                 let error = maskingSequenceError(outcome, of: partition)
-                outcomes.append((part.index, answer(error, to: part)))
-            case .isLarge: checkElsewhere(part, of: batch, for: partition)
+                outcomes.append((part.index, rejectionOutcome(error, to: part)))
+            case .needsBackgroundValidation: validateOffLoop(part, of: batch, for: partition)
             case .appended(let outcome, let required):
-                noteTaken(part)
+                recordAppended(part)
                 if batch.acknowledgement != .all {
                     partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
                 }
-                guard partition.highWatermark < required, !suffices(batch.acknowledgement) else {
+                guard partition.highWatermark < required, !isLocalAppendSufficient(batch.acknowledgement) else {
                     outcomes.append((part.index, outcome))
                     continue
                 }
-                let waiter = ProduceWaiter(
+                let waiter = DelayedProduce(
                     requiredOffset: required, index: part.index, operation: batch.operation,
                     outcome: outcome)
                 partition.wait(waiter)
@@ -223,13 +223,13 @@ final class Shard {
         }
         if !outcomes.isEmpty {
             let done = outcomes
-            batch.operation.runGathered { $0.finished(done) }
+            batch.operation.runCoalesced { $0.finished(done) }
         }
     }
 
     /// Returns true if the leader's local append is enough to acknowledge the records. `acks=1` also requires the
     /// lease. A leader without one may have been replaced, and only committed records are sure to survive that.
-    private func suffices(_ acknowledgement: Acknowledgement) -> Bool {
+    private func isLocalAppendSufficient(_ acknowledgement: RequiredAcks) -> Bool {
         switch acknowledgement {
         case .none: true
         // Read the clock again, because the write may have taken a long time.
@@ -239,7 +239,7 @@ final class Shard {
     }
 
     /// Delays `acks=1` responses until the lease is renewed or the records are committed.
-    private func waitForLease(_ waiters: [ProduceWaiter], of partitions: [Partition]) {
+    private func waitForLease(_ waiters: [DelayedProduce], of partitions: [Partition]) {
         whenLeased(unless: { waiters.allSatisfy(\.isDone) }) { isLeased in
             for waiter in waiters { waiter.finish(failure: isLeased ? nil : .notLeaderOrFollower) }
             for partition in partitions { partition.dropExpiredWaiters() }
@@ -247,9 +247,9 @@ final class Shard {
     }
 
     private func expire(
-        _ waiters: [ProduceWaiter], of partitions: [Partition], at deadline: Instant
+        _ waiters: [DelayedProduce], of partitions: [Partition], at deadline: Instant
     ) {
-        let timer = loop.arm(at: deadline) { [metrics] in
+        let timer = loop.scheduleTimer(at: deadline) { [metrics] in
             for waiter in waiters where !waiter.isDone {
                 metrics.produceExpired()
                 waiter.finish(failure: .requestTimedOut)
@@ -261,21 +261,21 @@ final class Shard {
         for waiter in waiters {
             waiter.finished = { [loop] in
                 open -= 1
-                if open == 0 { loop.disarm(timer) }
+                if open == 0 { loop.cancelTimer(timer) }
             }
         }
     }
 
-    private func missing(_ key: PartitionKey) -> ProduceOutcome {
-        let answer = absence(of: key)
+    private func missingPartitionOutcome(_ key: PartitionKey) -> ProducePartitionResult {
+        let result = missingPartitionResult(of: key)
         if let topic = image.topic(key.topicID) { metrics.produceFailed(topic: topic.name) }
-        var outcome = ProduceOutcome.failure(answer.error)
-        outcome.currentLeader = answer.currentLeader
+        var outcome = ProducePartitionResult.failure(result.error)
+        outcome.currentLeader = result.currentLeader
         return outcome
     }
 
     /// Returns the error for a partition that this shard does not host: it is unknown, offline or on another broker.
-    func absence(of key: PartitionKey) -> FetchAnswer {
+    func missingPartitionResult(of key: PartitionKey) -> FetchPartitionResult {
         guard let topic = image.topic(key.topicID), let state = topic.partition(key.partition)
         else {
             return .failure(.unknownTopicOrPartition)
@@ -290,27 +290,27 @@ final class Shard {
 
     /// Reads the parts of a fetch that belong to this shard.
     func read(
-        _ parts: [FetchPart], for reader: FetchReader, limit: Int, isArrival: Bool
-    ) -> [(Int, FetchAnswer)] {
+        _ parts: [ResolvedFetchPartition], for reader: FetchClient, limit: Int, isFirstRead: Bool
+    ) -> [(Int, FetchPartitionResult)] {
         metrics.fetchPartitionsRead.add(Int64(parts.count))
         resetCopyAllowance()
-        var room = limit
+        var remainingBytes = limit
         var isEmpty = true
-        var results: [(Int, FetchAnswer)] = []
+        var results: [(Int, FetchPartitionResult)] = []
         results.reserveCapacity(parts.count)
         for part in parts {
             guard let partition = partitions[part.key] else {
-                results.append((part.index, absence(of: part.key)))
+                results.append((part.index, missingPartitionResult(of: part.key)))
                 continue
             }
-            var answer = partition.read(
-                part.target, for: reader, limit: max(room, 0), takesOversized: isEmpty,
-                isArrival: isArrival)
-            answer.settled = partition.settled(after: answer, to: part.target, of: reader)
-            if !answer.records.isEmpty { isEmpty = false }
-            if answer.isFailure { metrics.fetchFailed(topic: partition.name.topic) }
-            room -= answer.recordBytes
-            results.append((part.index, answer))
+            var result = partition.read(
+                part.target, for: reader, limit: max(remainingBytes, 0), allowsOversizedBatch: isEmpty,
+                isFirstRead: isFirstRead)
+            result.caughtUpState = partition.caughtUpState(after: result, to: part.target, of: reader)
+            if !result.records.isEmpty { isEmpty = false }
+            if result.isFailure { metrics.fetchFailed(topic: partition.name.topic) }
+            remainingBytes -= result.recordBytes
+            results.append((part.index, result))
         }
         return results
     }
@@ -318,7 +318,7 @@ final class Shard {
     /// Parks a fetch. The watch fires on the first change after the results in `seen`, or immediately if one has
     /// occurred.
     func watch(
-        _ parts: [FetchPart], past seen: [FetchAnswer], for reader: FetchReader,
+        _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult], for reader: FetchClient,
         _ operation: LoopBound<FetchOperation>, round: Int
     ) -> LoopBound<FetchWatch> {
         let watch = FetchWatch(operation: operation, round: round, isFollower: reader.isFollower)
@@ -326,12 +326,12 @@ final class Shard {
             guard let partition = partitions[part.key],
                 partition.serves(reader),
                 partition.readableEnd(for: reader) == seen[part.index].readableEnd,
-                !part.target.lacks(partition.highWatermark)
+                !part.target.needsHighWatermark(partition.highWatermark)
             else {
                 watch.fire()
                 break
             }
-            if part.target.knownHighWatermark != Offset(.max) { watch.heedsHighWatermark = true }
+            if part.target.knownHighWatermark != Offset(.max) { watch.firesOnHighWatermark = true }
             partition.fetchWatches.add(watch)
         }
         return LoopBound(watch, on: loop)
@@ -356,13 +356,13 @@ final class Shard {
     /// Notifies the fetcher that the follower can acknowledge a higher offset to the leader.
     func followerAdvanced(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.ready(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.resumeAfterSync(partition)
     }
 
     /// Notifies the fetcher that the follower's log start or end offset differs from what it last sent to the leader.
-    func fetchAgain(_ partition: Partition) {
+    func followerOffsetsChanged(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.again(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.offsetsChanged(partition)
     }
 
     private func fetcher(for leader: BrokerID, _ directory: LogDirectoryHandle) -> ReplicaFetcher {
@@ -373,7 +373,7 @@ final class Shard {
         return fetcher
     }
 
-    /// Sends an ISR change to the controller. The result is delivered to `proposalAnswered`.
+    /// Sends an ISR change to the controller. The result is delivered to `handleAlterPartitionOutcome`.
     func propose(_ change: ISRChange, for partition: Partition) {
         metrics.isrChangeProposed(
             isShrink: change.members.count < partition.assigned.inSyncReplicas.count)
@@ -385,13 +385,13 @@ final class Shard {
                 "partition": name, "isr": isr, "partitionEpoch": change.partitionEpoch.rawValue,
             ])
         let proposal = ISRProposal(key: partition.key, change: change, shard: index)
-        cluster?.run { $0.isrChanges.propose(proposal) }
+        controlPlane?.run { $0.alterPartitionManager.propose(proposal) }
     }
 
     /// Handles the controller's response to an ISR change.
-    func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict) {
+    func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ outcome: AlterPartitionOutcome) {
         guard let partition = partitions[proposal.key] else { return }
-        switch verdict {
+        switch outcome {
         case .state(let state):
             // A completed reassignment may have started a new leader epoch. That change is applied from the metadata.
             guard state.leader == nodeID, partition.leader?.leaderEpoch == state.leaderEpoch else {
@@ -399,15 +399,15 @@ final class Shard {
             }
             // The response has no replica list, but an ISR change does not modify that list.
             partition.apply(
-                state.with(replicas: partition.assigned.replicas), isAnswer: true)
+                state.with(replicas: partition.assigned.replicas), isFromResponse: true)
             // An unchanged partition epoch means that the controller made no change.
             if state.partitionEpoch == proposal.change.partitionEpoch {
                 partition.leader?.changeFailed(proposal.change)
             }
-        case .notMade:
+        case .rejected:
             partition.leader?.changeFailed(proposal.change)
-            partition.handover?.end()
-        case .overtaken, .again:
+            partition.leadershipTransfer?.end()
+        case .superseded, .retriable:
             break
         }
     }
@@ -437,10 +437,10 @@ final class Shard {
     /// Marks the partition's directory as full if it ran out of space, and as failed after any other error.
     func storageFailed(_ error: LogError, in partition: Partition) {
         guard error.isNoSpace else {
-            failed(partition.directory, error, partition.name)
+            failDirectory(partition.directory, error, partition.name)
             return
         }
-        guard partition.directory.noteFull() else { return }
+        guard partition.directory.markFull() else { return }
         node.log.error(
             "diskFull",
             ["directory": partition.directory.path, "partition": partition.name, "cause": error])
@@ -448,19 +448,19 @@ final class Shard {
 
     /// Fails a log directory. Its replicas go offline on all loops, and the next heartbeat reports it to the
     /// controller.
-    func failed(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
+    func failDirectory(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
         guard directory.fail() else { return }
         let id = directory.id
         node.log.error(
             "logDirectoryFailed",
             ["directory": directory.path, "partition": name, "cause": error])
         for peer in peers { peer.post { $0.goOffline(id) } }
-        cluster?.run { $0.directoryFailed(id) }
+        controlPlane?.run { $0.directoryFailed(id) }
     }
 
     /// Takes the replicas of a failed directory offline.
     func goOffline(_ directory: DirectoryID) {
-        for partition in partitionsInOrder + twins {
+        for partition in partitionsInOrder + duplicateLogs {
             if partition.directory.id == directory {
                 partition.goOffline()
             } else if partition.future?.directory.id == directory {

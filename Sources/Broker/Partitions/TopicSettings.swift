@@ -17,13 +17,13 @@ struct TopicSettings: Sendable {
     /// `file.delete.delay.ms`.
     let deleteDelay: Duration
     /// The compaction settings, or nil if the topic is not compacted.
-    let cleaning: CleaningRules?
+    let cleaning: CleanerConfig?
     /// False if `cleanup.policy` is `compact` alone, in which case DeleteRecords is rejected.
     let mayDeleteRecords: Bool
     /// Replication throttles (KIP-73).
     let throttledLeaders: ThrottledReplicas
     let throttledFollowers: ThrottledReplicas
-    private let validation: BatchRules
+    private let validation: BatchValidationConfig
 
     init(_ topic: TopicConfiguration, producerExpiration: Duration) {
         var log = LogConfiguration()
@@ -44,17 +44,17 @@ struct TopicSettings: Sendable {
         flushInterval = topic.flushInterval
         minInSync = topic.minInSyncReplicas
         deleteDelay = topic.fileDeleteDelay
-        cleaning = topic.isCompacted ? CleaningRules(of: topic) : nil
+        cleaning = topic.isCompacted ? CleanerConfig(of: topic) : nil
         mayDeleteRecords = topic.isDeleted || !topic.isCompacted
         throttledLeaders = topic.throttledLeaders
         throttledFollowers = topic.throttledFollowers
-        validation = BatchRules(of: topic)
+        validation = BatchValidationConfig(of: topic)
     }
 
     var hasAppendTimes: Bool { validation.timestampType == .logAppendTime }
 
     /// Returns the batch validation rules for a Produce request of `version`.
-    func validation(produceVersion version: Int16) -> BatchRules {
+    func validation(produceVersion version: Int16) -> BatchValidationConfig {
         var rules = validation
         rules.isZstdAllowed = version >= 7
         return rules
@@ -68,17 +68,17 @@ extension TopicConfiguration {
     }
 }
 
-extension CleaningRules {
+extension CleanerConfig {
     fileprivate init(of topic: TopicConfiguration) {
         self.init()
-        ratioMin = topic.minCleanableRatio
-        lagMin = topic.minCompactionLag
-        lagMax = topic.compactionLagMax
+        minCleanableRatio = topic.minCleanableRatio
+        minCompactionLag = topic.minCompactionLag
+        maxCompactionLag = topic.compactionLagMax
         deleteRetention = topic.deleteRetention
     }
 }
 
-extension BatchRules {
+extension BatchValidationConfig {
     /// Creates the batch validation rules from a topic's configuration.
     fileprivate init(of topic: TopicConfiguration) {
         self.init()
@@ -89,12 +89,12 @@ extension BatchRules {
         timestampBeforeMax = topic.timestampBeforeMax
         timestampAfterMax = topic.timestampAfterMax
         switch topic.compression {
-        case .producer: packing = .asProduced
-        case .uncompressed: packing = .repacked(.none, level: nil)
-        case .gzip: packing = .repacked(.gzip, level: topic.gzipLevel)
-        case .snappy: packing = .repacked(.snappy, level: nil)
-        case .lz4: packing = .repacked(.lz4, level: topic.lz4Level)
-        case .zstd: packing = .repacked(.zstd, level: topic.zstdLevel)
+        case .producer: compressionPolicy = .asProduced
+        case .uncompressed: compressionPolicy = .recompressed(.none, level: nil)
+        case .gzip: compressionPolicy = .recompressed(.gzip, level: topic.gzipLevel)
+        case .snappy: compressionPolicy = .recompressed(.snappy, level: nil)
+        case .lz4: compressionPolicy = .recompressed(.lz4, level: topic.lz4Level)
+        case .zstd: compressionPolicy = .recompressed(.zstd, level: topic.zstdLevel)
         }
     }
 }

@@ -24,13 +24,13 @@ final class BrokerChannels {
             if known.host == endpoint.host, known.port == endpoint.port { return known }
             known.close()
         }
-        let made = PeerConnection(
+        let connection = PeerConnection(
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(shard.nodeID.rawValue)-\(purpose)-\(shard.index)",
             loop: shard.loop, transport: shard.node.world.transport,
-            security: shard.node.securityAmongBrokers.expecting(id))
-        open[id] = made
-        return made
+            security: shard.node.interBrokerSecurity.expecting(id))
+        open[id] = connection
+        return connection
     }
 
     /// Closes the connection to a broker that was fenced or unregistered. That broker may never respond, so its pending

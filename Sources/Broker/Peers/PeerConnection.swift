@@ -27,19 +27,19 @@ final class PeerConnection {
     /// The maximum number of requests that are queued or in flight.
     static let inFlightMax = 1_000
     /// The limit for the whole setup of a connection.
-    static let setupMax = Duration.seconds(60)
+    static let setupTimeout = Duration.seconds(60)
     /// The limit for DNS, TCP and TLS within the setup.
-    static let connectMax = Duration.seconds(30)
+    static let connectTimeout = Duration.seconds(30)
     /// How often a setup is checked. A second attempt starts at the first check.
     static let setupCheckInterval = Duration.seconds(1)
     /// How long a second attempt runs before another replaces it.
-    static let secondAttemptMax = Duration.seconds(2)
+    static let secondAttemptTimeout = Duration.seconds(2)
     /// The limit for a request whose response keeps arriving.
-    static let transferMax = Duration.seconds(600)
+    static let transferTimeout = Duration.seconds(600)
 
     let host: String
     let port: UInt16
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let transport: any Transport
     private let clientID: Identifier
     private let security: PeerSecurity
@@ -48,18 +48,18 @@ final class PeerConnection {
     /// Called when an established connection, or an attempt, ends.
     var disconnected: ((CloseReason) -> Void)?
     /// Called with the peer's API versions when a connection's setup completes.
-    var negotiated: ((PeerVersions) -> Void)?
+    var negotiated: ((PeerAPIVersions) -> Void)?
 
     private enum State {
         case idle
         case connecting(any Connection)
         /// An ApiVersions request of `version` is in flight.
-        case asking(any Connection, correlationID: Int32, version: Int16)
-        case loggingIn(any Connection, PeerVersions, ClientLogin)
-        case open(any Connection, PeerVersions)
+        case negotiating(any Connection, correlationID: Int32, version: Int16)
+        case authenticating(any Connection, PeerAPIVersions, SASLClientAuthenticator)
+        case open(any Connection, PeerAPIVersions)
     }
     /// The time at which the connection must re-authenticate.
-    private var renewalAt = Instant.distantFuture
+    private var reauthenticateAt = Instant.distantFuture
     private var state = State.idle
     private var setupTimer: TimerID?
     private var secondAttempt: (connection: any Connection, began: Instant, correlationID: Int32)?
@@ -68,10 +68,10 @@ final class PeerConnection {
     /// When the ApiVersions request was sent, and how long the response took.
     private var handshakeSentAt = Instant.zero
     private var roundTripTime = Duration.zero
-    private var waiting: [InFlight] = []
+    private var waiting: [PeerRequest] = []
     private var nextCorrelationID: Int32 = 0
 
-    private struct InFlight {
+    private struct PeerRequest {
         let correlationID: Int32
         let key: ApiKey
         let versions: ClosedRange<Int16>
@@ -81,12 +81,12 @@ final class PeerConnection {
         let encode: (Int16) throws(EncodeError) -> SharedBytes
         let finish: (Result<SharedBytes, PeerError>, Int16) -> Void
         /// The API version in which the request was sent, or nil while it is queued.
-        var sentIn: Int16?
+        var sentVersion: Int16?
         var sentAt = Instant.zero
     }
 
     init(
-        host: String, port: UInt16, clientID: Identifier, loop: any Loop, transport: any Transport,
+        host: String, port: UInt16, clientID: Identifier, loop: any EventLoop, transport: any Transport,
         security: PeerSecurity = .none, frameLimit: Int = 128 << 20, receiveBufferBytes: Int = 0
     ) {
         self.host = host
@@ -115,12 +115,12 @@ final class PeerConnection {
             return
         }
         let correlationID = takeCorrelationID()
-        let timer = loop.arm(at: loop.now + backoff.timeout(timeout)) {
+        let timer = loop.scheduleTimer(at: loop.now + backoff.timeout(timeout)) {
             self.timedOut(correlationID)
         }
         let clientID = clientID
         waiting.append(
-            InFlight(
+            PeerRequest(
                 correlationID: correlationID, key: Request.apiKey, versions: versions,
                 timeout: timeout, timer: timer
             ) { (version) throws(EncodeError) in
@@ -131,15 +131,15 @@ final class PeerConnection {
             })
         switch state {
         case .idle:
-            state = .connecting(connect(timeout: Self.connectMax))
+            state = .connecting(connect(timeout: Self.connectTimeout))
             watchSetup(since: loop.now)
-        case .connecting, .asking, .loggingIn: break
+        case .connecting, .negotiating, .authenticating: break
         case .open(let connection, let offered):
-            if loop.now < renewalAt {
+            if loop.now < reauthenticateAt {
                 sendWaiting(on: connection, offered)
             } else {
                 watchSetup(since: loop.now)
-                logIn(on: connection, offered)
+                authenticate(on: connection, offered)
             }
         }
     }
@@ -161,33 +161,33 @@ final class PeerConnection {
     }
 
     /// Sends the queued requests. A request that has no supported version or cannot be encoded fails and is removed.
-    private func sendWaiting(on connection: any Connection, _ offered: PeerVersions) {
-        var frames: [OutgoingPiece] = []
-        var refused: [(request: InFlight, error: PeerError)] = []
+    private func sendWaiting(on connection: any Connection, _ offered: PeerAPIVersions) {
+        var frames: [OutgoingChunk] = []
+        var failures: [(request: PeerRequest, error: PeerError)] = []
         // The requests that were already sent are at the front of the list.
-        var index = (waiting.lastIndex { $0.sentIn != nil } ?? -1) + 1
+        var index = (waiting.lastIndex { $0.sentVersion != nil } ?? -1) + 1
         while index < waiting.count {
             switch Self.frame(of: waiting[index], offered) {
             case .success(let (frame, version)):
-                waiting[index].sentIn = version
+                waiting[index].sentVersion = version
                 waiting[index].sentAt = loop.now
                 frames.append(.bytes(frame))
                 index += 1
             case .failure(let error):
-                refused.append((waiting.remove(at: index), error))
+                failures.append((waiting.remove(at: index), error))
             }
         }
         if !frames.isEmpty { connection.send(frames) }
-        for (request, error) in refused {
-            loop.disarm(request.timer)
+        for (request, error) in failures {
+            loop.cancelTimer(request.timer)
             request.finish(.failure(error), request.versions.lowerBound)
         }
     }
 
     private static func frame(
-        of request: InFlight, _ offered: PeerVersions
+        of request: PeerRequest, _ offered: PeerAPIVersions
     ) -> Result<(SharedBytes, Int16), PeerError> {
-        guard let version = offered.best(of: request.versions, for: request.key) else {
+        guard let version = offered.latestUsableVersion(of: request.versions, for: request.key) else {
             return .failure(.unsupportedVersion(request.key))
         }
         do throws(EncodeError) {
@@ -202,15 +202,15 @@ final class PeerConnection {
             return
         }
         let request = waiting[index]
-        guard request.sentIn != nil else {
+        guard request.sentVersion != nil else {
             waiting.remove(at: index)
             return request.finish(.failure(.timedOut), request.versions.lowerBound)
         }
         let deadline = min(
             max(request.sentAt, lastReceiveTime()) + backoff.timeout(request.timeout),
-            request.sentAt + max(request.timeout, Self.transferMax))
+            request.sentAt + max(request.timeout, Self.transferTimeout))
         guard deadline <= loop.now else {
-            waiting[index].timer = loop.arm(at: deadline) { self.timedOut(correlationID) }
+            waiting[index].timer = loop.scheduleTimer(at: deadline) { self.timedOut(correlationID) }
             return
         }
         backoff.requestTimedOut()
@@ -225,14 +225,14 @@ final class PeerConnection {
     /// Returns the earliest time for a response to the oldest request in flight, which is one round trip after it was
     /// sent, and when bytes last arrived after it was sent. Returns nil if no request was sent.
     func progress() -> (expectedAt: Instant, receivedAt: Instant?)? {
-        guard let request = waiting.first, request.sentIn != nil else { return nil }
+        guard let request = waiting.first, request.sentVersion != nil else { return nil }
         let receivedAt = lastReceiveTime()
         return (request.sentAt + roundTripTime, receivedAt > request.sentAt ? receivedAt : nil)
     }
 
     /// Fails all requests. Closes the connection only if a request was sent on it, so that a slow setup continues.
     func cancelRequests() {
-        if waiting.first?.sentIn != nil { close() } else { failAll(.timedOut) }
+        if waiting.first?.sentVersion != nil { close() } else { failAll(.timedOut) }
     }
 
     // MARK: Setup
@@ -240,26 +240,26 @@ final class PeerConnection {
     private func connect(timeout: Duration) -> any Connection {
         var options = options
         options.connectTimeout = timeout
-        options.silenceLimit = backoff.silenceLimit
+        options.keepaliveTimeout = backoff.silenceLimit
         return transport.connect(host: host, port: port, options: options, on: loop, handler: self)
     }
 
     private func watchSetup(since began: Instant) {
-        setupTimer = loop.arm(at: loop.now + Self.setupCheckInterval) { [weak self] in
+        setupTimer = loop.scheduleTimer(at: loop.now + Self.setupCheckInterval) { [weak self] in
             self?.checkSetup(since: began)
         }
     }
 
     private func checkSetup(since began: Instant) {
         setupTimer = nil
-        guard loop.now - began < Self.setupMax else { return abandon(.timedOut) }
+        guard loop.now - began < Self.setupTimeout else { return abandon(.timedOut) }
         watchSetup(since: began)
         switch state {
-        case .connecting, .asking:
-            if let secondAttempt, loop.now - secondAttempt.began < Self.secondAttemptMax { return }
+        case .connecting, .negotiating:
+            if let secondAttempt, loop.now - secondAttempt.began < Self.secondAttemptTimeout { return }
             endSecondAttempt()
-            secondAttempt = (connect(timeout: Self.secondAttemptMax), loop.now, takeCorrelationID())
-        case .idle, .loggingIn, .open: break
+            secondAttempt = (connect(timeout: Self.secondAttemptTimeout), loop.now, takeCorrelationID())
+        case .idle, .authenticating, .open: break
         }
     }
 
@@ -269,9 +269,9 @@ final class PeerConnection {
         secondAttempt = nil
         handshakeSentAt = attempt.began
         let first = current
-        state = .asking(
+        state = .negotiating(
             attempt.connection, correlationID: attempt.correlationID,
-            version: PeerVersions.newestQuestion)
+            version: PeerAPIVersions.latestRequestVersion)
         first?.close(discarding: true)
     }
 
@@ -282,7 +282,7 @@ final class PeerConnection {
     }
 
     private func endSetup() {
-        if let setupTimer { loop.disarm(setupTimer) }
+        if let setupTimer { loop.cancelTimer(setupTimer) }
         setupTimer = nil
         endSecondAttempt()
     }
@@ -301,7 +301,7 @@ final class PeerConnection {
         let failed = waiting
         waiting = []
         for request in failed {
-            loop.disarm(request.timer)
+            loop.cancelTimer(request.timer)
             request.finish(.failure(error), request.versions.lowerBound)
         }
     }
@@ -309,7 +309,7 @@ final class PeerConnection {
     private var current: (any Connection)? {
         switch state {
         case .idle: nil
-        case .connecting(let own), .asking(let own, _, _), .loggingIn(let own, _, _),
+        case .connecting(let own), .negotiating(let own, _, _), .authenticating(let own, _, _),
             .open(let own, _):
             own
         }
@@ -321,22 +321,22 @@ final class PeerConnection {
 extension PeerConnection: ConnectionHandler {
     func connected(_ connection: any Connection) {
         if let secondAttempt, secondAttempt.connection === connection {
-            let request = PeerVersions.question(
-                PeerVersions.newestQuestion, correlationID: secondAttempt.correlationID,
+            let request = PeerAPIVersions.encodedRequest(
+                PeerAPIVersions.latestRequestVersion, correlationID: secondAttempt.correlationID,
                 clientID: clientID)
             return connection.send([.bytes(request)])
         }
         guard owns(connection) else { return }
-        ask(connection, PeerVersions.newestQuestion)
+        sendApiVersions(connection, PeerAPIVersions.latestRequestVersion)
     }
 
-    private func ask(_ connection: any Connection, _ version: Int16) {
+    private func sendApiVersions(_ connection: any Connection, _ version: Int16) {
         let correlationID = takeCorrelationID()
-        state = .asking(connection, correlationID: correlationID, version: version)
+        state = .negotiating(connection, correlationID: correlationID, version: version)
         handshakeSentAt = loop.now
         connection.send([
             .bytes(
-                PeerVersions.question(
+                PeerAPIVersions.encodedRequest(
                     version, correlationID: correlationID, clientID: clientID))
         ])
     }
@@ -350,23 +350,23 @@ extension PeerConnection: ConnectionHandler {
                 return
             }
             let correlationID = frame.integer(at: 0, as: Int32.self)
-            if case .asking(_, let asked, let version) = state, correlationID == asked {
-                answered(PeerVersions.read(frame, to: version), on: connection)
-            } else if case .loggingIn(_, let offered, let login) = state,
+            if case .negotiating(_, let expectedID, let version) = state, correlationID == expectedID {
+                handleApiVersions(PeerAPIVersions.read(frame, to: version), on: connection)
+            } else if case .authenticating(_, let offered, let login) = state,
                 correlationID == login.correlationID
             {
-                goOn(login, frame, on: connection, offered)
+                continueAuthentication(login, frame, on: connection, offered)
             } else {
                 finish(frame, correlationID)
             }
         }
     }
 
-    private func answered(_ answer: PeerVersions.Answer, on connection: any Connection) {
+    private func handleApiVersions(_ result: PeerAPIVersions.NegotiationResult, on connection: any Connection) {
         endSecondAttempt()
         // A peer that was paused during the handshake must not pass for a very slow link.
         roundTripTime = min(loop.now - handshakeSentAt, PeerBackoff.silenceLimit)
-        switch answer {
+        switch result {
         case .versions(let offered):
             if let mismatch = security.verify(offered.identity, host: host, port: port) {
                 // The next request resolves the name again.
@@ -374,14 +374,14 @@ extension PeerConnection: ConnectionHandler {
                 disconnected?(.closedLocally)
                 return
             }
-            guard security.login == nil else { return logIn(on: connection, offered) }
+            guard security.login == nil else { return authenticate(on: connection, offered) }
             opened(connection, offered)
-        case .askAgain(let version): ask(connection, version)
-        case .unusable(let error): abandon(.undecodable(error))
+        case .retry(let version): sendApiVersions(connection, version)
+        case .invalid(let error): abandon(.undecodable(error))
         }
     }
 
-    private func opened(_ connection: any Connection, _ offered: PeerVersions) {
+    private func opened(_ connection: any Connection, _ offered: PeerAPIVersions) {
         endSetup()
         state = .open(connection, offered)
         // A response holds at least one whole batch, and only the leader's settings limit the size of a batch.
@@ -392,56 +392,56 @@ extension PeerConnection: ConnectionHandler {
 
     // MARK: Authentication
 
-    private func logIn(on connection: any Connection, _ offered: PeerVersions) {
+    private func authenticate(on connection: any Connection, _ offered: PeerAPIVersions) {
         guard let login = security.login else {
             preconditionFailure("Authentication requires a SASL client configuration.")
         }
-        do throws(LoginFailure) {
+        do throws(ClientAuthenticationError) {
             var attempt = try login.begin(
                 clientID: clientID, offered: offered[.saslAuthenticate], on: loop)
             let frame = try attempt.begin(correlationID: takeCorrelationID())
-            state = .loggingIn(connection, offered, attempt)
+            state = .authenticating(connection, offered, attempt)
             connection.send([.bytes(frame)])
         } catch {
-            notLetIn(error)
+            failAuthentication(error)
         }
     }
 
-    private func goOn(
-        _ login: ClientLogin, _ frame: SharedBytes, on connection: any Connection,
-        _ offered: PeerVersions
+    private func continueAuthentication(
+        _ login: SASLClientAuthenticator, _ frame: SharedBytes, on connection: any Connection,
+        _ offered: PeerAPIVersions
     ) {
         var login = login
-        do throws(LoginFailure) {
+        do throws(ClientAuthenticationError) {
             switch try login.received(frame, next: takeCorrelationID()) {
             case .send(let next):
-                state = .loggingIn(connection, offered, login)
+                state = .authenticating(connection, offered, login)
                 connection.send([.bytes(next)])
-            case .proved(let renewal):
-                renewalAt = renewal.map { loop.now + $0 } ?? .distantFuture
+            case .authenticated(let renewal):
+                reauthenticateAt = renewal.map { loop.now + $0 } ?? .distantFuture
                 opened(connection, offered)
             }
         } catch {
-            notLetIn(error)
+            failAuthentication(error)
         }
     }
 
-    private func notLetIn(_ failure: LoginFailure) {
-        security.login?.failed(failure, at: "\(host):\(port)")
-        abandon(.notLoggedIn(failure))
+    private func failAuthentication(_ failure: ClientAuthenticationError) {
+        security.login?.logFailure(failure, at: "\(host):\(port)")
+        abandon(.authenticationFailed(failure))
         disconnected?(.closedLocally)
     }
 
     private func finish(_ frame: SharedBytes, _ correlationID: Int32) {
         guard let request = waiting.first, request.correlationID == correlationID,
-            let version = request.sentIn
+            let version = request.sentVersion
         else {
             abandon(.undecodable(.invalidValue("correlationID")))
             return
         }
         waiting.removeFirst()
         backoff.responseReceived(after: loop.now - request.sentAt, requested: request.timeout)
-        loop.disarm(request.timer)
+        loop.cancelTimer(request.timer)
         request.finish(.success(frame), version)
     }
 
@@ -455,7 +455,7 @@ extension PeerConnection: ConnectionHandler {
         }
         endSetup()
         state = .idle
-        security.ended(reason, to: host)
+        security.logSecurityFailure(reason, to: host)
         failAll(.disconnected(reason))
         disconnected?(reason)
     }

@@ -14,7 +14,7 @@ enum PeerError: Error, Equatable {
     /// The other node offers none of the versions that this one can use.
     case unsupportedVersion(ApiKey)
     /// SASL authentication with the other node failed.
-    case notLoggedIn(LoginFailure)
+    case authenticationFailed(ClientAuthenticationError)
     /// The address leads to another node or cluster than the expected one.
     case wrongPeer(NodeIdentity.Mismatch)
     /// `inFlightMax` requests are already queued or in flight.
@@ -29,7 +29,7 @@ extension PeerError: CustomStringConvertible {
         case .undecodable(let error): "the response is malformed: \(error)"
         case .unencodable(let error): "the request cannot be encoded: \(error)"
         case .unsupportedVersion(let api): "the peer supports no usable version of \(api)"
-        case .notLoggedIn(let failure): "authentication failed: \(failure)"
+        case .authenticationFailed(let failure): "authentication failed: \(failure)"
         case .wrongPeer(let mismatch): "\(mismatch)"
         case .tooManyRequests: "too many requests are in flight"
         }

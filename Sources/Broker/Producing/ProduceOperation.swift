@@ -5,7 +5,7 @@ internal import Ports
 internal import Records
 
 /// The result of a Produce request for one partition.
-struct ProduceOutcome: Sendable {
+struct ProducePartitionResult: Sendable {
     struct RecordError: Sendable, Equatable {
         let batchIndex: Int32
         let message: String?
@@ -19,10 +19,10 @@ struct ProduceOutcome: Sendable {
     var recordErrors: [RecordError] = []
     var message: String?
     /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER (KIP-951).
-    var currentLeader: FetchAnswer.Leader?
+    var currentLeader: FetchPartitionResult.Leader?
 
-    static func failure(_ error: ErrorCode, _ message: String? = nil) -> ProduceOutcome {
-        var outcome = ProduceOutcome()
+    static func failure(_ error: ErrorCode, _ message: String? = nil) -> ProducePartitionResult {
+        var outcome = ProducePartitionResult()
         outcome.error = error
         outcome.message = message
         return outcome
@@ -30,58 +30,58 @@ struct ProduceOutcome: Sendable {
 }
 
 /// How many replicas must hold a record before it is acknowledged.
-enum Acknowledgement: Int16, Sendable {
+enum RequiredAcks: Int16, Sendable {
     case none = 0
     case leader = 1
     case all = -1
 }
 
 /// One partition's part of a Produce request, which is passed to that partition's event loop.
-struct ProducePart: Sendable {
+struct PartitionProduceRequest: Sendable {
     /// Position in the operation's list of outcomes.
     let index: Int
     let key: PartitionKey
     let records: SharedBytes
     /// True if the log must already have state for the producer, because its first batch is unacknowledged. See
-    /// `FirstBatches`.
-    var mustBeKnown = false
+    /// `UnackedFirstBatches`.
+    var requiresProducerState = false
     /// True if a coordinator wrote the batch. Such a batch may be transactional without verification.
-    var isCoordinators = false
+    var isFromCoordinator = false
     /// The verification that a producer's transactional batch needs from its transaction coordinator.
-    var wish: EnlistingWish?
+    var verification: TransactionVerificationRequest?
     /// True once the coordinator has confirmed that the partition is part of the transaction.
-    var isEnlisted = false
+    var isVerified = false
     /// A transaction marker to append instead of `records`.
-    var end: TransactionEnd?
+    var end: TransactionMarkerWrite?
     /// The result of background validation, for a batch that was too large to decompress on the event loop.
-    var checked: Result<ValidatedBatch, BatchRejection>?
+    var validationResult: Result<ValidatedBatch, BatchRejection>?
 
-    /// True if the part has left its partition's queue in `LargeBatches` and must not be queued again.
+    /// True if the part has left its partition's queue in `OffloadedValidationQueue` and must not be queued again.
     var isDequeued = false
 
     /// The estimated processing cost in uncompressed bytes. Each compressed byte counts as 64.
     var weight: Int {
         guard records.count >= RecordBatchHeader.size else { return records.count }
-        let bits: Int16 = records.integer(at: RecordBatchHeader.At.attributes)
+        let bits: Int16 = records.integer(at: RecordBatchHeader.FieldOffset.attributes)
         let isPlain = RecordBatchAttributes(rawValue: bits).assignedCodec == CompressionCodec.none
         return isPlain ? records.count : records.count * 64
     }
 }
 
 /// A transaction marker that a transaction coordinator writes to a partition.
-struct TransactionEnd: Sendable, Equatable {
+struct TransactionMarkerWrite: Sendable, Equatable {
     let producerID: ProducerID
     let producerEpoch: Int16
     /// True if the producer epoch was bumped for this marker (KIP-890). Records with that epoch belong to a later
     /// transaction.
-    var hasOwnEpoch = false
+    var isEpochBumped = false
     let marker: EndTransactionMarker
 }
 
 /// The parts of a Produce request that one loop serves.
-struct ProduceBatch: Sendable {
-    let parts: [ProducePart]
-    let acknowledgement: Acknowledgement
+struct ShardProduceRequest: Sendable {
+    let parts: [PartitionProduceRequest]
+    let acknowledgement: RequiredAcks
     let version: Int16
     let deadline: Instant
     let operation: LoopBound<ProduceOperation>
@@ -90,11 +90,11 @@ struct ProduceBatch: Sendable {
 /// A Produce request in progress. It collects the partition results from their event loops and completes when the last
 /// one arrives. Confined to the connection's event loop.
 final class ProduceOperation {
-    private var outcomes: [ProduceOutcome?]
+    private var outcomes: [ProducePartitionResult?]
     private var missing: Int
-    private let finish: ([ProduceOutcome]) -> Void
+    private let finish: ([ProducePartitionResult]) -> Void
 
-    init(partCount: Int, finish: @escaping ([ProduceOutcome]) -> Void) {
+    init(partCount: Int, finish: @escaping ([ProducePartitionResult]) -> Void) {
         // Not `Array(repeating:)`, which looks the type up each time.
         outcomes = (0..<partCount).map { _ in nil }
         missing = partCount
@@ -102,33 +102,33 @@ final class ProduceOperation {
         if partCount == 0 { finish([]) }
     }
 
-    func finished(_ index: Int, _ outcome: ProduceOutcome) {
+    func finished(_ index: Int, _ outcome: ProducePartitionResult) {
         precondition(outcomes[index] == nil, "a partition received two results")
         outcomes[index] = outcome
         missing -= 1
         if missing == 0 { finish(outcomes.compactMap { $0 }) }
     }
 
-    func finished(_ some: [(Int, ProduceOutcome)]) {
+    func finished(_ some: [(Int, ProducePartitionResult)]) {
         for (index, outcome) in some { finished(index, outcome) }
     }
 }
 
 /// An append that is waiting to be committed before it is acknowledged, similar to Kafka's `DelayedProduce`. Confined
 /// to the partition's event loop.
-final class ProduceWaiter {
+final class DelayedProduce {
     /// The records are committed when the high watermark reaches this offset.
     let requiredOffset: Offset
     let index: Int
     let operation: LoopBound<ProduceOperation>
-    let outcome: ProduceOutcome
+    let outcome: ProducePartitionResult
     private(set) var isDone = false
     /// Called once, when the outcome is reported.
     var finished: (() -> Void)?
 
     init(
         requiredOffset: Offset, index: Int, operation: LoopBound<ProduceOperation>,
-        outcome: ProduceOutcome
+        outcome: ProducePartitionResult
     ) {
         self.requiredOffset = requiredOffset
         self.index = index
@@ -142,8 +142,8 @@ final class ProduceWaiter {
         guard !isDone else { return }
         isDone = true
         let index = self.index
-        let outcome = failure.map { ProduceOutcome.failure($0) } ?? self.outcome
-        operation.runGathered { $0.finished(index, outcome) }
+        let outcome = failure.map { ProducePartitionResult.failure($0) } ?? self.outcome
+        operation.runCoalesced { $0.finished(index, outcome) }
         finished?()
         finished = nil
     }
@@ -152,21 +152,21 @@ final class ProduceWaiter {
 extension Shard {
     /// The record weight that one thread validates and writes in about half a millisecond. Up to this weight, other
     /// threads are not woken if this loop is otherwise idle, because waking them would cost up to 10% more.
-    private static let soonWritten = 1 << 20
+    private static let smallRequestWeightMax = 1 << 20
 
     /// Hands the parts of a request to the loops that own their partitions.
     func produce(
-        _ parts: [ProducePart], _ acknowledgement: Acknowledgement, version: Int16,
+        _ parts: [PartitionProduceRequest], _ acknowledgement: RequiredAcks, version: Int16,
         deadline: Instant, for operation: ProduceOperation
     ) {
         let bound = LoopBound(operation, on: loop)
-        let isSoonWritten = parts.reduce(0) { $0 + $1.weight } <= Self.soonWritten
+        let isSmallRequest = parts.reduce(0) { $0 + $1.weight } <= Self.smallRequestWeightMax
         for (owner, parts) in node.byShard(parts, \.key) {
-            let batch = ProduceBatch(
+            let batch = ShardProduceRequest(
                 parts: parts, acknowledgement: acknowledgement, version: version,
                 deadline: deadline, operation: bound)
-            if isSoonWritten {
-                peers[owner].runGathered { $0.produce(batch) }
+            if isSmallRequest {
+                peers[owner].runCoalesced { $0.produce(batch) }
             } else {
                 peers[owner].run { $0.produce(batch) }
             }

@@ -19,7 +19,7 @@ struct MetadataSnapshot: Sendable {
     var bytes: Int64 = 0
 
     /// The description of this snapshot that the Raft state machine uses.
-    var file: LogShape.Snapshot { LogShape.Snapshot(id: id, bytes: bytes) }
+    var file: RaftLogState.Snapshot { RaftLogState.Snapshot(id: id, bytes: bytes) }
 
     /// The log position of the last included record.
     var position: MetadataPosition {
@@ -41,29 +41,29 @@ extension MetadataSnapshot {
         var voters: VoterSet?
         var version: Int16?
         var timestamp = Timestamp.none
-        var isWhole = false
+        var isComplete = false
         var next = Offset.zero
-        for batch in try MetadataBatches.split(bytes) {
+        for batch in try MetadataBatchCodec.split(bytes) {
             // Validate the epoch and the base offset, which the CRC does not cover.
-            let isOfItsEpoch = batch.header.partitionLeaderEpoch == id.epoch || !needsFooter
-            guard batch.header.baseOffset == next, isOfItsEpoch else { throw .malformed(next) }
+            let hasExpectedEpoch = batch.header.partitionLeaderEpoch == id.epoch || !needsFooter
+            guard batch.header.baseOffset == next, hasExpectedEpoch else { throw .malformed(next) }
             next = batch.header.nextOffset
             guard batch.isControl else {
-                records += try MetadataBatches.decode(batch).records
+                records += try MetadataBatchCodec.decode(batch).records
                 timestamp = max(timestamp, batch.header.maxTimestamp)
                 continue
             }
-            for control in try MetadataBatches.controls(of: batch) {
+            for control in try MetadataBatchCodec.controls(of: batch) {
                 switch control.type {
-                case .kraftVoters: voters = try MetadataBatches.voterSet(control)
-                case .kraftVersion: version = try MetadataBatches.version(control)
+                case .kraftVoters: voters = try MetadataBatchCodec.voterSet(control)
+                case .kraftVersion: version = try MetadataBatchCodec.version(control)
                 case .snapshotHeader: timestamp = Self.timestamp(of: control) ?? timestamp
-                case .snapshotFooter: isWhole = true
+                case .snapshotFooter: isComplete = true
                 default: break
                 }
             }
         }
-        guard isWhole || !needsFooter else { throw .incomplete }
+        guard isComplete || !needsFooter else { throw .incomplete }
         self.init(
             id: id, records: records,
             membership: SnapshotMembership(voters: voters, kraftVersion: version),
@@ -73,10 +73,10 @@ extension MetadataSnapshot {
     /// Returns the last record's timestamp from the snapshot header at the start of `bytes`, or nil if there is no
     /// header.
     static func timestamp(in bytes: SharedBytes) throws(MetadataBatchError) -> Timestamp? {
-        guard let batch = try MetadataBatches.split(bytes).first, batch.isControl else {
+        guard let batch = try MetadataBatchCodec.split(bytes).first, batch.isControl else {
             return nil
         }
-        for control in try MetadataBatches.controls(of: batch)
+        for control in try MetadataBatchCodec.controls(of: batch)
         where control.type == .snapshotHeader {
             return timestamp(of: control)
         }
@@ -88,11 +88,11 @@ extension MetadataSnapshot {
     }
 
     /// The record versions for the snapshot's own `metadata.version`, which is among its leading feature records.
-    private var versions: RecordVersions {
+    private var versions: MetadataRecordVersions {
         for record in records {
             guard case .featureLevel(let level) = record else { break }
             guard level.name == FeatureName.metadataVersion else { continue }
-            return RecordVersions(metadata: MetadataVersion(level.featureLevel))
+            return MetadataRecordVersions(metadata: MetadataVersion(level.featureLevel))
         }
         return .newest
     }
@@ -103,29 +103,29 @@ extension MetadataSnapshot {
         var header = SnapshotHeaderRecord()
         header.lastContainedLogTimestamp = timestamp.rawValue
         var controls: [(ControlRecordType, SharedBytes)] = [
-            (.snapshotHeader, MetadataBatches.value(header))
+            (.snapshotHeader, MetadataBatchCodec.value(header))
         ]
         if let version = membership.kraftVersion {
-            controls.append((.kraftVersion, MetadataBatches.value(version)))
+            controls.append((.kraftVersion, MetadataBatchCodec.value(version)))
         }
         if let voters = membership.voters {
-            controls.append((.kraftVoters, MetadataBatches.value(voters)))
+            controls.append((.kraftVoters, MetadataBatchCodec.value(voters)))
         }
         var batches = [
-            MetadataBatches.control(controls, from: .zero, term: term, timestamp: timestamp)
+            MetadataBatchCodec.control(controls, from: .zero, term: term, timestamp: timestamp)
         ]
         let base = Offset(Int64(controls.count))
         let versions = versions
         do throws(EncodeError) {
-            batches += try MetadataBatches.encode(
-                records.map(versions.told), in: versions, from: base, term: term,
+            batches += try MetadataBatchCodec.encode(
+                records.map(versions.strippingUnsupportedFields), in: versions, from: base, term: term,
                 timestamp: timestamp)
         } catch {
             preconditionFailure("a replayed record failed to encode: \(error)")
         }
-        let footer = MetadataBatches.value(SnapshotFooterRecord())
+        let footer = MetadataBatchCodec.value(SnapshotFooterRecord())
         batches.append(
-            MetadataBatches.control(
+            MetadataBatchCodec.control(
                 [(.snapshotFooter, footer)], from: base + Int64(records.count), term: term,
                 timestamp: timestamp))
         return batches

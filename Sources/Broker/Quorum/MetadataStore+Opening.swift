@@ -20,13 +20,13 @@ extension MetadataStore {
         segments.isOnlyCopy = configuration.isController
         do throws(MetadataStoreError) {
             return try open()
-        } catch .log(.hole(let hole)) {
+        } catch .log(.midLogCorruption(let corruption)) {
             let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
             guard try voters(configuration, files) != [configuration.nodeID] else {
-                throw .hole(hole)
+                throw .corruptLog(corruption)
             }
             do throws(FileError) {
-                try ForgottenMark(in: directory, on: fileSystem).write()
+                try DataLossMarker(in: directory, on: fileSystem).write()
             } catch {
                 throw .log(.file(error))
             }
@@ -47,8 +47,8 @@ extension MetadataStore {
         } catch {
             throw .log(error)
         }
-        let told = try newest.map { id throws(MetadataStoreError) in try load(id, from: files) }
-        return told?.membership.voters?.voters.map(\.key.id)
+        let snapshot = try newest.map { id throws(MetadataStoreError) in try load(id, from: files) }
+        return snapshot?.membership.voters?.voters.map(\.key.id)
             ?? configuration.staticVoters.map(\.id)
     }
 }

@@ -10,24 +10,24 @@ internal import Raft
 /// An error in opening or reading the metadata directory.
 enum MetadataStoreError: Error, CustomStringConvertible {
     case log(LogError)
-    case damaged(path: String, cause: String)
-    case tooNew(path: String, newness: String)
+    case corrupt(path: String, cause: String)
+    case tooNew(path: String, unsupportedFeature: String)
     /// The log of the only controller is corrupt in the middle.
-    case hole(LogHole)
+    case corruptLog(MidLogCorruption)
 
     var description: String {
         switch self {
         case .log(let error): error.description
-        case .damaged(let path, let cause):
+        case .corrupt(let path, let cause):
             "\(path) is corrupt: \(cause). If the other controllers are healthy, move the directory "
                 + "away and format this node again. It then fetches the metadata from them."
-        case .hole(let hole):
-            "\(LogError.hole(hole)). No other controller has these records. Restore the directory "
+        case .corruptLog(let corruption):
+            "\(LogError.midLogCorruption(corruption)). No other controller has these records. Restore the directory "
                 + "from a backup. To discard the records instead, truncate the file "
-                + "(truncate -s \(hole.position) \(hole.path))"
-                + (hole.newerSegments > 0 ? " and delete the newer .log files next to it." : ".")
-        case .tooNew(let path, let newness):
-            "\(path) was written by a newer version: \(newness). Start this node with that version."
+                + "(truncate -s \(corruption.position) \(corruption.path))"
+                + (corruption.newerSegments > 0 ? " and delete the newer .log files next to it." : ".")
+        case .tooNew(let path, let unsupportedFeature):
+            "\(path) was written by a newer version: \(unsupportedFeature). Start this node with that version."
         }
     }
 }
@@ -40,13 +40,13 @@ final class MetadataStore {
     let log: PartitionLog
     /// The snapshots and the `quorum-state` file. Safe to use from any thread.
     let files: LogStorage.SnapshotStore
-    let forgotten: ForgottenMark
+    let dataLossMarker: DataLossMarker
     /// The disk space reserved for the metadata log.
     var reserve: DiskReserve?
     /// A snapshot that is being received.
     private var download: SnapshotWriter?
     /// The size in bytes that the last failed download reached. A retry starts only if that much space is free.
-    var roomWanted: Int64 = 0
+    var requiredFreeBytes: Int64 = 0
 
     var directory: String { files.directory }
 
@@ -57,14 +57,14 @@ final class MetadataStore {
         self.fileSystem = fileSystem
         self.logDirectory = logDirectory
         files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
-        forgotten = ForgottenMark(in: logDirectory, on: fileSystem)
+        dataLossMarker = DataLossMarker(in: logDirectory, on: fileSystem)
         do throws(LogError) {
             log = try PartitionLog.open(
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 on: fileSystem, now: now)
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()
-            try files.sweep()
+            try files.removeLeftoverFiles()
         } catch {
             throw .log(error)
         }
@@ -92,20 +92,20 @@ final class MetadataStore {
             let none = OffsetAndEpoch(offset: .zero, epoch: .zero)
             records = try MetadataSnapshot(found, id: none, needsFooter: false).records
         } catch {
-            throw .damaged(
+            throw .corrupt(
                 path: "\(logDirectory)/\(LogStorage.SnapshotStore.bootstrapName)", cause: "\(error)"
             )
         }
-        if let newness = FormatCheck.newness(of: records) {
-            throw .tooNew(path: logDirectory, newness: newness)
+        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(of: records) {
+            throw .tooNew(path: logDirectory, unsupportedFeature: unsupportedFeature)
         }
         return records
     }
 
     /// Runs `write`, using the reserved space if the disk is full.
-    func backed<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
+    func withReserve<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
         guard let reserve else { return try write() }
-        return try reserve.backing(write)
+        return try reserve.withFallback(write)
     }
 
     /// Reads the last persisted term and vote from `quorum-state`.
@@ -118,11 +118,11 @@ final class MetadataStore {
         }
         guard let found else { return .initial }
         let path = "\(directory)/quorum-state"
-        guard let text = found.utf8 else { throw .damaged(path: path, cause: "the file is not valid UTF-8") }
+        guard let text = found.utf8 else { throw .corrupt(path: path, cause: "the file is not valid UTF-8") }
         do throws(ElectionState.FileError) {
             return try ElectionState(decoding: text)
         } catch {
-            throw .damaged(path: path, cause: "\(error)")
+            throw .corrupt(path: path, cause: "\(error)")
         }
     }
 }
@@ -168,7 +168,7 @@ extension MetadataStore {
         do throws(MetadataBatchError) {
             return try MetadataSnapshot(bytes, id: id)
         } catch {
-            throw .damaged(path: files.path(id), cause: "\(error)")
+            throw .corrupt(path: files.path(id), cause: "\(error)")
         }
     }
 
@@ -206,25 +206,25 @@ extension MetadataStore {
 extension MetadataStore {
     func beginDownload(_ id: OffsetAndEpoch) throws(LogError) {
         try abandonDownload()
-        try checkRoom()
+        try checkFreeSpace()
         let files = files
-        download = try backed { () throws(LogError) in try files.create(id) }
+        download = try withReserve { () throws(LogError) in try files.create(id) }
     }
 
     func writeDownload(_ bytes: SharedBytes, at position: Int64) throws(LogError) {
         precondition(position == download?.size, "snapshot chunks must be written in order")
-        roomWanted = position + Int64(bytes.count)
-        _ = try backed { () throws(LogError) in try download?.append(bytes) }
+        requiredFreeBytes = position + Int64(bytes.count)
+        _ = try withReserve { () throws(LogError) in try download?.append(bytes) }
     }
 
-    private func checkRoom() throws(LogError) {
-        guard roomWanted > 0 else { return }
+    private func checkFreeSpace() throws(LogError) {
+        guard requiredFreeBytes > 0 else { return }
         do throws(FileError) {
             let free = try fileSystem.freeBytes(at: logDirectory)
-            guard free < roomWanted else { return }
+            guard free < requiredFreeBytes else { return }
             throw FileError(
                 .noSpace, operation: "write", path: directory,
-                reason: "\(free) bytes are free, but the snapshot needs \(roomWanted)")
+                reason: "\(free) bytes are free, but the snapshot needs \(requiredFreeBytes)")
         } catch {
             throw .file(error)
         }
@@ -247,7 +247,7 @@ extension MetadataStore {
 
     /// Validates a downloaded snapshot and makes it durable under its final name, or deletes it if it is invalid.
     /// Blocks on disk I/O, so it must run on the flusher thread.
-    static func adopt(
+    static func install(
         _ received: SnapshotWriter, from files: LogStorage.SnapshotStore
     ) throws(MetadataStoreError) -> MetadataSnapshot {
         do throws(LogError) {
@@ -267,7 +267,7 @@ extension MetadataStore {
             }
             return snapshot
         } catch .corruptFile(let path, let reason) {
-            throw .damaged(path: path, cause: reason)
+            throw .corrupt(path: path, cause: reason)
         } catch {
             throw .log(error)
         }

@@ -26,11 +26,11 @@ public protocol QuorumListener: AnyObject {
     /// now append records.
     ///
     /// - Parameter predecessor: How the previous leadership ended, if known.
-    func leadershipActive(in term: Term, after predecessor: LeaderEnd?)
+    func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?)
 }
 
 /// How the previous quorum leadership ended, in the cases that its successor detected without a timeout.
-public enum LeaderEnd: Equatable, Sendable {
+public enum PreviousLeaderExit: Equatable, Sendable {
     /// The leader responded to heartbeats until it stepped down at the given time.
     case steppedDown(Instant)
     /// The connection to the leader broke.

@@ -18,24 +18,24 @@ final class QuorumMetrics {
 
     init(_ registry: Metrics) {
         self.registry = registry
-        leader = registry.gauge(Catalogue.raftLeader)
-        term = registry.gauge(Catalogue.raftEpoch)
-        highWatermark = registry.gauge(Catalogue.raftHighWatermark)
-        logEnd = registry.gauge(Catalogue.raftLogEndOffset)
-        logEndEpoch = registry.gauge(Catalogue.raftLogEndEpoch)
-        voters = registry.gauge(Catalogue.raftVoters)
-        voterChange = registry.gauge(Catalogue.raftVoterChange)
-        elections = registry.counter(Catalogue.raftElections)
-        commitLatency = registry.histogram(Catalogue.raftCommitLatency)
+        leader = registry.gauge(MetricCatalog.raftLeader)
+        term = registry.gauge(MetricCatalog.raftEpoch)
+        highWatermark = registry.gauge(MetricCatalog.raftHighWatermark)
+        logEnd = registry.gauge(MetricCatalog.raftLogEndOffset)
+        logEndEpoch = registry.gauge(MetricCatalog.raftLogEndEpoch)
+        voters = registry.gauge(MetricCatalog.raftVoters)
+        voterChange = registry.gauge(MetricCatalog.raftVoterChange)
+        elections = registry.counter(MetricCatalog.raftElections)
+        commitLatency = registry.histogram(MetricCatalog.raftCommitLatency)
     }
 
     private static let prospective = "\(RoleName.prospective)"
 
     /// Updates the gauges. The driver calls this after every event, so it must be cheap.
-    func note(_ raft: Raft) {
+    func update(_ raft: Raft) {
         // A prospective candidate still remembers the leader that it lost contact with. Report no leader instead.
-        let isHeard = state?.name != Self.prospective
-        leader.set(Int64(isHeard ? raft.leadership.leader?.rawValue ?? -1 : -1))
+        let hasLeaderContact = state?.name != Self.prospective
+        leader.set(Int64(hasLeaderContact ? raft.leadership.leader?.rawValue ?? -1 : -1))
         term.set(Int64(raft.term.rawValue))
         highWatermark.set(raft.highWatermark?.rawValue ?? -1)
         logEnd.set(raft.log.end.rawValue)
@@ -47,8 +47,8 @@ final class QuorumMetrics {
 
     func roleChanged(to name: String) {
         if name == "candidate" { elections.add() }
-        if let state { registry.remove(Catalogue.raftState, state.name) }
-        let gauge = registry.gauge(Catalogue.raftState, name)
+        if let state { registry.remove(MetricCatalog.raftState, state.name) }
+        let gauge = registry.gauge(MetricCatalog.raftState, name)
         gauge.set(1)
         state = (name, gauge)
     }

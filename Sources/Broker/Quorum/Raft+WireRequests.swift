@@ -4,7 +4,7 @@ internal import WireMessages
 
 /// The protocol versions of Raft requests. This file converts the requests between their `Raft` and wire types. All of
 /// them address `__cluster_metadata-0`.
-enum QuorumWire {
+enum QuorumProtocol {
     static let topic = TopicPartition.metadata.topic
     /// Version 2 adds pre-vote (KIP-996).
     static let voteVersions: ClosedRange<Int16> = 2...2
@@ -57,14 +57,14 @@ extension VoteRequest {
         partition.lastOffset = vote.position.offset.rawValue
         partition.preVote = vote.isPreVote
         var data = TopicData()
-        data.topicName = QuorumWire.topic
+        data.topicName = QuorumProtocol.topic
         data.partitions = [partition]
         topics = [data]
     }
 
     /// The equivalent Raft request, or nil unless the request addresses exactly the metadata partition.
     var quorumRequest: Raft.Request? {
-        guard topics.count == 1, topics[0].topicName == QuorumWire.topic,
+        guard topics.count == 1, topics[0].topicName == QuorumProtocol.topic,
             topics[0].partitions.count == 1, topics[0].partitions[0].partitionIndex == 0
         else { return nil }
         let partition = topics[0].partitions[0]
@@ -92,14 +92,14 @@ extension BeginQuorumEpochRequest {
         partition.leaderID = begin.leader.rawValue
         partition.leaderEpoch = begin.term.rawValue
         var data = TopicData()
-        data.topicName = QuorumWire.topic
+        data.topicName = QuorumProtocol.topic
         data.partitions = [partition]
         topics = [data]
         leaderEndpoints = begin.endpoints.map(LeaderEndpoint.init)
     }
 
     var quorumRequest: Raft.Request? {
-        guard topics.count == 1, topics[0].topicName == QuorumWire.topic,
+        guard topics.count == 1, topics[0].topicName == QuorumProtocol.topic,
             topics[0].partitions.count == 1, topics[0].partitions[0].partitionIndex == 0
         else { return nil }
         let partition = topics[0].partitions[0]
@@ -126,14 +126,14 @@ extension EndQuorumEpochRequest {
             return candidate
         }
         var data = TopicData()
-        data.topicName = QuorumWire.topic
+        data.topicName = QuorumProtocol.topic
         data.partitions = [partition]
         topics = [data]
         leaderEndpoints = end.endpoints.map(LeaderEndpoint.init)
     }
 
     var quorumRequest: Raft.Request? {
-        guard topics.count == 1, topics[0].topicName == QuorumWire.topic,
+        guard topics.count == 1, topics[0].topicName == QuorumProtocol.topic,
             topics[0].partitions.count == 1, topics[0].partitions[0].partitionIndex == 0
         else { return nil }
         let partition = topics[0].partitions[0]
@@ -178,7 +178,7 @@ extension FetchRequest {
         guard topics.count == 1, topics[0].partitions.count == 1,
             topics[0].partitions[0].partition == 0
         else { return nil }
-        guard TopicID(topics[0].topicID) == .metadata || topics[0].topic == QuorumWire.topic else {
+        guard TopicID(topics[0].topicID) == .metadata || topics[0].topic == QuorumProtocol.topic else {
             return nil
         }
         let partition = topics[0].partitions[0]
@@ -208,13 +208,13 @@ extension FetchSnapshotRequest {
         partition.position = fetch.position
         partition.replicaDirectoryID = fetch.replica.directoryID.uuid
         var topic = TopicSnapshot()
-        topic.name = QuorumWire.topic
+        topic.name = QuorumProtocol.topic
         topic.partitions = [partition]
         topics = [topic]
     }
 
     var quorumRequest: Raft.Request? {
-        guard topics.count == 1, topics[0].name == QuorumWire.topic,
+        guard topics.count == 1, topics[0].name == QuorumProtocol.topic,
             topics[0].partitions.count == 1, topics[0].partitions[0].partition == 0
         else { return nil }
         let partition = topics[0].partitions[0]

@@ -3,7 +3,7 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-extension Raft.Response.Standing {
+extension Raft.Response.KnownLeader {
     /// Creates the leader information from a response's term, leader ID and node endpoints.
     fileprivate init(_ term: Int32, _ leader: Int32, _ endpoints: [(Int32, String, Int)]) {
         let id = leader >= 0 ? BrokerID(leader) : nil
@@ -19,20 +19,20 @@ extension Raft.Response.Standing {
 }
 
 extension VoteResponse {
-    init(_ answer: Raft.Response.VoteResponse, version: Int16) {
+    init(_ response: Raft.Response.VoteResponse, version: Int16) {
         self.init()
         var partition = PartitionData()
-        partition.errorCode = answer.error
-        partition.leaderID = answer.standing.leaderID
-        partition.leaderEpoch = answer.standing.term.rawValue
-        partition.voteGranted = answer.isGranted
-        if answer.error == .inconsistentClusterId { errorCode = answer.error }
+        partition.errorCode = response.error
+        partition.leaderID = response.knownLeader.leaderID
+        partition.leaderEpoch = response.knownLeader.term.rawValue
+        partition.voteGranted = response.isGranted
+        if response.error == .inconsistentClusterId { errorCode = response.error }
         var data = TopicData()
-        data.topicName = QuorumWire.topic
+        data.topicName = QuorumProtocol.topic
         data.partitions = [partition]
         topics = [data]
-        if version >= 1, let leader = answer.standing.leader,
-            let address = answer.standing.address
+        if version >= 1, let leader = response.knownLeader.leader,
+            let address = response.knownLeader.address
         {
             var node = NodeEndpoint()
             node.nodeID = leader.rawValue
@@ -47,7 +47,7 @@ extension VoteResponse {
         return .vote(
             Raft.Response.VoteResponse(
                 error: errorCode != .none ? errorCode : partition.errorCode,
-                standing: .init(
+                knownLeader: .init(
                     partition.leaderEpoch, partition.leaderID,
                     nodeEndpoints.map { ($0.nodeID, $0.host, Int($0.port)) }),
                 isGranted: partition.voteGranted))
@@ -55,19 +55,19 @@ extension VoteResponse {
 }
 
 extension BeginQuorumEpochResponse {
-    init(_ answer: Raft.Response.EpochResponse, version: Int16) {
+    init(_ response: Raft.Response.EpochResponse, version: Int16) {
         self.init()
         var partition = PartitionData()
-        partition.errorCode = answer.error
-        partition.leaderID = answer.standing.leaderID
-        partition.leaderEpoch = answer.standing.term.rawValue
-        if answer.error == .inconsistentClusterId { errorCode = answer.error }
+        partition.errorCode = response.error
+        partition.leaderID = response.knownLeader.leaderID
+        partition.leaderEpoch = response.knownLeader.term.rawValue
+        if response.error == .inconsistentClusterId { errorCode = response.error }
         var data = TopicData()
-        data.topicName = QuorumWire.topic
+        data.topicName = QuorumProtocol.topic
         data.partitions = [partition]
         topics = [data]
-        if version >= 1, let leader = answer.standing.leader,
-            let address = answer.standing.address
+        if version >= 1, let leader = response.knownLeader.leader,
+            let address = response.knownLeader.address
         {
             var node = NodeEndpoint()
             node.nodeID = leader.rawValue
@@ -82,26 +82,26 @@ extension BeginQuorumEpochResponse {
         return .beginEpoch(
             Raft.Response.EpochResponse(
                 error: errorCode != .none ? errorCode : partition.errorCode,
-                standing: .init(
+                knownLeader: .init(
                     partition.leaderEpoch, partition.leaderID,
                     nodeEndpoints.map { ($0.nodeID, $0.host, Int($0.port)) })))
     }
 }
 
 extension EndQuorumEpochResponse {
-    init(_ answer: Raft.Response.EpochResponse, version: Int16) {
+    init(_ response: Raft.Response.EpochResponse, version: Int16) {
         self.init()
         var partition = PartitionData()
-        partition.errorCode = answer.error
-        partition.leaderID = answer.standing.leaderID
-        partition.leaderEpoch = answer.standing.term.rawValue
-        if answer.error == .inconsistentClusterId { errorCode = answer.error }
+        partition.errorCode = response.error
+        partition.leaderID = response.knownLeader.leaderID
+        partition.leaderEpoch = response.knownLeader.term.rawValue
+        if response.error == .inconsistentClusterId { errorCode = response.error }
         var data = TopicData()
-        data.topicName = QuorumWire.topic
+        data.topicName = QuorumProtocol.topic
         data.partitions = [partition]
         topics = [data]
-        if version >= 1, let leader = answer.standing.leader,
-            let address = answer.standing.address
+        if version >= 1, let leader = response.knownLeader.leader,
+            let address = response.knownLeader.address
         {
             var node = NodeEndpoint()
             node.nodeID = leader.rawValue
@@ -116,31 +116,31 @@ extension EndQuorumEpochResponse {
         return .endEpoch(
             Raft.Response.EpochResponse(
                 error: errorCode != .none ? errorCode : partition.errorCode,
-                standing: .init(
+                knownLeader: .init(
                     partition.leaderEpoch, partition.leaderID,
                     nodeEndpoints.map { ($0.nodeID, $0.host, Int($0.port)) })))
     }
 }
 
 extension FetchResponse {
-    init(_ answer: Raft.Response.FetchResponse, records: SharedBytes, version: Int16) {
+    init(_ response: Raft.Response.FetchResponse, records: SharedBytes, version: Int16) {
         self.init()
-        guard answer.error != .inconsistentClusterId else {
-            errorCode = answer.error
+        guard response.error != .inconsistentClusterId else {
+            errorCode = response.error
             return
         }
         var partition = PartitionData()
-        partition.errorCode = answer.error
-        partition.highWatermark = answer.highWatermark.rawValue
-        partition.lastStableOffset = answer.highWatermark.rawValue
-        partition.logStartOffset = answer.logStart.rawValue
+        partition.errorCode = response.error
+        partition.highWatermark = response.highWatermark.rawValue
+        partition.lastStableOffset = response.highWatermark.rawValue
+        partition.logStartOffset = response.logStart.rawValue
         partition.abortedTransactions = nil
         partition.records = records
         if version >= 12 {
-            partition.currentLeader.leaderID = answer.standing.leaderID
-            partition.currentLeader.leaderEpoch = answer.standing.term.rawValue
+            partition.currentLeader.leaderID = response.knownLeader.leaderID
+            partition.currentLeader.leaderEpoch = response.knownLeader.term.rawValue
         }
-        switch answer.outcome {
+        switch response.outcome {
         case _ where version < 12: break
         case .records: break
         case .diverging(let end):
@@ -151,12 +151,12 @@ extension FetchResponse {
             partition.snapshotID.endOffset = id.offset.rawValue
         }
         var topic = FetchableTopicResponse()
-        topic.topic = QuorumWire.topic
+        topic.topic = QuorumProtocol.topic
         topic.topicID = TopicID.metadata.uuid
         topic.partitions = [partition]
         responses = [topic]
-        if version >= 16, let leader = answer.standing.leader,
-            let address = answer.standing.address
+        if version >= 16, let leader = response.knownLeader.leader,
+            let address = response.knownLeader.address
         {
             var node = NodeEndpoint()
             node.nodeID = leader.rawValue
@@ -170,7 +170,7 @@ extension FetchResponse {
         guard errorCode == .none else {
             return .fetch(
                 Raft.Response.FetchResponse(
-                    error: errorCode, standing: .init(term: .zero, leader: nil)))
+                    error: errorCode, knownLeader: .init(term: .zero, leader: nil)))
         }
         guard let partition = responses.first?.partitions.first else { return nil }
         let outcome: Raft.Response.FetchResponse.Outcome
@@ -190,7 +190,7 @@ extension FetchResponse {
         return .fetch(
             Raft.Response.FetchResponse(
                 error: partition.errorCode,
-                standing: .init(
+                knownLeader: .init(
                     partition.currentLeader.leaderEpoch, partition.currentLeader.leaderID,
                     nodeEndpoints.map { ($0.nodeID, $0.host, Int($0.port)) }),
                 highWatermark: Offset(partition.highWatermark),
@@ -199,27 +199,27 @@ extension FetchResponse {
 }
 
 extension FetchSnapshotResponse {
-    init(_ answer: Raft.Response.FetchSnapshotResponse, bytes: SharedBytes, version: Int16) {
+    init(_ response: Raft.Response.FetchSnapshotResponse, bytes: SharedBytes, version: Int16) {
         self.init()
-        guard answer.error != .inconsistentClusterId else {
-            errorCode = answer.error
+        guard response.error != .inconsistentClusterId else {
+            errorCode = response.error
             return
         }
         var partition = PartitionSnapshot()
-        partition.errorCode = answer.error
-        partition.snapshotID.endOffset = answer.id.offset.rawValue
-        partition.snapshotID.epoch = answer.id.epoch.rawValue
-        partition.currentLeader.leaderID = answer.standing.leaderID
-        partition.currentLeader.leaderEpoch = answer.standing.term.rawValue
-        partition.size = answer.size
-        partition.position = answer.position
+        partition.errorCode = response.error
+        partition.snapshotID.endOffset = response.id.offset.rawValue
+        partition.snapshotID.epoch = response.id.epoch.rawValue
+        partition.currentLeader.leaderID = response.knownLeader.leaderID
+        partition.currentLeader.leaderEpoch = response.knownLeader.term.rawValue
+        partition.size = response.size
+        partition.position = response.position
         partition.unalignedRecords = bytes
         var topic = TopicSnapshot()
-        topic.name = QuorumWire.topic
+        topic.name = QuorumProtocol.topic
         topic.partitions = [partition]
         topics = [topic]
-        if version >= 1, let leader = answer.standing.leader,
-            let address = answer.standing.address
+        if version >= 1, let leader = response.knownLeader.leader,
+            let address = response.knownLeader.address
         {
             var node = NodeEndpoint()
             node.nodeID = leader.rawValue
@@ -234,7 +234,7 @@ extension FetchSnapshotResponse {
         return .fetchSnapshot(
             Raft.Response.FetchSnapshotResponse(
                 error: errorCode != .none ? errorCode : partition.errorCode,
-                standing: .init(
+                knownLeader: .init(
                     partition.currentLeader.leaderEpoch, partition.currentLeader.leaderID,
                     nodeEndpoints.map { ($0.nodeID, $0.host, Int($0.port)) }),
                 id: OffsetAndEpoch(

@@ -5,7 +5,7 @@ internal import WireMessages
 
 /// The protocol versions of the voter change requests (KIP-853). This file converts them between their `Raft` and wire
 /// types.
-extension QuorumWire {
+extension QuorumProtocol {
     /// Version 1 allows a response before the change is committed.
     static let addVoterVersions: ClosedRange<Int16> = 1...1
     static let removeVoterVersions: ClosedRange<Int16> = 0...0
@@ -35,10 +35,10 @@ extension AddRaftVoterRequest {
 }
 
 extension AddRaftVoterResponse {
-    init(_ answer: Raft.Response.ChangeResponse) {
+    init(_ response: Raft.Response.VoterChangeResponse) {
         self.init()
-        errorCode = answer.error
-        errorMessage = answer.message
+        errorCode = response.error
+        errorMessage = response.message
     }
 
     var quorumResponse: Raft.Response? { .change(.init(errorCode, errorMessage)) }
@@ -60,19 +60,19 @@ extension RemoveRaftVoterRequest {
 }
 
 extension RemoveRaftVoterResponse {
-    init(_ answer: Raft.Response.ChangeResponse) {
+    init(_ response: Raft.Response.VoterChangeResponse) {
         self.init()
-        errorCode = answer.error
-        errorMessage = answer.message
+        errorCode = response.error
+        errorMessage = response.message
     }
 
     var quorumResponse: Raft.Response? { .change(.init(errorCode, errorMessage)) }
 }
 
-extension Raft.Response.ChangeResponse {
+extension Raft.Response.VoterChangeResponse {
     /// Creates the result for a response type that carries no leader information.
     fileprivate init(_ error: ErrorCode, _ message: String?) {
-        self.init(error: error, message: message, standing: .init(term: .zero, leader: nil))
+        self.init(error: error, message: message, knownLeader: .init(term: .zero, leader: nil))
     }
 }
 
@@ -105,12 +105,12 @@ extension UpdateRaftVoterRequest {
 }
 
 extension UpdateRaftVoterResponse {
-    init(_ answer: Raft.Response.ChangeResponse) {
+    init(_ response: Raft.Response.VoterChangeResponse) {
         self.init()
-        errorCode = answer.error
-        currentLeader.leaderID = answer.standing.leader?.rawValue ?? -1
-        currentLeader.leaderEpoch = answer.standing.term.rawValue
-        guard let address = answer.standing.address else { return }
+        errorCode = response.error
+        currentLeader.leaderID = response.knownLeader.leader?.rawValue ?? -1
+        currentLeader.leaderEpoch = response.knownLeader.term.rawValue
+        guard let address = response.knownLeader.address else { return }
         currentLeader.host = address.host
         currentLeader.port = Int32(address.port)
     }
@@ -125,9 +125,9 @@ extension UpdateRaftVoterResponse {
                 QuorumAddress(host: currentLeader.host, port: $0)
             }
         return .change(
-            Raft.Response.ChangeResponse(
+            Raft.Response.VoterChangeResponse(
                 error: errorCode,
-                standing: .init(
+                knownLeader: .init(
                     term: Term(currentLeader.leaderEpoch), leader: leader, address: address)))
     }
 }
@@ -136,13 +136,13 @@ extension ApiVersionsResponse {
     /// The capabilities that the quorum leader checks before it adds the node as a voter.
     var quorumResponse: Raft.Response? {
         let levels = supportedFeatures.first { $0.name == "kraft.version" }
-        let takesVotes = apiKeys.contains { $0.apiKey == ApiKey.vote.rawValue }
+        let supportsVote = apiKeys.contains { $0.apiKey == ApiKey.vote.rawValue }
         return .features(
             Raft.Response.FeaturesResponse(
                 error: errorCode,
                 kraftVersions: levels.flatMap {
                     $0.minVersion <= $0.maxVersion ? $0.minVersion...$0.maxVersion : nil
                 },
-                takesVotes: takesVotes))
+                supportsVoteAPI: supportsVote))
     }
 }

@@ -25,7 +25,7 @@ extension RaftDriver {
         case .beginSnapshot, .writeSnapshot, .installSnapshot, .abandonSnapshot:
             performDownload(effect)
         case .highWatermarkAdvanced: break  // `settle` delivers commits after all effects.
-        case .remembers: forgetForgetting()
+        case .lostLogDataRecovered: removeDataLossMarker()
         case .leadershipChanged(let leadership):
             node.log.write(
                 leadership.leader == nil ? logLevel(of: "no leader") : .info, "quorumLeaderChanged",
@@ -33,7 +33,7 @@ extension RaftDriver {
                     "leader": leadership.leader?.rawValue ?? -1, "term": leadership.term.rawValue,
                 ])
             if let leader = leadership.leader, leader != raft.configuration.id {
-                leaderContact.follows(leader)
+                leaderContact.track(leader)
             }
             listener?.leadershipChanged(leadership, address: raft.leaderAddress)
         case .report(let report): self.report(report)
@@ -56,7 +56,7 @@ extension RaftDriver {
             do throws(LogError) {
                 let state = SharedBytes(utf8: text)
                 if let reserve {
-                    try reserve.backing { () throws(LogError) in try files.writeQuorumState(state) }
+                    try reserve.withFallback { () throws(LogError) in try files.writeQuorumState(state) }
                 } else {
                     try files.writeQuorumState(state)
                 }
@@ -77,9 +77,9 @@ extension RaftDriver {
     }
 
     /// Deletes the data loss marker after this replica has recovered all committed records.
-    private func forgetForgetting() {
+    private func removeDataLossMarker() {
         node.log.info("metadataLogRecovered", ["logEnd": store.log.logEndOffset.rawValue])
-        flusher.perform { [mark = store.forgotten, log = node.log] in
+        flusher.perform { [mark = store.dataLossMarker, log = node.log] in
             do throws(FileError) {
                 try mark.remove()
             } catch {
@@ -94,13 +94,13 @@ extension RaftDriver {
     private func append(_ change: Raft.LeaderChange) {
         let version = change.bootstrap?.kraftVersion ?? raft.log.voters.kraftVersion
         var controls = [
-            (ControlRecordType.leaderChange, MetadataBatches.value(change, kraftVersion: version))
+            (ControlRecordType.leaderChange, MetadataBatchCodec.value(change, kraftVersion: version))
         ]
         if let bootstrap = change.bootstrap {
-            controls.append((.kraftVersion, MetadataBatches.value(bootstrap.kraftVersion)))
-            controls.append((.kraftVoters, MetadataBatches.value(bootstrap.voters)))
+            controls.append((.kraftVersion, MetadataBatchCodec.value(bootstrap.kraftVersion)))
+            controls.append((.kraftVoters, MetadataBatchCodec.value(bootstrap.voters)))
         }
-        let batch = MetadataBatches.control(
+        let batch = MetadataBatchCodec.control(
             controls, from: store.log.logEndOffset, term: change.term, timestamp: loop.wallTime)
         do throws(LogError) {
             let run = try write([batch])
@@ -114,10 +114,10 @@ extension RaftDriver {
     private func append(_ record: Raft.VotersRecord) {
         var controls: [(ControlRecordType, SharedBytes)] = []
         if let version = record.kraftVersion {
-            controls.append((.kraftVersion, MetadataBatches.value(version)))
+            controls.append((.kraftVersion, MetadataBatchCodec.value(version)))
         }
-        controls.append((.kraftVoters, MetadataBatches.value(record.voters)))
-        let batch = MetadataBatches.control(
+        controls.append((.kraftVoters, MetadataBatchCodec.value(record.voters)))
+        let batch = MetadataBatchCodec.control(
             controls, from: store.log.logEndOffset, term: raft.term, timestamp: loop.wallTime)
         let voters = record.voters.voters.map { "\($0.key)" }.joined(separator: ",")
         node.log.info(
@@ -135,37 +135,37 @@ extension RaftDriver {
 
     /// Appends batches fetched from the leader after validating their offsets, checksums, epochs and control records.
     private func append(_ bytes: SharedBytes, at base: Offset, _ term: Term) {
-        let run: AppendedRun
+        let run: AppendedBatches
         do throws(MetadataBatchError) {
-            let batches = try MetadataBatches.split(bytes)
-            guard let read = try MetadataBatches.run(of: batches), read.base == base,
+            let batches = try MetadataBatchCodec.split(bytes)
+            guard let read = try MetadataBatchCodec.run(of: batches), read.base == base,
                 raft.log.accepts(read, in: term)
             else { throw .malformed(base) }
             run = read
         } catch {
-            refuseFetched("\(error)")
+            rejectFetched("\(error)")
             return
         }
         do throws(LogError) {
-            try appendWhole(bytes)
+            try appendAtomically(bytes)
             handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
-        } catch .unexpectedOffset, .epochGoesBack, .corruptBatch, .batchTooLarge {
+        } catch .unexpectedOffset, .staleLeaderEpoch, .corruptBatch, .batchTooLarge {
             // The leader sent invalid data. The disk is healthy, and nothing was written.
-            refuseFetched("the leader sent batches that the log cannot append")
+            rejectFetched("the leader sent batches that the log cannot append")
         } catch  where error.isNoSpace {
             // The reserved space is exhausted too. The follower refetches the records until space is available.
-            refuseFetched("\(error)")
+            rejectFetched("\(error)")
         } catch {
             fail("\(error)")
         }
     }
 
     /// Appends batches atomically: either all of them are written or none.
-    func appendWhole(_ bytes: SharedBytes) throws(LogError) {
+    func appendAtomically(_ bytes: SharedBytes) throws(LogError) {
         let log = store.log
         let (end, now) = (log.logEndOffset, loop.wallTime)
         do throws(LogError) {
-            _ = try store.backed { () throws(LogError) in
+            _ = try store.withReserve { () throws(LogError) in
                 // A first attempt may have written some batches before a segment roll. Remove them to avoid duplicates.
                 if log.logEndOffset > end { try log.truncate(to: end, now: now) }
                 return try log.append(replicated: bytes, now: now)
@@ -176,13 +176,13 @@ extension RaftDriver {
         }
     }
 
-    private func refuseFetched(_ cause: String) {
+    private func rejectFetched(_ cause: String) {
         node.log.warn("fetchedMetadataRejected", ["cause": cause])
-        handleFirst { raft, now, effects in raft.fetchedRecordsRefused(now: now, &effects) }
+        handleFirst { raft, now, effects in raft.fetchedRecordsRejected(now: now, &effects) }
     }
 
     private func truncate(to end: Offset) {
-        precondition(end >= toldEnd, "delivered records must never be truncated")
+        precondition(end >= deliveredEnd, "delivered records must never be truncated")
         node.log.info(
             "metadataTruncated",
             ["from": store.log.logEndOffset.rawValue, "to": end.rawValue])

@@ -13,76 +13,76 @@ extension RaftDriver {
     func send(
         _ id: Raft.RequestID, _ peer: Raft.Peer, _ address: QuorumAddress, _ request: Raft.Request
     ) {
-        let way = Way(peer: peer, connection: connection(to: peer, at: address))
+        let destination = Destination(peer: peer, connection: connection(to: peer, at: address))
         let cluster = node.clusterID
         switch request {
         case .vote(let vote):
-            send(VoteRequest(vote, clusterID: cluster), QuorumWire.voteVersions, id, way) {
+            send(VoteRequest(vote, clusterID: cluster), QuorumProtocol.voteVersions, id, destination) {
                 $0.quorumResponse
             }
         case .beginEpoch(let begin):
             send(
-                BeginQuorumEpochRequest(begin, clusterID: cluster), QuorumWire.beginVersions, id,
-                way
+                BeginQuorumEpochRequest(begin, clusterID: cluster), QuorumProtocol.beginVersions, id,
+                destination
             ) { $0.quorumResponse }
         case .endEpoch(let end):
             send(
-                EndQuorumEpochRequest(end, clusterID: cluster), QuorumWire.endVersions, id, way
+                EndQuorumEpochRequest(end, clusterID: cluster), QuorumProtocol.endVersions, id, destination
             ) { $0.quorumResponse }
         case .fetch(let fetch):
-            send(FetchRequest(fetch, clusterID: cluster), QuorumWire.fetchVersions, id, way) {
+            send(FetchRequest(fetch, clusterID: cluster), QuorumProtocol.fetchVersions, id, destination) {
                 $0.quorumResponse
             }
         case .fetchSnapshot(let fetch):
             send(
-                FetchSnapshotRequest(fetch, clusterID: cluster), QuorumWire.fetchSnapshotVersions,
-                id, way
+                FetchSnapshotRequest(fetch, clusterID: cluster), QuorumProtocol.fetchSnapshotVersions,
+                id, destination
             ) { $0.quorumResponse }
         case .addVoter(let add):
             send(
-                AddRaftVoterRequest(add, clusterID: cluster), QuorumWire.addVoterVersions, id, way
+                AddRaftVoterRequest(add, clusterID: cluster), QuorumProtocol.addVoterVersions, id, destination
             ) { $0.quorumResponse }
         case .removeVoter(let remove):
             send(
                 RemoveRaftVoterRequest(remove, clusterID: cluster),
-                QuorumWire.removeVoterVersions, id, way
+                QuorumProtocol.removeVoterVersions, id, destination
             ) { $0.quorumResponse }
         case .updateVoter(let update):
             send(
                 UpdateRaftVoterRequest(update, clusterID: cluster),
-                QuorumWire.updateVoterVersions, id, way
+                QuorumProtocol.updateVoterVersions, id, destination
             ) { $0.quorumResponse }
         case .features:
-            send(PeerVersions.question, QuorumWire.featuresVersions, id, way) { $0.quorumResponse }
+            send(PeerAPIVersions.apiVersionsRequest, QuorumProtocol.featuresVersions, id, destination) { $0.quorumResponse }
         }
     }
 
     /// A node of the quorum and the connection to it.
-    private struct Way {
+    private struct Destination {
         let peer: Raft.Peer
         let connection: PeerConnection
     }
 
     private func send<Request: RequestMessage>(
-        _ request: Request, _ versions: ClosedRange<Int16>, _ id: Raft.RequestID, _ way: Way,
+        _ request: Request, _ versions: ClosedRange<Int16>, _ id: Raft.RequestID, _ destination: Destination,
         _ translate: @escaping (Request.Response) -> Raft.Response?
     ) {
         // The Raft state machine has its own request timeouts. This longer one only cleans up the connection.
-        let timeout = max(raft.configuration.requestTimeout * 2, PeerConnection.transferMax)
-        way.connection.send(request, versions: versions, timeout: timeout) { [weak self] result in
+        let timeout = max(raft.configuration.requestTimeout * 2, PeerConnection.transferTimeout)
+        destination.connection.send(request, versions: versions, timeout: timeout) { [weak self] result in
             guard let self else { return }
-            if case .success = result, case .replica(let id) = way.peer {
-                self.leaderContact.heard(from: id)
+            if case .success = result, case .replica(let id) = destination.peer {
+                self.leaderContact.recordResponse(from: id)
             }
-            guard case .success(let answer) = result, let response = translate(answer) else {
+            guard case .success(let wireResponse) = result, let response = translate(wireResponse) else {
                 if case .failure(.wrongPeer(.cluster)) = result {
-                    self.noteCluster(of: way, .inconsistentClusterId)
+                    self.trackClusterID(of: destination, .inconsistentClusterId)
                 }
                 self.handle { raft, now, effects in raft.requestFailed(id, now: now, &effects) }
                 return
             }
-            self.noteCluster(of: way, response.error)
-            self.trackResponse(response, from: way.peer)
+            self.trackClusterID(of: destination, response.error)
+            self.trackResponse(response, from: destination.peer)
             self.handle { raft, now, effects in
                 raft.responseReceived(response, to: id, now: now, &effects)
             }
@@ -91,21 +91,21 @@ extension RaftDriver {
 
     /// Tracks peers with a different cluster ID and logs each once. Nodes formatted with different IDs never form a
     /// quorum, and no other message explains why.
-    private func noteCluster(of way: Way, _ error: ErrorCode) {
+    private func trackClusterID(of destination: Destination, _ error: ErrorCode) {
         guard error == .inconsistentClusterId else {
-            if !strangers.isEmpty { strangers[way.peer] = nil }
+            if !clusterIDMismatches.isEmpty { clusterIDMismatches[destination.peer] = nil }
             return
         }
-        let address = "\(way.connection.host):\(way.connection.port)"
+        let address = "\(destination.connection.host):\(destination.connection.port)"
         let cause =
             "\(address) belongs to a different cluster. This node's cluster ID is \(node.clusterID). "
                 + "Format all nodes of a cluster with the same --cluster-id"
-        guard strangers.updateValue(cause, forKey: way.peer) == nil else { return }
+        guard clusterIDMismatches.updateValue(cause, forKey: destination.peer) == nil else { return }
         node.log.error("clusterIDMismatch", ["cause": cause])
     }
 
     /// A description of a cluster ID mismatch with a peer, or nil if there is none.
-    var trouble: String? { strangers.keys.min().flatMap { strangers[$0] } }
+    var clusterIDMismatch: String? { clusterIDMismatches.keys.min().flatMap { clusterIDMismatches[$0] } }
 
     private func connection(to peer: Raft.Peer, at address: QuorumAddress) -> PeerConnection {
         if let known = peers[peer] {
@@ -113,13 +113,13 @@ extension RaftDriver {
             known.disconnected = nil
             known.close()
         }
-        var security = node.securityToControllers
+        var security = node.controllerSecurity
         if case .replica(let id) = peer { security = security.expecting(id) }
-        let made = PeerConnection(
+        let newConnection = PeerConnection(
             host: address.host, port: address.port,
             clientID: "raft-client-\(node.configuration.nodeID.rawValue)", loop: loop,
             transport: node.world.transport, security: security)
-        made.disconnected = { [weak self] reason in
+        newConnection.disconnected = { [weak self] reason in
             // A broken connection suggests that the peer is down, unless this node closed it.
             guard reason != .closedLocally, let self else { return }
             if case .replica(let id) = peer {
@@ -129,8 +129,8 @@ extension RaftDriver {
                 raft.connectionLost(to: peer, now: now, &effects)
             }
         }
-        peers[peer] = made
-        return made
+        peers[peer] = newConnection
+        return newConnection
     }
 
     // MARK: Inbound requests
@@ -139,14 +139,14 @@ extension RaftDriver {
     /// Fetch and FetchSnapshot, the record or snapshot bytes.
     func received(
         _ request: Raft.Request, clusterID: String?,
-        answer: @escaping (Raft.Response, SharedBytes) -> Void
+        respond: @escaping (Raft.Response, SharedBytes) -> Void
     ) {
         guard !isOverloaded, !isStopped else {
-            answer(Self.refusal(of: request), .empty)
+            respond(Self.unavailableResponse(of: request), .empty)
             return
         }
         let token = makeToken()
-        replies[token] = answer
+        replies[token] = respond
         let wallTime = loop.wallTime
         handle { raft, now, effects in
             raft.requestReceived(
@@ -156,26 +156,26 @@ extension RaftDriver {
     }
 
     func reply(_ token: Raft.RequestToken, _ response: Raft.Response, _ bytes: SharedBytes) {
-        guard let answer = replies.removeValue(forKey: token) else {
+        guard let respond = replies.removeValue(forKey: token) else {
             preconditionFailure("Raft must respond to each request exactly once")
         }
-        answer(response, bytes)
+        respond(response, bytes)
     }
 
     /// Returns a BROKER_NOT_AVAILABLE response, which makes the peer back off and retry.
-    private static func refusal(of request: Raft.Request) -> Raft.Response {
+    private static func unavailableResponse(of request: Raft.Request) -> Raft.Response {
         let error = ErrorCode.brokerNotAvailable
-        let standing = Raft.Response.Standing(term: .zero, leader: nil)
+        let knownLeader = Raft.Response.KnownLeader(term: .zero, leader: nil)
         return switch request {
-        case .vote: .vote(.init(error: error, standing: standing))
-        case .beginEpoch: .beginEpoch(.init(error: error, standing: standing))
-        case .endEpoch: .endEpoch(.init(error: error, standing: standing))
-        case .fetch: .fetch(.init(error: error, standing: standing))
+        case .vote: .vote(.init(error: error, knownLeader: knownLeader))
+        case .beginEpoch: .beginEpoch(.init(error: error, knownLeader: knownLeader))
+        case .endEpoch: .endEpoch(.init(error: error, knownLeader: knownLeader))
+        case .fetch: .fetch(.init(error: error, knownLeader: knownLeader))
         case .fetchSnapshot(let fetch):
-            .fetchSnapshot(.init(error: error, standing: standing, id: fetch.id))
+            .fetchSnapshot(.init(error: error, knownLeader: knownLeader, id: fetch.id))
         case .addVoter, .removeVoter, .updateVoter:
-            .change(.init(error: error, standing: standing))
-        case .features: .features(.init(error: error, kraftVersions: nil, takesVotes: false))
+            .change(.init(error: error, knownLeader: knownLeader))
+        case .features: .features(.init(error: error, kraftVersions: nil, supportsVoteAPI: false))
         }
     }
 }

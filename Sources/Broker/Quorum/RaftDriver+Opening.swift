@@ -10,25 +10,25 @@ extension RaftDriver {
     /// Reads the log's offsets, epochs and voter history, and loads the newest snapshot.
     static func open(
         _ store: MetadataStore, _ configured: VoterSet
-    ) throws(MetadataStoreError) -> (shape: LogShape, snapshot: MetadataSnapshot?) {
-        var shape = LogShape(configuredVoters: configured)
+    ) throws(MetadataStoreError) -> (shape: RaftLogState, snapshot: MetadataSnapshot?) {
+        var shape = RaftLogState(configuredVoters: configured)
         var newest: MetadataSnapshot?
         let ids = try store.snapshots()
         try restore(&shape, from: store, ids, newest: &newest)
         do throws(MetadataBatchError) {
-            try scan(store, from: shape.end) { (run: AppendedRun) throws(MetadataBatchError) in
+            try scan(store, from: shape.end) { (run: AppendedBatches) throws(MetadataBatchError) in
                 guard shape.accepts(run, in: Term(.max)) else { throw .malformed(run.base) }
                 shape.append(run)
             }
         } catch {
-            throw .damaged(path: store.directory, cause: "\(error)")
+            throw .corrupt(path: store.directory, cause: "\(error)")
         }
         shape.synced(shape.syncMark)
         let level = shape.voters.kraftVersion
-        if let newness = FormatCheck.newness(of: FeatureName.kraftVersion, at: level)
-            ?? FormatCheck.newness(of: newest?.records ?? [])
+        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(of: FeatureName.kraftVersion, at: level)
+            ?? MetadataVersionCheck.unsupportedFeature(of: newest?.records ?? [])
         {
-            throw .tooNew(path: store.directory, newness: newness)
+            throw .tooNew(path: store.directory, unsupportedFeature: unsupportedFeature)
         }
         return (shape, newest)
     }
@@ -37,41 +37,41 @@ extension RaftDriver {
     /// read in full. Any other log starts at the oldest snapshot within its range. A log that does not continue the
     /// newest snapshot is discarded.
     private static func restore(
-        _ shape: inout LogShape, from store: MetadataStore, _ ids: [OffsetAndEpoch],
+        _ shape: inout RaftLogState, from store: MetadataStore, _ ids: [OffsetAndEpoch],
         newest: inout MetadataSnapshot?
     ) throws(MetadataStoreError) {
         let log = store.log
-        var isWhole = log.logStartOffset == .zero && !shape.voters.voters.voters.isEmpty
+        var isComplete = log.logStartOffset == .zero && !shape.voters.voters.voters.isEmpty
         if let formatted = ids.first, formatted.offset == .zero {
-            let laidDown = try store.load(formatted)
-            shape.restart(at: laidDown.file, membership: laidDown.membership)
-            isWhole = log.logStartOffset == .zero
+            let bootstrapSnapshot = try store.load(formatted)
+            shape.reset(at: bootstrapSnapshot.file, membership: bootstrapSnapshot.membership)
+            isComplete = log.logStartOffset == .zero
         }
-        let made = ids.filter { $0.offset > .zero }
-        guard log.logStartOffset <= made.last?.offset ?? .zero else {
-            throw .damaged(
+        let snapshotIDs = ids.filter { $0.offset > .zero }
+        guard log.logStartOffset <= snapshotIDs.last?.offset ?? .zero else {
+            throw .corrupt(
                 path: store.directory,
                 cause:
                     "the log starts at \(log.logStartOffset.rawValue), and no snapshot covers the earlier offsets"
             )
         }
-        guard let last = made.last else { return }
+        guard let last = snapshotIDs.last else { return }
         let loaded = try store.load(last)
         newest = loaded
-        let reaching = made.first { $0.offset >= log.logStartOffset }
+        let reaching = snapshotIDs.first { $0.offset >= log.logStartOffset }
         let oldest = reaching == last ? loaded : try store.load(reaching ?? last)
         do throws(LogError) {
             if !continues(last, in: log) {
-                shape.restart(at: loaded.file, membership: loaded.membership)
+                shape.reset(at: loaded.file, membership: loaded.membership)
                 try log.truncateFully(andStartAt: last.offset, now: loaded.timestamp)
-            } else if !isWhole {
-                shape.restart(at: oldest.file, membership: oldest.membership)
+            } else if !isComplete {
+                shape.reset(at: oldest.file, membership: oldest.membership)
                 try log.advanceLogStart(to: oldest.id.offset)
             }
         } catch {
             throw .log(error)
         }
-        for id in made where id.offset >= shape.start {
+        for id in snapshotIDs where id.offset >= shape.start {
             shape.addSnapshot(.init(id: id, bytes: try store.size(of: id)))
         }
     }
@@ -87,13 +87,13 @@ extension RaftDriver {
 
     private static func scan(
         _ store: MetadataStore, from start: Offset,
-        _ body: (AppendedRun) throws(MetadataBatchError) -> Void
+        _ body: (AppendedBatches) throws(MetadataBatchError) -> Void
     ) throws(MetadataBatchError) {
         var next = start
         while next < store.log.logEndOffset {
             let batches = try read(store, from: next, upTo: store.log.logEndOffset)
                 .filter { $0.header.baseOffset >= next }
-            guard let run = try MetadataBatches.run(of: batches), run.base == next else {
+            guard let run = try MetadataBatchCodec.run(of: batches), run.base == next else {
                 throw .malformed(next)
             }
             try body(run)
@@ -107,11 +107,11 @@ extension RaftDriver {
         let bytes: SharedBytes
         do throws(LogError) {
             let slice = try store.log.read(
-                from: start, upTo: end, maxBytes: MetadataBatches.batchBytesMax, minOneBatch: true)
+                from: start, upTo: end, maxBytes: MetadataBatchCodec.batchBytesMax, minOneBatch: true)
             bytes = try slice.load()
         } catch {
             throw .unreadable(start, error)
         }
-        return try MetadataBatches.split(bytes)
+        return try MetadataBatchCodec.split(bytes)
     }
 }

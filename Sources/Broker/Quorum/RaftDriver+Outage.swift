@@ -28,13 +28,13 @@ extension RaftDriver {
     func leaderConfirmed() {
         guard let ended = outage else { return }
         outage = nil
-        if let outageTimer { loop.disarm(outageTimer) }
+        if let outageTimer { loop.cancelTimer(outageTimer) }
         outageTimer = nil
         if ended.isReported { node.log.info("quorumAvailable", ["after": loop.now - ended.since]) }
     }
 
     private func scheduleOutageReport(after delay: Duration) {
-        outageTimer = loop.arm(at: loop.now + delay) { [weak self] in self?.reportOutage() }
+        outageTimer = loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.reportOutage() }
     }
 
     private func reportOutage() {
@@ -45,7 +45,7 @@ extension RaftDriver {
         node.log.warn(
             "quorumUnavailable",
             [
-                "duration": loop.now - current.since, "cause": trouble ?? diagnosis.cause,
+                "duration": loop.now - current.since, "cause": clusterIDMismatch ?? diagnosis.cause,
                 "remedy": diagnosis.remedy,
             ])
         outage?.isReported = true

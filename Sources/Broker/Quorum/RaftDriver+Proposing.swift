@@ -25,14 +25,14 @@ extension RaftDriver {
     ///
     /// - Parameter versions: The record versions that every node of the cluster can read.
     func propose(
-        _ records: [MetadataRecord], versions: RecordVersions = .newest, in term: Term
+        _ records: [MetadataRecord], versions: MetadataRecordVersions = .newest, in term: Term
     ) throws(ProposeError) -> Offset {
         guard !isSuspended, !isStopped, raft.isLeader, raft.term == term else { throw .notLeader }
         precondition(!isRunning, "the listener must not append while effects are running")
         precondition(!records.isEmpty, "an append must contain records")
         let batches: [SharedBytes]
         do throws(EncodeError) {
-            batches = try MetadataBatches.encode(
+            batches = try MetadataBatchCodec.encode(
                 records, in: versions, from: store.log.logEndOffset, term: term,
                 timestamp: loop.wallTime)
         } catch {
@@ -50,12 +50,12 @@ extension RaftDriver {
     }
 
     /// Appends encoded batches to the log.
-    func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedRun {
+    func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedBatches {
         var views: [RecordBatchView] = []
         let end = store.log.logEndOffset
         for bytes in batches {
             do throws(LogError) {
-                try appendWhole(bytes)
+                try appendAtomically(bytes)
             } catch {
                 if error.isNoSpace, store.log.logEndOffset > end {
                     try store.log.truncate(to: end, now: loop.wallTime)
@@ -69,7 +69,7 @@ extension RaftDriver {
             }
         }
         do throws(MetadataBatchError) {
-            guard let run = try MetadataBatches.run(of: views) else {
+            guard let run = try MetadataBatchCodec.run(of: views) else {
                 preconditionFailure("an append must contain records")
             }
             return run
@@ -82,21 +82,21 @@ extension RaftDriver {
     var logEndOffset: Offset { store.log.logEndOffset }
 }
 
-extension RaftDriver: RecordLog {
+extension RaftDriver: MetadataLogWriter {
     var quorumMembership: QuorumMembership {
         QuorumMembership(
             kraftVersion: raft.log.voters.kraftVersion, voters: raft.voters.voters.map(\.key.id),
-            upgradeRefusal: raft.refusalOfUpgrade(to: raft.log.voters.kraftVersion + 1)
+            upgradeRejectionReason: raft.rejectionOfUpgrade(to: raft.log.voters.kraftVersion + 1)
                 .map { $0.message ?? $0.error.name })
     }
 
-    var isFollowed: Bool { raft.isFollowed(at: loop.now) }
+    var hasMajorityContact: Bool { raft.hasActiveMajority(at: loop.now) }
 
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
         precondition(!isRunning, "the listener must not append while effects are running")
-        if let refusal = raft.refusalOfUpgrade(to: level) {
-            return .failure(ControllerError(refusal.error, refusal.message ?? refusal.error.name))
+        if let rejection = raft.rejectionOfUpgrade(to: level) {
+            return .failure(ControllerError(rejection.error, rejection.message ?? rejection.error.name))
         }
         handleFirst { raft, now, effects in
             raft.raiseKRaftVersion(to: level, now: now, &effects)
@@ -108,7 +108,7 @@ extension RaftDriver: RecordLog {
     }
 
     func append(
-        _ records: [MetadataRecord], versions: RecordVersions, in term: Term
+        _ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term
     ) -> Offset? {
         do throws(ProposeError) {
             return try propose(records, versions: versions, in: term)

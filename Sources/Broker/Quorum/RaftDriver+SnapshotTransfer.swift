@@ -27,11 +27,11 @@ extension RaftDriver {
                 log.warn("snapshotReadFailed", ["snapshot": files.path(response.id), "cause": error])
             }
             let read = bytes
-            bound.post { $0.give(read, token, response) }
+            bound.post { $0.sendSnapshotChunk(read, token, response) }
         }
     }
 
-    private func give(
+    private func sendSnapshotChunk(
         _ bytes: SharedBytes?, _ token: Raft.RequestToken,
         _ response: Raft.Response.FetchSnapshotResponse
     ) {
@@ -40,9 +40,9 @@ extension RaftDriver {
             return
         }
         // The snapshot was deleted during the transfer. The follower starts over with a Fetch request.
-        let refusal = Raft.Response.FetchSnapshotResponse(
-            error: .snapshotNotFound, standing: response.standing, id: response.id)
-        reply(token, .fetchSnapshot(refusal), .empty)
+        let rejection = Raft.Response.FetchSnapshotResponse(
+            error: .snapshotNotFound, knownLeader: response.knownLeader, id: response.id)
+        reply(token, .fetchSnapshot(rejection), .empty)
     }
 
     // MARK: Receiving
@@ -58,28 +58,28 @@ extension RaftDriver {
             default: preconditionFailure("expected a snapshot effect")
             }
         } catch  where error.isNoSpace {
-            giveUpDownload(error)
+            abortDownload(error)
         } catch {
             fail("\(error)")
         }
     }
 
     /// Abandons the download and frees its space after the disk and the reserve have filled up.
-    private func giveUpDownload(_ error: LogError) {
+    private func abortDownload(_ error: LogError) {
         do throws(LogError) {
             try store.abandonDownload()
-            refuse("\(error)")
+            rejectSnapshot("\(error)")
         } catch {
             fail("\(error)")
         }
     }
 
     /// Rejects the download. The follower fetches the snapshot again after a backoff.
-    private func refuse(_ cause: String) {
+    private func rejectSnapshot(_ cause: String) {
         node.log.write(
             .warn, "snapshotRejected", peer: store.directory,
             ["directory": store.directory, "cause": cause])
-        handleFirst { raft, now, effects in raft.snapshotRefused(now: now, &effects) }
+        handleFirst { raft, now, effects in raft.snapshotRejected(now: now, &effects) }
     }
 
     /// Validates and syncs the downloaded snapshot on the flusher thread. The driver is suspended in the meantime.
@@ -91,20 +91,20 @@ extension RaftDriver {
         flusher.perform {
             let outcome: Result<MetadataSnapshot, MetadataStoreError>
             do throws(MetadataStoreError) {
-                outcome = .success(try MetadataStore.adopt(received, from: files))
+                outcome = .success(try MetadataStore.install(received, from: files))
             } catch {
                 outcome = .failure(error)
             }
-            bound.post { $0.adopted(outcome) }
+            bound.post { $0.finishInstall(outcome) }
         }
     }
 
-    private func adopted(_ outcome: Result<MetadataSnapshot, MetadataStoreError>) {
+    private func finishInstall(_ outcome: Result<MetadataSnapshot, MetadataStoreError>) {
         guard !isStopped else { return }
         switch outcome {
         case .success(let snapshot):
             do throws(LogError) {
-                try store.backed { () throws(LogError) in
+                try store.withReserve { () throws(LogError) in
                     try store.log.truncateFully(andStartAt: snapshot.id.offset, now: loop.wallTime)
                 }
             } catch {
@@ -114,14 +114,14 @@ extension RaftDriver {
             node.log.info(
                 "snapshotInstalled",
                 ["offset": snapshot.id.offset.rawValue, "records": snapshot.records.count])
-            store.roomWanted = 0
+            store.requiredFreeBytes = 0
             let (file, membership) = (snapshot.file, snapshot.membership)
-            toldSnapshot(snapshot)
+            deliverSnapshot(snapshot)
             handleFirst { raft, now, effects in
                 raft.snapshotInstalled(file, membership: membership, now: now, &effects)
             }
-        case .failure(.damaged(let path, let cause)): refuse("\(path) is corrupt: \(cause)")
-        case .failure(.log(let error)) where error.isNoSpace: refuse("\(error)")
+        case .failure(.corrupt(let path, let cause)): rejectSnapshot("\(path) is corrupt: \(cause)")
+        case .failure(.log(let error)) where error.isNoSpace: rejectSnapshot("\(error)")
         case .failure(let error):
             fail("\(error)")
             return

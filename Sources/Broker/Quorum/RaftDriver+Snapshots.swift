@@ -14,7 +14,7 @@ extension RaftDriver: SnapshotStore {
 
     func committedBytes(from offset: Offset) -> Int64 {
         do throws(LogError) {
-            return try store.log.bytes(from: offset, upTo: toldEnd)
+            return try store.log.bytes(from: offset, upTo: deliveredEnd)
         } catch {
             fail("\(error)")
             return 0
@@ -26,8 +26,8 @@ extension RaftDriver: SnapshotStore {
     }
 
     /// The result of writing a snapshot, passed back from the flusher thread.
-    private struct Written: Sendable {
-        let file: LogShape.Snapshot
+    private struct SnapshotWriteResult: Sendable {
+        let file: RaftLogState.Snapshot
         /// All snapshots on disk, oldest first, including the new one.
         let all: [SnapshotRetention.Snapshot]
     }
@@ -41,21 +41,21 @@ extension RaftDriver: SnapshotStore {
     ) {
         let id = OffsetAndEpoch(
             offset: position.lastOffset.next, epoch: LeaderEpoch(position.term.rawValue))
-        precondition(id.offset <= toldEnd, "a snapshot must contain only delivered records")
+        precondition(id.offset <= deliveredEnd, "a snapshot must contain only delivered records")
         let membership = raft.log.voters.membership(before: id.offset)
         let known = raft.log.snapshots
         let files = store.files
         let bound = LoopBound((driver: self, done: completion), on: loop)
         flusher.perform {
-            let outcome: Result<Written, LogError>
+            let outcome: Result<SnapshotWriteResult, LogError>
             do throws(LogError) {
                 let snapshot = MetadataSnapshot(
                     id: id, records: records(), membership: membership,
                     timestamp: position.timestamp)
-                let file = LogShape.Snapshot(
+                let file = RaftLogState.Snapshot(
                     id: id, bytes: try MetadataStore.write(snapshot, to: files))
-                let all = (known + [file]).map { Self.aged($0, in: files) }
-                outcome = .success(Written(file: file, all: all))
+                let all = (known + [file]).map { Self.retentionEntry($0, in: files) }
+                outcome = .success(SnapshotWriteResult(file: file, all: all))
             } catch {
                 outcome = .failure(error)
             }
@@ -65,8 +65,8 @@ extension RaftDriver: SnapshotStore {
 
     /// Reads a snapshot's timestamp for retention. An unreadable one counts as expired, which is safe because a newer
     /// snapshot exists.
-    private static func aged(
-        _ snapshot: LogShape.Snapshot, in files: LogStorage.SnapshotStore
+    private static func retentionEntry(
+        _ snapshot: RaftLogState.Snapshot, in files: LogStorage.SnapshotStore
     ) -> SnapshotRetention.Snapshot {
         var written: Timestamp?
         do throws(LogError) {
@@ -86,7 +86,7 @@ extension RaftDriver: SnapshotStore {
             id: snapshot.id, bytes: snapshot.bytes, timestamp: written ?? Timestamp(0))
     }
 
-    private func snapshotWritten(_ outcome: Result<Written, LogError>, _ done: (Bool) -> Void) {
+    private func snapshotWritten(_ outcome: Result<SnapshotWriteResult, LogError>, _ done: (Bool) -> Void) {
         guard !isStopped else { return }
         switch outcome {
         case .failure(let error):
@@ -101,15 +101,15 @@ extension RaftDriver: SnapshotStore {
                 // A newer snapshot from the leader may have been installed in the meantime.
                 if file.id.offset >= raft.log.start { raft.snapshotCreated(file) }
             }
-            clean(written.all)
+            applyRetention(written.all)
             done(true)
         }
     }
 
     // MARK: Cleaning
 
-    private func clean(_ snapshots: [SnapshotRetention.Snapshot]) {
-        let count = retention.removable(of: snapshots, now: loop.wallTime) { index in
+    private func applyRetention(_ snapshots: [SnapshotRetention.Snapshot]) {
+        let count = retention.removableCount(of: snapshots, now: loop.wallTime) { index in
             committedBytes(from: snapshots[index].id.offset)
         }
         guard count > 0 else { return }
@@ -120,13 +120,13 @@ extension RaftDriver: SnapshotStore {
             guard oldest.offset > raft.log.start, oldest.offset <= raft.log.durableEnd else {
                 return
             }
-            guard self?.cutLog(below: oldest) == true else { return }
+            guard self?.deleteLogPrefix(below: oldest) == true else { return }
             raft.logStartAdvanced(to: oldest.offset, oldest: oldest)
         }
     }
 
     /// Deletes the log segments and the snapshots that precede `oldest`.
-    private func cutLog(below oldest: OffsetAndEpoch) -> Bool {
+    private func deleteLogPrefix(below oldest: OffsetAndEpoch) -> Bool {
         var removal: SegmentRemoval?
         do throws(LogError) {
             _ = try store.log.advanceLogStart(to: oldest.offset)

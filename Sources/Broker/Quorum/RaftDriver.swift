@@ -26,7 +26,7 @@ final class RaftDriver {
     typealias Event = (inout Raft, Instant, inout [Raft.Effect]) -> Void
 
     let node: Node
-    let loop: any Loop
+    let loop: any EventLoop
     let store: MetadataStore
     let flusher: any Flusher
     var raft: Raft
@@ -43,24 +43,24 @@ final class RaftDriver {
     private(set) var isRunning = false
     private var timer: (id: TimerID, at: Instant)?
     /// The time of the last event passed to the state machine, which handled all deadlines up to then.
-    private var toldAt = Instant.zero
+    private var lastEventTime = Instant.zero
     private var isSyncing = false
     private var isSyncArmed = false
     private(set) var isStopped = false
-    private var isTelling = false
+    private var isDelivering = false
 
     var peers: [Raft.Peer: PeerConnection] = [:]
-    var leaderContact = LeaderContact()
+    var leaderContact = LeaderConnectionState()
     /// Present while this node has no working quorum leader.
     var outage: QuorumOutage?
     var outageTimer: TimerID?
     /// The peers that reported a different cluster ID, each with a message for operators.
-    var strangers: [Raft.Peer: String] = [:]
+    var clusterIDMismatches: [Raft.Peer: String] = [:]
     var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
     private var nextToken: UInt64 = 0
 
     /// The offset below which all records have been delivered to the listener.
-    private(set) var toldEnd: Offset = .zero
+    private(set) var deliveredEnd: Offset = .zero
     private var activeTerm: Term?
     /// The retention policy for snapshots.
     var retention: SnapshotRetention
@@ -84,8 +84,8 @@ final class RaftDriver {
         let found = try Self.open(store, configuration.staticVoters)
         raft = Raft(
             configuration: configuration, stored: try store.storedElection(), log: found.shape,
-            hasForgotten: store.forgotten.isThere, now: loop.now, seed: seed)
-        toldEnd = found.snapshot?.id.offset ?? .zero
+            hasLostLogData: store.dataLossMarker.exists, now: loop.now, seed: seed)
+        deliveredEnd = found.snapshot?.id.offset ?? .zero
         loadedAtStart = found.snapshot
     }
 
@@ -96,7 +96,7 @@ final class RaftDriver {
     func start() {
         if let snapshot = loadedAtStart {
             loadedAtStart = nil
-            toldSnapshot(snapshot)
+            deliverSnapshot(snapshot)
         }
         beginOutage()
         handle { raft, now, effects in raft.start(now: now, &effects) }
@@ -123,13 +123,13 @@ final class RaftDriver {
         while !isSuspended, !isStopped, performNext() {}
         isRunning = false
         // No effects are pending, so the listener may now append from its callbacks.
-        if !isSuspended { settle() }
+        if !isSuspended { finishRun() }
     }
 
     /// Processes one event or effect. Returns false if none is left.
     private func performNext() -> Bool {
         if !urgent.isEmpty {
-            tell(urgent.removeFirst())
+            step(urgent.removeFirst())
         } else if effectsDone < effects.count {
             effectsDone += 1
             perform(effects[effectsDone - 1])
@@ -137,14 +137,14 @@ final class RaftDriver {
             effects.removeAll(keepingCapacity: true)
             effectsDone = 0
             guard !events.isEmpty else { return false }
-            tell(events.removeFirst())
+            step(events.removeFirst())
         }
         return true
     }
 
-    private func tell(_ event: Event) {
-        toldAt = loop.now
-        event(&raft, toldAt, &effects)
+    private func step(_ event: Event) {
+        lastEventTime = loop.now
+        event(&raft, lastEventTime, &effects)
     }
 
     /// Pauses all processing until `resume`, while an effect runs on another thread.
@@ -156,14 +156,14 @@ final class RaftDriver {
     }
 
     /// Runs a query on the state machine. The parameter is `inout` because Swift would otherwise copy the whole state.
-    func look<Answer>(_ ask: (inout Raft) -> Answer) -> Answer { ask(&raft) }
+    func query<Value>(_ body: (inout Raft) -> Value) -> Value { body(&raft) }
 
-    private func settle() {
+    private func finishRun() {
         scheduleDeadline()
-        if !look({ $0.log.isDurable }) { scheduleSync() }
-        tellCommitted()
-        tellIfActive()
-        look { metrics.note($0) }
+        if !query({ $0.log.isDurable }) { scheduleSync() }
+        deliverCommitted()
+        notifyIfActive()
+        query { metrics.update($0) }
         if let body = handedOver, raft.hasHandedOver {
             handedOver = nil
             body()
@@ -177,15 +177,15 @@ final class RaftDriver {
     }
 
     private func scheduleDeadline() {
-        // Use `toldAt`, not the current time, so that deadlines that passed during a disk wait still fire.
-        let next = look { [toldAt] in $0.nextDeadline(after: toldAt) }
+        // Use `lastEventTime`, not the current time, so that deadlines that passed during a disk wait still fire.
+        let next = query { [lastEventTime] in $0.nextDeadline(after: lastEventTime) }
         if let timer {
             guard timer.at != next else { return }
-            loop.disarm(timer.id)
+            loop.cancelTimer(timer.id)
             self.timer = nil
         }
         guard next < .distantFuture else { return }
-        let id = loop.arm(at: next) { [weak self] in
+        let id = loop.scheduleTimer(at: next) { [weak self] in
             self?.timer = nil
             self?.deadlineReached()
         }
@@ -227,7 +227,7 @@ final class RaftDriver {
     }
 
     private func synced(
-        _ ticket: FlushTicket, _ mark: SyncMark, _ failure: FileError?, began: Instant
+        _ ticket: FlushRequest, _ mark: SyncMark, _ failure: FileError?, began: Instant
     ) {
         isSyncing = false
         if let failure {
@@ -260,50 +260,50 @@ final class RaftDriver {
 
     /// Reads newly committed batches and delivers them to the listener. This runs only when no effects are pending,
     /// because the listener may append immediately, which may commit more records.
-    private func tellCommitted() {
-        guard !isTelling else { return }
-        isTelling = true
-        defer { isTelling = false }
-        while let end = raft.highWatermark, toldEnd < end, !isStopped, !isSuspended {
+    private func deliverCommitted() {
+        guard !isDelivering else { return }
+        isDelivering = true
+        defer { isDelivering = false }
+        while let end = raft.highWatermark, deliveredEnd < end, !isStopped, !isSuspended {
             do throws(MetadataBatchError) {
-                let batches = try Self.read(store, from: toldEnd, upTo: end)
-                    .filter { $0.header.baseOffset >= toldEnd }
-                var told: [CommittedBatch] = []
-                for batch in batches { told.append(try MetadataBatches.decode(batch)) }
-                guard let last = told.last else { throw .malformed(toldEnd) }
-                if let newness = told.lazy.compactMap({ FormatCheck.newness(of: $0.records) }).first
+                let batches = try Self.read(store, from: deliveredEnd, upTo: end)
+                    .filter { $0.header.baseOffset >= deliveredEnd }
+                var decoded: [CommittedBatch] = []
+                for batch in batches { decoded.append(try MetadataBatchCodec.decode(batch)) }
+                guard let last = decoded.last else { throw .malformed(deliveredEnd) }
+                if let unsupportedFeature = decoded.lazy.compactMap({ MetadataVersionCheck.unsupportedFeature(of: $0.records) }).first
                 {
-                    return fail("the metadata was written by a newer version: \(newness)")
+                    return fail("the metadata was written by a newer version: \(unsupportedFeature)")
                 }
-                toldEnd = last.position.lastOffset.next
-                listener?.committed(told)
+                deliveredEnd = last.position.lastOffset.next
+                listener?.committed(decoded)
             } catch {
-                fail("committed records at \(toldEnd.rawValue) cannot be read: \(error)")
+                fail("committed records at \(deliveredEnd.rawValue) cannot be read: \(error)")
             }
         }
     }
 
-    func toldSnapshot(_ snapshot: MetadataSnapshot) {
-        toldEnd = snapshot.id.offset
+    func deliverSnapshot(_ snapshot: MetadataSnapshot) {
+        deliveredEnd = snapshot.id.offset
         listener?.snapshotLoaded(snapshot.records, endingAt: snapshot.position)
     }
 
-    private func tellIfActive() {
-        let reign = look { raft in
+    private func notifyIfActive() {
+        let leadership = query { raft in
             let isActive = raft.isLeader && raft.hasCommittedInTerm
             return isActive ? (term: raft.term, start: raft.epochStart) : nil
         }
-        guard let reign else {
+        guard let leadership else {
             activeTerm = nil
             return
         }
-        guard !isTelling, activeTerm != reign.term, let start = reign.start, toldEnd > start
+        guard !isDelivering, activeTerm != leadership.term, let start = leadership.start, deliveredEnd > start
         else { return }
-        activeTerm = reign.term
+        activeTerm = leadership.term
         leaderConfirmed()
-        let lost = leaderContact.takeLost().map(LeaderEnd.lost)
-        let steppedDown = look { $0.predecessorSteppedDownAt }.map(LeaderEnd.steppedDown)
-        listener?.leadershipActive(in: reign.term, after: steppedDown ?? lost)
+        let lost = leaderContact.takeLost().map(PreviousLeaderExit.lost)
+        let steppedDown = query { $0.predecessorSteppedDownAt }.map(PreviousLeaderExit.steppedDown)
+        listener?.leadershipActive(in: leadership.term, after: steppedDown ?? lost)
     }
 
     func makeToken() -> Raft.RequestToken {

@@ -6,18 +6,18 @@ struct APIEntry: Sendable {
     let key: ApiKey
     let versions: ClosedRange<Int16>
     /// The lowest version that ApiVersions advertises. It can differ from the lowest version that the node accepts.
-    let shownFrom: Int16
+    let advertisedMinVersion: Int16
     let listeners: [ListenerKind]
     let handle: @Sendable (RequestScope) throws(DecodeError) -> Void
 
     init(
-        _ key: ApiKey, _ versions: ClosedRange<Int16>, shownFrom: Int16? = nil,
+        _ key: ApiKey, _ versions: ClosedRange<Int16>, advertisedMinVersion: Int16? = nil,
         on listeners: [ListenerKind],
         _ handle: @escaping @Sendable (RequestScope) throws(DecodeError) -> Void
     ) {
         self.key = key
         self.versions = versions
-        self.shownFrom = shownFrom ?? versions.lowerBound
+        self.advertisedMinVersion = advertisedMinVersion ?? versions.lowerBound
         self.listeners = listeners
         self.handle = handle
     }

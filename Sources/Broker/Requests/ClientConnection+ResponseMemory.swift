@@ -5,7 +5,7 @@ internal import Telemetry
 internal import Wire
 
 /// The state of a connection that is charged to the `ResponseBudget`.
-struct ResponseMemory {
+struct ResponseMemoryState {
     /// How often a charged connection checks whether its client is reading.
     static let checkInterval = Duration.milliseconds(250)
     /// The number of consecutive checks without progress after which the connection may be closed.
@@ -37,12 +37,12 @@ extension ClientConnection {
         chargedBytes = size
         // The old reservation is released after the assignment, because releasing it may resume other requests.
         let old = responseMemory.reservation
-        responseMemory.reservation = size == 0 ? nil : server.responses.charge(size)
+        responseMemory.reservation = size == 0 ? nil : server.responseBudget.charge(size)
         withExtendedLifetime(old) {}
         guard hasGrown else { return }
         armProgressCheck()
         // The transport does not report a queue that leaves in one write, so the next turn checks again.
-        LoopBound(self, on: connection.loop).post { $0.regulate() }
+        LoopBound(self, on: connection.loop).post { $0.updateFlowControl() }
     }
 
     /// Returns the connection's charge. Called when the transport has dropped the send queue.
@@ -50,53 +50,53 @@ extension ClientConnection {
         unread = UnreadResponses()
         waitingBytes = 0
         chargedBytes = 0
-        for timer in responseMemory.waiting.values { connection.loop.disarm(timer) }
+        for timer in responseMemory.waiting.values { connection.loop.cancelTimer(timer) }
         let old = responseMemory
-        responseMemory = ResponseMemory()
+        responseMemory = ResponseMemoryState()
         withExtendedLifetime(old) {}
     }
 
     private func armProgressCheck() {
         guard !responseMemory.isCheckArmed else { return }
         responseMemory.isCheckArmed = true
-        connection.loop.arm(at: connection.loop.now + ResponseMemory.checkInterval) { [weak self] in
+        connection.loop.scheduleTimer(at: connection.loop.now + ResponseMemoryState.checkInterval) { [weak self] in
             self?.checkProgress()
         }
     }
 
     private func checkProgress() {
         responseMemory.isCheckArmed = false
-        regulate()
+        updateFlowControl()
         let sent = unread.queuedBytes - connection.unsentByteCount
-        if sent - responseMemory.sentAtProgress >= chargedBytes / ResponseMemory.progressDivisor {
+        if sent - responseMemory.sentAtProgress >= chargedBytes / ResponseMemoryState.progressDivisor {
             responseMemory.sentAtProgress = sent
             responseMemory.stalledChecks = 0
         } else {
             responseMemory.stalledChecks += 1
         }
         guard chargedBytes > 0 else { return }
-        guard responseMemory.stalledChecks >= ResponseMemory.stalledChecksMax,
-            server.responses.mustEvict
+        guard responseMemory.stalledChecks >= ResponseMemoryState.stalledChecksMax,
+            server.responseBudget.mustEvict
         else { return armProgressCheck() }
-        report(.slowReader, "The client does not read its responses, and their memory is needed.")
+        reportLimitExceeded(.slowReader, "The client does not read its responses, and their memory is needed.")
         close()
         connection.close(discarding: true)
         releaseResponseMemory()
     }
 
-    /// Runs the read-only request of `exchange` again when `size` bytes are reserved for its response.
-    func waitForResponseMemory(_ size: Int, for exchange: Exchange, slot: UInt64) {
+    /// Runs the read-only request of `context` again when `size` bytes are reserved for its response.
+    func waitForResponseMemory(_ size: Int, for context: RequestContext, slot: UInt64) {
         guard !isClosed else { return }
         server.metrics.limitReached(.responseWait)
         // Only the frame is kept while the request waits.
-        inFlightBytes -= exchange.entryBytes
-        let frame = exchange.frame.detached()
+        inFlightBytes -= context.entryBytes
+        let frame = context.frame.detached()
         let bound = LoopBound(self, on: connection.loop)
-        let deadline = connection.loop.now + ResponseMemory.waitMax
-        responseMemory.waiting[slot] = connection.loop.arm(at: deadline) { [weak self] in
+        let deadline = connection.loop.now + ResponseMemoryState.waitMax
+        responseMemory.waiting[slot] = connection.loop.scheduleTimer(at: deadline) { [weak self] in
             self?.closeForLackOfMemory()
         }
-        let isQueued = server.responses.wait(for: size, requestBytes: frame.count) { reservation in
+        let isQueued = server.responseBudget.wait(for: size, requestBytes: frame.count) { reservation in
             bound.post { $0.resume(frame, slot: slot, with: reservation) }
         }
         if !isQueued { closeForLackOfMemory() }
@@ -106,8 +106,8 @@ extension ClientConnection {
         guard !isClosed, let timer = responseMemory.waiting.removeValue(forKey: slot) else {
             return
         }
-        connection.loop.disarm(timer)
-        server.turns.enqueue(isExpensive: false) { [weak self] in
+        connection.loop.cancelTimer(timer)
+        server.scheduler.enqueue(isExpensive: false) { [weak self] in
             guard let self, !isClosed else { return }
             dispatch(frame, slot: slot, reservation: reservation)
         }
@@ -116,14 +116,14 @@ extension ClientConnection {
     /// Closes the connection because a response cannot get memory.
     func closeForLackOfMemory() {
         guard !isClosed else { return }
-        report(
+        reportLimitExceeded(
             .responseMemory,
             "Unread responses have used up the response memory. The client can retry.")
         close()
     }
 
     /// Counts and logs that the connection is being closed because of `limit`.
-    func report(_ limit: RequestLimit, _ cause: String) {
+    func reportLimitExceeded(_ limit: RequestLimit, _ cause: String) {
         server.metrics.limitReached(limit)
         server.shard.node.log.write(
             .warn, "connectionClosedByLimit", peer: PeerAddress.host(of: peer),

@@ -4,7 +4,7 @@ internal import Ports
 internal import Security
 internal import Wire
 
-/// The server side of a client connection. It turns frames into `Exchange`s and sends the responses in request order.
+/// The server side of a client connection. It turns frames into `RequestContext`s and sends the responses in request order.
 ///
 /// Requests on one connection are processed concurrently. A response is held back until all earlier responses have been
 /// sent. Partitions receive the requests in order, because an event loop runs posted work in order.
@@ -15,7 +15,7 @@ internal import Wire
 /// the connection yields the event loop after `turnMax`.
 ///
 /// Unread responses are charged to the node's `ResponseBudget`. Requests that arrive when the loop has used up its time
-/// slice wait in the `TurnScheduler`.
+/// slice wait in the `TimeSliceScheduler`.
 final class ClientConnection: ConnectionHandler {
     /// The maximum number of requests in flight on one connection.
     static let inFlightMax = 256
@@ -28,19 +28,19 @@ final class ClientConnection: ConnectionHandler {
     private static let turnMax = Duration.milliseconds(2)
     private static let turnNanoseconds = turnMax.inMilliseconds * 1_000_000
     /// The size up to which a request of `latencySensitive` starts even if the loop's time slice is used up.
-    private static let promptFrameMax = 32 << 10
+    private static let priorityFrameMax = 32 << 10
     private static let latencySensitive: Set<ApiKey> = [
         .produce, .fetch, .heartbeat, .consumerGroupHeartbeat, .apiVersions,
     ]
 
     /// The broker that sends its heartbeats on this connection, if any.
-    var heartbeatOf: BrokerID?
+    var heartbeatSender: BrokerID?
     /// True if the fetches on this connection come from a follower.
-    var isFollowers = false
-    let server: RequestServer
+    var isFromFollower = false
+    let server: RequestDispatcher
     let connection: any Connection
     /// The pending responses in request order. An element is nil while its request is in flight.
-    private var slots: [Answer?] = []
+    private var slots: [RequestOutcome?] = []
     private var firstSlot: UInt64 = 0
     /// The total size in bytes of the requests in flight.
     var inFlightBytes = 0
@@ -50,18 +50,18 @@ final class ClientConnection: ConnectionHandler {
     var unread = UnreadResponses()
     /// The bytes that are charged to the `ResponseBudget`.
     var chargedBytes = 0
-    var responseMemory = ResponseMemory()
+    var responseMemory = ResponseMemoryState()
     /// Whether the last requests took `turnMax` or longer to start.
     private var isExpensive = false
     private var isReading = true
     /// True while the connection is queued for memory in the node's `RequestBudget`.
-    private var isInLine = false
+    private var isWaitingForMemory = false
     /// True if the requests show that the peer is another node. Nil while the peer has sent only ApiVersions and SASL
     /// requests.
-    var isNodes: Bool? {
+    var isFromNode: Bool? {
         didSet {
             guard let provisionalPool else { return }
-            if isNodes == true {
+            if isFromNode == true {
                 provisionalPool.remove(self)
             } else {
                 provisionalPool.reject(self)
@@ -73,34 +73,34 @@ final class ClientConnection: ConnectionHandler {
     /// The time until which the client is throttled for exceeding its quota.
     private var mutedUntil = Instant.zero
     /// Requests that have been read but not started.
-    private var held: [SharedBytes] = []
-    private var isGoingOn = false
+    private var heldFrames: [SharedBytes] = []
+    private var isResumeScheduled = false
     /// The large frame that is currently being received, if any.
-    var arrival: Arrival?
-    var isWatchingArrivals = false
+    var partialFrame: PartialFrame?
+    var isPartialFrameTimerArmed = false
     private(set) var isClosed = false
     /// True if no other received request follows the one that is being started.
-    private var isBeginningLast = false
+    private var isStartingLastRequest = false
     /// Fetch requests that are waiting for records.
     private var parkedFetches: [any ParkedFetch] = []
     /// Tracks the first batch of each producer on this connection until that batch is acknowledged.
-    var firstBatches = FirstBatches()
+    var firstBatches = UnackedFirstBatches()
     var usage = ConnectionUsage()
     /// The client's principal and authentication state.
     var identity: ClientIdentity
     /// True after authentication has failed. The connection then ignores all further requests.
-    private(set) var isRefused = false
+    private(set) var hasFailedAuthentication = false
     /// The ID by which share sessions refer to this connection. Nil until the connection opens a share session.
-    var shareConnection: UInt64?
+    var shareConnectionID: UInt64?
 
     /// - Parameter identity: The existing identity of a connection that has moved from another event loop.
-    init(server: RequestServer, connection: any Connection, _ identity: ClientIdentity? = nil) {
+    init(server: RequestDispatcher, connection: any Connection, _ identity: ClientIdentity? = nil) {
         self.server = server
         self.connection = connection
-        let door = server.shard.node.logins.door(of: server.listener.name)
-        self.identity = identity ?? ClientIdentity(login: door.map { ServerLogin($0.terms) })
-        server.connections.connectionOpened()
-        if identity == nil, door != nil { awaitLogin() }
+        let authConfig = server.shard.node.authConfig.serverConfig(of: server.listener.name)
+        self.identity = identity ?? ClientIdentity(login: authConfig.map { SASLServerAuthenticator($0.saslSettings) })
+        server.listenerMetrics.connectionOpened()
+        if identity == nil, authConfig != nil { awaitAuthentication() }
     }
 
     var peer: String { connection.peer }
@@ -113,50 +113,50 @@ final class ClientConnection: ConnectionHandler {
         guard
             let found = server.shard.node.security.principal(
                 ofSubject: subject, by: server.listener.name)
-        else { throw .namelessSubject(subject ?? "") }
+        else { throw .unmappedSubject(subject ?? "") }
         identity.principal = found
         return found
     }
 
     /// The client's host in the format of group descriptions. Cached because every heartbeat needs it.
-    private(set) lazy var shownHost = PeerAddress.shownHost(of: peer)
+    private(set) lazy var displayHost = PeerAddress.displayHost(of: peer)
 
     func connected(_ connection: any Connection) {}
 
     func received(_ frames: [SharedBytes], on connection: any Connection) {
-        arrivalEnded()
-        take(frames)
+        releasePartialFrame()
+        startRequests(frames)
     }
 
     /// Starts requests until a limit is reached, and holds the rest.
     ///
-    /// - Parameter isScheduled: True if the `TurnScheduler` has already given this connection its turn.
-    private func take(_ frames: [SharedBytes], isScheduled: Bool = false) {
-        let began = connection.loop.clock
-        if !isScheduled, server.turns.isSliceOver(at: began), !isPrompt(frames) {
+    /// - Parameter isScheduled: True if the `TimeSliceScheduler` has already given this connection its turn.
+    private func startRequests(_ frames: [SharedBytes], isScheduled: Bool = false) {
+        let startedAt = connection.loop.clock
+        if !isScheduled, server.scheduler.isSliceOver(at: startedAt), !hasPriority(frames) {
             server.metrics.limitReached(.turnTime)
-            held += frames
-            return regulate()
+            heldFrames += frames
+            return updateFlowControl()
         }
         for (index, frame) in frames.enumerated() where !isClosed {
-            guard held.isEmpty, mayBegin, index == 0 || !isExpensive else {
-                held += frames[index...]
+            guard heldFrames.isEmpty, canStartRequest, index == 0 || !isExpensive else {
+                heldFrames += frames[index...]
                 break
             }
-            isBeginningLast = index == frames.count - 1
-            begin(frame)
+            isStartingLastRequest = index == frames.count - 1
+            startRequest(frame)
             isExpensive =
-                connection.loop.clock.nanoseconds - began.nanoseconds >= Self.turnNanoseconds
+                connection.loop.clock.nanoseconds - startedAt.nanoseconds >= Self.turnNanoseconds
         }
-        regulate()
+        updateFlowControl()
     }
 
     /// Whether `frames` may start although the loop's time slice is used up.
-    private func isPrompt(_ frames: [SharedBytes]) -> Bool {
+    private func hasPriority(_ frames: [SharedBytes]) -> Bool {
         guard !isExpensive else { return false }
-        return isNodes == true
+        return isFromNode == true
             || frames.allSatisfy { frame in
-                guard (2...Self.promptFrameMax).contains(frame.count) else { return false }
+                guard (2...Self.priorityFrameMax).contains(frame.count) else { return false }
                 let api = ApiKey(rawValue: frame.integer(at: 0))
                 return Self.latencySensitive.contains(api)
                     || server.listener.kind == .controller && !api.canWaitForResponseMemory
@@ -164,7 +164,7 @@ final class ClientConnection: ConnectionHandler {
     }
 
     /// True if the limits and the quota of this connection allow another request to start.
-    private var mayBegin: Bool {
+    private var canStartRequest: Bool {
         slots.count < Self.inFlightMax && inFlightBytes < Self.inFlightBytesMax
             && connection.unsentByteCount + waitingBytes < Self.unsentMax
             && connection.loop.now >= mutedUntil && hasResponseMemory
@@ -173,33 +173,33 @@ final class ClientConnection: ConnectionHandler {
     /// Whether the memory for responses allows another request. A connection with few requests in flight and no
     /// unread responses always proceeds.
     private var hasResponseMemory: Bool {
-        if chargedBytes > 0 { return chargedBytes < Self.unsentMax && !server.responses.isFull }
-        return slots.count < ResponseMemory.inFlightWhenFullMax || isNodes == true
-            || !server.responses.isFull
+        if chargedBytes > 0 { return chargedBytes < Self.unsentMax && !server.responseBudget.isFull }
+        return slots.count < ResponseMemoryState.inFlightWhenFullMax || isFromNode == true
+            || !server.responseBudget.isFull
     }
 
     /// Schedules the held requests to start in a later turn of the event loop.
-    private func goOnSoon() {
-        guard !isGoingOn else { return }
-        isGoingOn = true
-        server.turns.enqueue(isExpensive: isExpensive) { [weak self] in self?.goOn() }
+    private func scheduleResume() {
+        guard !isResumeScheduled else { return }
+        isResumeScheduled = true
+        server.scheduler.enqueue(isExpensive: isExpensive) { [weak self] in self?.resumeHeldRequests() }
     }
 
-    private func goOn() {
-        isGoingOn = false
+    private func resumeHeldRequests() {
+        isResumeScheduled = false
         guard !isClosed else { return }
-        let frames = held
-        held = []
-        take(frames, isScheduled: true)
+        let frames = heldFrames
+        heldFrames = []
+        startRequests(frames, isScheduled: true)
     }
 
     /// Moves the connection to the event loop of `shard` and restarts the request in `frame` there. Returns false if
     /// the connection has other pending requests.
     func move(to shard: LoopBound<Shard>, with frame: SharedBytes) -> Bool {
-        guard isBeginningLast, slots.count == 1, !isClosed else { return false }
+        guard isStartingLastRequest, slots.count == 1, !isClosed else { return false }
         let (listener, table, identity) = (server.listener, server.table, identity)
-        let isMoved = connection.move(to: shard.loop, hearing: [frame]) { connection in
-            let server = RequestServer(listener: listener, shard: shard.take(), table: table)
+        let isMoved = connection.move(to: shard.loop, replaying: [frame]) { connection in
+            let server = RequestDispatcher(listener: listener, shard: shard.take(), table: table)
             return ClientConnection(server: server, connection: connection, identity)
         }
         guard isMoved else { return false }
@@ -208,11 +208,11 @@ final class ClientConnection: ConnectionHandler {
         slots = []
         parkedFetches = []
         releaseResponseMemory()
-        server.connections.connectionClosed()
+        server.listenerMetrics.connectionClosed()
         return true
     }
 
-    private func begin(_ frame: SharedBytes) {
+    private func startRequest(_ frame: SharedBytes) {
         guard provisionalPool?.allows(frame, on: self) != false else { return }
         guard identity.login == nil || admits(frame) else { return }
         let slot = firstSlot + UInt64(slots.count)
@@ -223,65 +223,65 @@ final class ClientConnection: ConnectionHandler {
 
     /// Passes the request in `slot` to its handler. `reservation` is memory that the request has waited for.
     func dispatch(_ frame: SharedBytes, slot: UInt64, reservation: ResponseReservation?) {
-        let origin = Exchange.Origin.connection(LoopBound(self, on: connection.loop), slot: slot)
+        let origin = RequestContext.Origin.connection(LoopBound(self, on: connection.loop), slot: slot)
         do throws(RequestError) {
             try server.begin(frame, from: self, origin: origin, reservation: reservation)
         } catch {
-            server.refused(error, peer: peer)
+            server.recordRejectedRequest(error, peer: peer)
             close()
         }
     }
 
     /// Registers a fetch that may wait for records, so that the fetch completes when the connection closes.
     func park(_ fetch: any ParkedFetch) {
-        parkedFetches.removeAll { $0.isAnswered }
+        parkedFetches.removeAll { $0.isCompleted }
         parkedFetches.append(fetch)
     }
 
     /// Completes all waiting fetches now. Responses are sent in order, so a waiting fetch would delay later requests.
-    func makeWay() {
+    func completeParkedFetches() {
         for fetch in parkedFetches { fetch.interrupt() }
     }
 
     /// Stores the response to the request in `slot` and sends all responses that are ready.
-    func answer(_ answer: Answer, to exchange: Exchange, slot: UInt64) {
-        server.metrics.requestAnswered(
-            exchange.header.apiKey, isFollower: isFollowers && exchange.header.apiKey == .fetch,
-            took: connection.loop.clock - exchange.receivedAt, at: connection.loop.now)
+    func complete(_ outcome: RequestOutcome, for context: RequestContext, slot: UInt64) {
+        server.metrics.requestCompleted(
+            context.header.apiKey, isFollower: isFromFollower && context.header.apiKey == .fetch,
+            latency: connection.loop.clock - context.receivedAt, at: connection.loop.now)
         guard !isClosed else { return }
         precondition(slot >= firstSlot, "A request was completed twice.")
         let index = Int(slot - firstSlot)
         precondition(slots[index] == nil, "A request was completed twice.")
-        slots[index] = answer
-        inFlightBytes -= exchange.frame.count + exchange.entryBytes
-        if index == 0 { sendReady() } else { waitingBytes += answer.byteCount }
-        regulate()
+        slots[index] = outcome
+        inFlightBytes -= context.frame.count + context.entryBytes
+        if index == 0 { sendReady() } else { waitingBytes += outcome.byteCount }
+        updateFlowControl()
     }
 
     /// Queues output that has no corresponding request, such as a raw SASL token or a close.
-    func place(_ answer: Answer) {
+    func enqueueOutput(_ outcome: RequestOutcome) {
         guard !isClosed else { return }
-        slots.append(answer)
-        if slots.count == 1 { sendReady() } else { waitingBytes += answer.byteCount }
+        slots.append(outcome)
+        if slots.count == 1 { sendReady() } else { waitingBytes += outcome.byteCount }
     }
 
     /// Stops reading and ignores all remaining frames. Called when authentication fails.
-    func stopHearing() {
-        isRefused = true
-        regulate()
+    func stopReading() {
+        hasFailedAuthentication = true
+        updateFlowControl()
     }
 
     private func sendReady() {
-        var pieces: [OutgoingPiece] = []
+        var pieces: [OutgoingChunk] = []
         var sent = 0
         var memory = 0
-        while sent < slots.count, let answer = slots[sent] {
+        while sent < slots.count, let outcome = slots[sent] {
             // The first response was never added to `waitingBytes`.
-            let size = answer.byteCount
+            let size = outcome.byteCount
             if sent > 0 { waitingBytes -= size }
             memory += size
             sent += 1
-            switch answer {
+            switch outcome {
             case .pieces(let more): if pieces.isEmpty { pieces = more } else { pieces += more }
             case .none: break
             case .close:
@@ -299,14 +299,14 @@ final class ClientConnection: ConnectionHandler {
         unread.add(bytes: connection.unsentByteCount - unsent, memory: memory)
     }
 
-    func regulate() {
+    func updateFlowControl() {
         if chargedBytes > 0 || unread.memory + waitingBytes >= ResponseBudget.smallMax {
             updateResponseCharge()
         }
-        let mayBegin = mayBegin
-        if mayBegin, !held.isEmpty { goOnSoon() }
+        let canStartRequest = canStartRequest
+        if canStartRequest, !heldFrames.isEmpty { scheduleResume() }
         let shouldRead =
-            mayBegin && held.isEmpty && !isRefused && arrival?.isCounted != false && hasRoom()
+            canStartRequest && heldFrames.isEmpty && !hasFailedAuthentication && partialFrame?.isCharged != false && checkRequestBudget()
         guard shouldRead != isReading, !isClosed else { return }
         isReading = shouldRead
         connection.setReading(shouldRead)
@@ -317,34 +317,34 @@ final class ClientConnection: ConnectionHandler {
     func mute(for length: Duration) {
         guard length > .zero, !isClosed else { return }
         mutedUntil = max(mutedUntil, connection.loop.now + length)
-        connection.loop.arm(at: mutedUntil) { [weak self] in self?.unmute() }
-        regulate()
+        connection.loop.scheduleTimer(at: mutedUntil) { [weak self] in self?.unmute() }
+        updateFlowControl()
     }
 
     private func unmute() {
-        if connection.loop.now >= mutedUntil, !isClosed { regulate() }
+        if connection.loop.now >= mutedUntil, !isClosed { updateFlowControl() }
     }
 
     /// Returns true if the node's `RequestBudget` allows more requests. Otherwise queues the connection for memory.
-    private func hasRoom() -> Bool {
-        guard !isInLine else { return false }
-        guard !mayBeNodes, let budget = server.budget, budget.isFull else { return true }
+    private func checkRequestBudget() -> Bool {
+        guard !isWaitingForMemory else { return false }
+        guard !mayBeFromNode, let budget = server.budget, budget.isFull else { return true }
         let bound = LoopBound(self, on: connection.loop)
-        isInLine = budget.standInLine { bound.post { $0.letIn(by: budget) } }
-        return !isInLine
+        isWaitingForMemory = budget.enqueueWaiter { bound.post { $0.resumeReading(by: budget) } }
+        return !isWaitingForMemory
     }
 
     /// True if the peer is another node or claims to be one. Such connections are exempt from the `RequestBudget`.
-    var mayBeNodes: Bool { isNodes ?? (identity.software.name == PeerVersions.softwareName) }
+    var mayBeFromNode: Bool { isFromNode ?? (identity.software.name == PeerAPIVersions.softwareName) }
 
-    private func letIn(by budget: RequestBudget) {
-        isInLine = false
-        regulate()
-        // Resume the next connection only after the read that `regulate` may have started.
-        connection.loop.post { budget.letNextIn() }
+    private func resumeReading(by budget: RequestBudget) {
+        isWaitingForMemory = false
+        updateFlowControl()
+        // Resume the next connection only after the read that `updateFlowControl` may have started.
+        connection.loop.post { budget.resumeNextWaiter() }
     }
 
-    func drained(_ connection: any Connection) { regulate() }
+    func drained(_ connection: any Connection) { updateFlowControl() }
 
     func close() {
         guard !isClosed else { return }
@@ -361,22 +361,22 @@ final class ClientConnection: ConnectionHandler {
     func closed(_ connection: any Connection, _ reason: CloseReason) {
         isClosed = true
         slots = []
-        held = []
+        heldFrames = []
         releaseResponseMemory()
         provisionalPool?.remove(self)
-        arrivalEnded()
-        makeWay()
+        releasePartialFrame()
+        completeParkedFetches()
         parkedFetches = []
-        server.connections.connectionClosed()
+        server.listenerMetrics.connectionClosed()
         server.connectionClosed(self, reason)
-        if let shareConnection { server.shard.shareConnectionClosed(shareConnection) }
+        if let shareConnectionID { server.shard.shareConnectionClosed(shareConnectionID) }
     }
 }
 
 /// A fetch request that may be waiting for records.
 protocol ParkedFetch: AnyObject {
     /// True once the fetch has produced its response.
-    var isAnswered: Bool { get }
+    var isCompleted: Bool { get }
     /// Responds now with the available records, because the client has sent another request or has disconnected.
     func interrupt()
     /// Breaks the reference cycles between this fetch and its wake-up sources when a simulated process ends.
@@ -384,9 +384,9 @@ protocol ParkedFetch: AnyObject {
 }
 
 /// The outcome of a request: a response, no response, or a closed connection.
-enum Answer: Sendable {
+enum RequestOutcome: Sendable {
     /// A complete response frame, including the length prefix.
-    case pieces([OutgoingPiece])
+    case pieces([OutgoingChunk])
     /// No response, as for Produce with acks=0.
     case none
     /// Closes the connection instead of responding.

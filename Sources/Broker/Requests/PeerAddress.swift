@@ -18,13 +18,13 @@ enum PeerAddress {
     }
 
     /// Returns the host in the format of ACLs. Like Kafka, it writes all eight groups of an IPv6 address.
-    static func ruleHost(of peer: String) -> Identifier {
+    static func aclHost(of peer: String) -> Identifier {
         let host = host(of: peer)
         return Identifier(host.utf8.contains(colon) ? text(of: bytes(of: peer)) : host)
     }
 
     /// Returns the host in the format of group descriptions, with a leading slash.
-    static func shownHost(of peer: String) -> Identifier { "/\(ruleHost(of: peer))" }
+    static func displayHost(of peer: String) -> Identifier { "/\(aclHost(of: peer))" }
 
     /// Returns 4 bytes for an IPv4 address, 16 bytes for an IPv6 address, and no bytes otherwise.
     static func bytes(of peer: String) -> SharedBytes {

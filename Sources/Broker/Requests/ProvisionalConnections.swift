@@ -34,7 +34,7 @@ final class ProvisionalConnections {
     /// The upper limit of `capacity`.
     static let capacityMax = 128
     /// How long a plaintext connection may stay silent, and how long an announced one is safe from eviction.
-    static let grace = Duration.seconds(1)
+    static let gracePeriod = Duration.seconds(1)
     /// How long a connection may stay provisional, including the TLS and SASL handshakes.
     static let timeout = Duration.seconds(10)
 
@@ -46,14 +46,14 @@ final class ProvisionalConnections {
         var isAnnounced = false
     }
 
-    private let loop: any Loop
+    private let loop: any EventLoop
     private let capacity: Int
     /// Oldest first.
     private var entries: [Entry] = []
 
-    /// All loops together use at most half of the descriptors between `DescriptorSupply.noneForClients` and
-    /// `.noneForConnections`, which are a 32nd of the limit.
-    init(loop: any Loop, descriptorLimit: Int, loopCount: Int) {
+    /// All loops together use at most half of the descriptors between `FileDescriptorPressure.rejectingClients` and
+    /// `.rejectingAllConnections`, which are a 32nd of the limit.
+    init(loop: any EventLoop, descriptorLimit: Int, loopCount: Int) {
         self.loop = loop
         capacity = min(max(descriptorLimit / 64 / loopCount, 1), Self.capacityMax)
     }
@@ -63,7 +63,7 @@ final class ProvisionalConnections {
         guard entries.count >= capacity else { return true }
         let candidate =
             entries.first { !$0.isAnnounced }
-            ?? entries.first { loop.now - $0.acceptedAt >= Self.grace }
+            ?? entries.first { loop.now - $0.acceptedAt >= Self.gracePeriod }
         guard let victim = candidate else { return false }
         reject(victim.connection)
         return true
@@ -73,7 +73,7 @@ final class ProvisionalConnections {
     func add(_ connection: ClientConnection, reason: ConnectionRejection, isEncrypted: Bool) {
         connection.provisionalPool = self
         connection.identity.countsTowardsLimit = false
-        let timer = rejectLater(connection, after: isEncrypted ? Self.timeout : Self.grace)
+        let timer = rejectLater(connection, after: isEncrypted ? Self.timeout : Self.gracePeriod)
         entries.append(
             Entry(connection: connection, reason: reason, acceptedAt: loop.now, timer: timer))
     }
@@ -87,7 +87,7 @@ final class ProvisionalConnections {
             reject(connection)
             return false
         }
-        loop.disarm(entries[index].timer)
+        loop.cancelTimer(entries[index].timer)
         entries[index].timer = rejectLater(connection, after: Self.timeout)
         entries[index].isAnnounced = true
         return true
@@ -109,12 +109,12 @@ final class ProvisionalConnections {
         guard let index = entries.firstIndex(where: { $0.connection === connection }) else {
             return nil
         }
-        loop.disarm(entries[index].timer)
+        loop.cancelTimer(entries[index].timer)
         return entries.remove(at: index)
     }
 
     private func rejectLater(_ connection: ClientConnection, after delay: Duration) -> TimerID {
-        loop.arm(at: loop.now + delay) { self.reject(connection) }
+        loop.scheduleTimer(at: loop.now + delay) { self.reject(connection) }
     }
 
     private static func announcesBroker(_ frame: SharedBytes) -> Bool {

@@ -13,23 +13,23 @@ internal import Synchronization
 /// Regardless of the limit, each connection from a node may hold `ClientConnection.inFlightBytesMax` plus one request.
 final class RequestBudget: Sendable {
     /// The limit in bytes if `queued.max.request.bytes` is -1.
-    static let standard = 256 << 20
+    static let defaultLimit = 256 << 20
 
     private struct State {
         var used = 0
         /// The callbacks of the waiting connections, oldest first. Entries before `head` are removed when the queue
         /// drains.
-        var line: [(@Sendable () -> Void)?] = []
+        var waiters: [(@Sendable () -> Void)?] = []
         var head = 0
 
         /// Dequeues the callback of the oldest waiting connection.
         mutating func next() -> (@Sendable () -> Void)? {
-            guard head < line.count else { return nil }
-            let resume = line[head]
-            line[head] = nil
+            guard head < waiters.count else { return nil }
+            let resume = waiters[head]
+            waiters[head] = nil
             head += 1
-            if head == line.count {
-                line.removeAll(keepingCapacity: true)
+            if head == waiters.count {
+                waiters.removeAll(keepingCapacity: true)
                 head = 0
             }
             return resume
@@ -49,29 +49,29 @@ final class RequestBudget: Sendable {
 
     var isFull: Bool { used >= limit }
 
-    func take(_ count: Int) { state.withLock { $0.used += count } }
+    func acquire(_ count: Int) { state.withLock { $0.used += count } }
 
     /// Releases `count` bytes and resumes the next waiting connection if usage is below the limit.
-    func give(_ count: Int) {
+    func release(_ count: Int) {
         state.withLock { state in
             precondition(state.used >= count, "More bytes were released than were acquired.")
             state.used -= count
         }
-        letNextIn()
+        resumeNextWaiter()
     }
 
     /// Resumes the next waiting connection if usage is below the limit. A resumed connection calls this after its read.
-    func letNextIn() {
+    func resumeNextWaiter() {
         let resume = state.withLock { $0.used < limit ? $0.next() : nil }
         resume?()
     }
 
     /// Queues `resume`, which is called once, on any thread, when memory is available. Returns false, without queuing,
     /// if memory is available now.
-    func standInLine(_ resume: @escaping @Sendable () -> Void) -> Bool {
+    func enqueueWaiter(_ resume: @escaping @Sendable () -> Void) -> Bool {
         state.withLock { state in
             guard state.used >= limit else { return false }
-            state.line.append(resume)
+            state.waiters.append(resume)
             return true
         }
     }

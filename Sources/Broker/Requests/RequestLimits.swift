@@ -3,9 +3,9 @@ internal import Wire
 
 /// The limits on the cost of a request, as the metric `martlet_request_limit_reached_total` labels them.
 enum RequestLimit: String, CaseIterable, Sendable {
-    /// The request had too many entries. See `RequestEntries`.
+    /// The request had too many entries. See `RequestEntryLimits`.
     case entries = "request_entries"
-    /// The request repeated an entry more than `RequestEntries.repeatsMax` times.
+    /// The request repeated an entry more than `RequestEntryLimits.repeatsMax` times.
     case repeats = "repeated_entries"
     /// The response exceeded `ResponseBudget.responseMax`.
     case responseSize = "response_size"
@@ -19,9 +19,9 @@ enum RequestLimit: String, CaseIterable, Sendable {
     case fetchCopy = "fetch_copy"
     /// A fetch session exceeded a limit of `FetchSessionLimits`.
     case fetchSession = "fetch_session"
-    /// Work moved to a later turn of the event loop because of `TurnScheduler.sliceMax`.
+    /// Work moved to a later turn of the event loop because of `TimeSliceScheduler.sliceMax`.
     case turnTime = "turn_time"
-    /// Appends moved to a later turn of the event loop because of `AppendAllowance.workMax`.
+    /// Appends moved to a later turn of the event loop because of `AppendWorkBudget.workMax`.
     case appendWork = "append_work"
 }
 
@@ -30,9 +30,9 @@ enum RequestLimit: String, CaseIterable, Sendable {
 /// Decoding, authorizing and handling an entry takes a few microseconds and a few hundred bytes. These limits
 /// therefore bound the memory of a request and the time for which it holds an event loop. The broker closes the
 /// connection of a request that exceeds them, as it does for one that exceeds `socket.request.max.bytes`.
-enum RequestEntries {
+enum RequestEntryLimits {
     /// The limit for most APIs.
-    static let standardMax = 250_000
+    static let defaultMax = 250_000
     /// The limit for APIs that visit a coordinator or validate a configuration for each entry.
     static let costlyMax = 100_000
     /// The limit for APIs that compare each entry with many others. No limit is lower.
@@ -43,7 +43,7 @@ enum RequestEntries {
     /// How often a describe request is served for the same resource. Further repetitions are ignored.
     static let repeatsMax = 4
     /// The estimated memory of one entry while its request is in flight.
-    static let memoryEach = 256
+    static let memoryPerEntry = 256
     /// Requests with at most this many entries are charged to the `RequestBudget` by their frame alone.
     static let unchargedMax = 64
 
@@ -66,7 +66,7 @@ enum RequestEntries {
     ]
 
     /// The number of entries that a request of `api` may have.
-    static func limit(of api: ApiKey) -> Int { limits[api] ?? standardMax }
+    static func limit(of api: ApiKey) -> Int { limits[api] ?? defaultMax }
 
     /// Decodes a request body and returns it with its number of entries.
     ///
@@ -92,30 +92,30 @@ extension RequestScope {
     /// Charges the memory of `count` entries to the connection and to the node until the request completes.
     func charge(entries count: Int) {
         // The connection subtracts the exchange's charge with the response, so both are raised or neither is.
-        guard count > RequestEntries.unchargedMax, let connection else { return }
-        connection.inFlightBytes += exchange.raiseEntryBytes(to: count * RequestEntries.memoryEach)
+        guard count > RequestEntryLimits.unchargedMax, let connection else { return }
+        connection.inFlightBytes += context.raiseEntryBytes(to: count * RequestEntryLimits.memoryPerEntry)
     }
 
-    /// Returns `entries` without those that repeat a key more than `RequestEntries.repeatsMax` times.
+    /// Returns `entries` without those that repeat a key more than `RequestEntryLimits.repeatsMax` times.
     ///
     /// Describe APIs use this where one entry can produce a large result. Their responses then stay proportional to
     /// the state of the broker. An entry whose key is nil is always kept.
     func limitingRepeats<Entry, Key: Hashable>(
         _ entries: [Entry], by key: (Entry) -> Key?
     ) -> [Entry] {
-        guard entries.count > RequestEntries.repeatsMax else { return entries }
+        guard entries.count > RequestEntryLimits.repeatsMax else { return entries }
         var counts: [Key: Int] = [:]
-        let kept = entries.filter { entry in
+        let limited = entries.filter { entry in
             guard let key = key(entry) else { return true }
             let count = counts[key, default: 0] + 1
             counts[key] = count
-            return count <= RequestEntries.repeatsMax
+            return count <= RequestEntryLimits.repeatsMax
         }
-        if kept.count < entries.count { shard.metrics.network.limitReached(.repeats) }
-        return kept
+        if limited.count < entries.count { shard.metrics.network.limitReached(.repeats) }
+        return limited
     }
 
-    /// Returns `names` without those that occur more than `RequestEntries.repeatsMax` times.
+    /// Returns `names` without those that occur more than `RequestEntryLimits.repeatsMax` times.
     func limitingRepeats<Name: Hashable>(_ names: [Name]) -> [Name] {
         limitingRepeats(names) { Optional($0) }
     }

@@ -11,9 +11,9 @@ internal import Wire
 /// 4. A large response that cannot wait and would exceed `hardLimit` closes its connection.
 final class ResponseBudget: Sendable {
     /// The default of `limit`.
-    static let standardLimit = 128 << 20
+    static let defaultLimit = 128 << 20
     /// The default of `responseMax`. A larger `socket.request.max.bytes` raises it.
-    static let standardResponseMax = 100 << 20
+    static let defaultResponseMax = 100 << 20
     /// The size above which a response reserves memory before it is encoded. Also the amount of unread responses
     /// from which a connection is charged.
     static let smallMax = 64 << 10
@@ -43,7 +43,7 @@ final class ResponseBudget: Sendable {
     private let usedBytes = Atomic<Int>(0)
     private let waiters = Mutex(Waiters())
 
-    init(limit: Int = standardLimit, responseMax: Int = standardResponseMax) {
+    init(limit: Int = defaultLimit, responseMax: Int = defaultResponseMax) {
         self.limit = limit
         self.responseMax = responseMax
         copyLimit = limit / 4

@@ -11,16 +11,16 @@ extension Shard {
         _ connection: any Connection, to listener: ListenerContext, table: APITable
     ) -> ClientConnection? {
         func makeHandler() -> ClientConnection {
-            let server = RequestServer(listener: listener, shard: self, table: table)
+            let server = RequestDispatcher(listener: listener, shard: self, table: table)
             return ClientConnection(server: server, connection: connection)
         }
         let mayBeBroker = expectsBrokers(on: listener)
-        let isOnReserve =
+        let usesDescriptorReserve =
             mayBeBroker && node.configuration.limitsConnections(to: listener)
-            && node.world.transport.descriptorSupply >= .noneForClients
+            && node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
         let cause: ConnectionRejection? =
-            isOnReserve ? .descriptors : refusal(ofConnectionFrom: address, by: listener)
+            usesDescriptorReserve ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
         guard let rejection = cause else { return makeHandler() }
         guard mayBeBroker, provisionalConnections.reserveSlot() else {
             recordRejection(rejection, of: connection.peer, by: listener)
@@ -42,7 +42,7 @@ extension Shard {
     func recordRejection(
         _ reason: ConnectionRejection, of peer: String, by listener: ListenerContext
     ) {
-        metrics.network.listener(listener.name).connectionRefused(reason)
+        metrics.network.listener(listener.name).connectionRejected(reason)
         node.log.write(
             .warn, "connectionRejected", peer: PeerAddress.host(of: peer),
             ["peer": peer, "listener": listener.name, "cause": reason.cause])

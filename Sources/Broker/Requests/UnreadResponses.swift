@@ -21,7 +21,7 @@ struct UnreadResponses {
     private(set) var memory = 0
 
     /// The memory that `pieces` hold.
-    static func memory(of pieces: [OutgoingPiece]) -> Int {
+    static func memory(of pieces: [OutgoingChunk]) -> Int {
         var total = responseOverhead + pieces.count * pieceOverhead
         var index = 0
         while index < pieces.count {

@@ -7,43 +7,43 @@ internal import Telemetry
 /// Handles corruption: records the corrupt range, transfers leadership to an intact replica if possible, and rewrites
 /// the segment.
 extension LogScrubber {
-    func found(_ damage: SegmentScan.Damage, _ run: Run) {
+    func handleCorruption(_ corruption: SegmentIntegrityScan.Corruption, _ run: SegmentScrub) {
         let partition = run.partition
-        lookedAt(run)
-        guard !partition.isOffline, partition.log.holds(run.scan) else {
-            goOn(in: partition.directory)
+        clearSuspectedRanges(run)
+        guard !partition.isOffline, partition.log.containsSegment(run.scan) else {
+            scrubNext(in: partition.directory)
             return
         }
-        let isNews = damaged.insert(place(of: run)).inserted
-        metrics.damaged(damaged.count)
-        if isNews { tell("segmentCorrupt", run, damage, damage.reason) }
-        guard damage.isInRecords else { return repair(run, damage, isNews: isNews) }
-        partition.holeFound(Hole(from: damage.offset, to: damage.end))
-        guard partition.leader != nil, partition.handover == nil else {
-            return repair(run, damage, isNews: isNews)
+        let isFirstReport = corruptSegments.insert(segmentKey(of: run)).inserted
+        metrics.setCorruptSegments(corruptSegments.count)
+        if isFirstReport { logCorruption("segmentCorrupt", run, corruption, corruption.reason) }
+        guard corruption.isInRecords else { return repair(run, corruption, isFirstReport: isFirstReport) }
+        partition.addCorruptRange(CorruptRange(from: corruption.offset, to: corruption.end))
+        guard partition.leader != nil, partition.leadershipTransfer == nil else {
+            return repair(run, corruption, isFirstReport: isFirstReport)
         }
-        let handover = LeadershipHandover(partition, at: damage.offset, shard: shard) {
-            [weak self] in self?.repair(run, damage, isNews: isNews)
+        let handover = LeadershipTransfer(partition, at: corruption.offset, shard: shard) {
+            [weak self] in self?.repair(run, corruption, isFirstReport: isFirstReport)
         }
-        partition.handover = handover
+        partition.leadershipTransfer = handover
         handover.begin()
     }
 
-    private func tell(
-        _ event: StaticString, _ run: Run, _ damage: SegmentScan.Damage, _ cause: String
+    private func logCorruption(
+        _ event: StaticString, _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, _ cause: String
     ) {
         shard.node.log.error(
             "\(event)",
             [
-                "partition": run.partition.name, "file": damage.path,
-                "from": damage.offset.rawValue, "cause": cause,
+                "partition": run.partition.name, "file": corruption.path,
+                "from": corruption.offset.rawValue, "cause": cause,
             ])
     }
 
-    private func repair(_ run: Run, _ damage: SegmentScan.Damage, isNews: Bool) {
+    private func repair(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool) {
         let partition = run.partition
         guard !shard.isClosed else { return }
-        guard !partition.isOffline else { return ended(run, damage, .closed, isNews: isNews) }
+        guard !partition.isOffline else { return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport) }
         run.leaderEpoch = partition.assigned.leaderEpoch
         do throws(LogError) {
             let now = shard.loop.wallTime
@@ -52,56 +52,56 @@ extension LogScrubber {
             let job = try partition.log.beginRepair(
                 run.scan, isCompacted: isCompacted(run), now: now)
             guard let job else {
-                return ended(run, damage, .closed, isNews: isNews)
+                return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
             }
             // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
             let repair = SegmentRepair(partition, job, shard: shard) { [weak self] outcome in
-                self?.ended(run, damage, outcome, isNews: isNews)
+                self?.finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
             }
             run.repair = repair
             repair.step()
         } catch {
-            ended(run, damage, .failed(error.description, isLost: false), isNews: isNews)
+            finishRepair(run, corruption, .failed(error.description, isLost: false), isFirstReport: isFirstReport)
         }
     }
 
-    private func ended(
-        _ run: Run, _ damage: SegmentScan.Damage, _ outcome: SegmentRepair.Outcome, isNews: Bool
+    private func finishRepair(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, _ outcome: SegmentRepair.Outcome, isFirstReport: Bool
     ) {
         run.repair = nil
         let partition = run.partition
         switch outcome {
         case .repaired:
-            forget(run)
-            partition.holeFilled(at: damage.offset)
+            clearCorruption(run)
+            partition.removeCorruptRange(at: corruption.offset)
             metrics.repaired()
-            shard.damageEnded(in: partition.key)
+            shard.corruptionRepaired(in: partition.key)
             shard.node.log.info(
-                "segmentRepaired", ["partition": partition.name, "file": damage.path])
+                "segmentRepaired", ["partition": partition.name, "file": corruption.path])
         case .failed(let cause, let isLost):
-            if isNews { tell("segmentRepairFailed", run, damage, cause) }
-            guard !isLost || !renew(run, damage) else { break }
-            partition.holeIsLeft(at: damage.offset)
+            if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
+            guard !isLost || !beginResync(run, corruption) else { break }
+            partition.markUnrepaired(at: corruption.offset)
             // The leader changed during the repair, so another attempt may succeed.
-            if run.leaderEpoch != partition.assigned.leaderEpoch { partition.lookAgainAtHoles() }
+            if run.leaderEpoch != partition.assigned.leaderEpoch { partition.retryUnrepairedRanges() }
         case .closed:
-            if partition.log.holds(run.scan) {
-                partition.holeIsLeft(at: damage.offset)
+            if partition.log.containsSegment(run.scan) {
+                partition.markUnrepaired(at: corruption.offset)
             } else {
-                partition.holeFilled(at: damage.offset)
+                partition.removeCorruptRange(at: corruption.offset)
             }
         }
-        goOn(in: partition.directory)
+        scrubNext(in: partition.directory)
     }
 
     /// Starts a resync from the leader if the corrupt range is in a compacted segment. Only identical batches can
     /// repair such a range in place, and no replica had them.
-    private func renew(_ run: Run, _ damage: SegmentScan.Damage) -> Bool {
-        guard damage.isInRecords, !run.partition.isOffline, isCompacted(run) else { return false }
-        return run.partition.renew()
+    private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption) -> Bool {
+        guard corruption.isInRecords, !run.partition.isOffline, isCompacted(run) else { return false }
+        return run.partition.beginResync()
     }
 
-    private func isCompacted(_ run: Run) -> Bool {
+    private func isCompacted(_ run: SegmentScrub) -> Bool {
         run.partition.settings.cleaning != nil
             || run.partition.log.cleanedUpTo > run.scan.baseOffset
     }

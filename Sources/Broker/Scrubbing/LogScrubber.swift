@@ -14,22 +14,22 @@ internal import Telemetry
 /// error is logged once and the log stays in use.
 final class LogScrubber {
     /// The scrub of one segment.
-    final class Run {
+    final class SegmentScrub {
         let partition: Partition
-        var scan: SegmentScan
+        var scan: SegmentIntegrityScan
         var repair: SegmentRepair?
         /// The leader epoch in which the repair began.
         var leaderEpoch = LeaderEpoch.none
         var comparison: SegmentComparison?
 
-        init(_ partition: Partition, _ scan: SegmentScan) {
+        init(_ partition: Partition, _ scan: SegmentIntegrityScan) {
             self.partition = partition
             self.scan = scan
         }
     }
 
     /// The progress of one pass over a directory's logs.
-    private struct Round {
+    private struct ScrubRound {
         /// The logs that remain to be read. The current one is last.
         var partitions: [PartitionKey]
         /// The offset of the next segment to read in the current log.
@@ -37,27 +37,27 @@ final class LogScrubber {
     }
 
     /// A segment of a log.
-    struct Place: Hashable {
+    struct SegmentKey: Hashable {
         let key: PartitionKey
         let baseOffset: Offset
     }
 
     unowned let shard: Shard
     let metrics: ScrubMetrics
-    private var rounds: [DirectoryID: Round] = [:]
-    private var runs: [DirectoryID: Run] = [:]
+    private var rounds: [DirectoryID: ScrubRound] = [:]
+    private var runs: [DirectoryID: SegmentScrub] = [:]
     /// The connections used for segment comparisons, by directory. They stay open until the round ends.
-    private var lines: [DirectoryID: ReplicaLines] = [:]
+    private var connections: [DirectoryID: ReplicaConnections] = [:]
     /// The positions at which reads found corruption. They are checked before the regular round.
-    private var urgent: [Place] = []
+    private var urgent: [SegmentKey] = []
     /// The limit of `urgent`. Further positions wait for the next round.
     private static let urgentMax = 64
-    private static let lookPause = Duration.seconds(1)
-    private var isLookArmed = false
+    private static let recheckDelay = Duration.seconds(1)
+    private var isRecheckScheduled = false
     /// The corrupt segments that have been logged and are not repaired yet.
-    var damaged: Set<Place> = []
+    var corruptSegments: Set<SegmentKey> = []
     /// The segments with valid checksums that differ from the leader's and have already been logged.
-    private var differing: Set<Place> = []
+    private var differing: Set<SegmentKey> = []
 
     init(shard: Shard) {
         self.shard = shard
@@ -68,8 +68,8 @@ final class LogScrubber {
     func start() {
         let interval = shard.brokerSettings.duration("log.scrub.interval.ms")
         // If scrubbing is disabled, check hourly whether it has been enabled.
-        let pause = interval > .zero ? interval : .hours(1)
-        shard.loop.arm(at: shard.loop.now + pause) { [weak self] in
+        let delay = interval > .zero ? interval : .hours(1)
+        shard.loop.scheduleTimer(at: shard.loop.now + delay) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
             if interval > .zero { self.beginRounds() }
             self.start()
@@ -79,33 +79,33 @@ final class LogScrubber {
     private func beginRounds() {
         for directory in shard.storage.directories where rounds[directory.id] == nil {
             let keys = shard.partitionsInOrder.filter { $0.directory === directory }.map(\.key)
-            rounds[directory.id] = Round(partitions: keys.reversed())
+            rounds[directory.id] = ScrubRound(partitions: keys.reversed())
             // An urgent check may already be running in this directory.
-            if runs[directory.id] == nil { goOn(in: directory) }
+            if runs[directory.id] == nil { scrubNext(in: directory) }
         }
     }
 
     /// Schedules an urgent check of the segment that contains `range`. The range is not served until it has been
     /// checked.
-    func look(at key: PartitionKey, _ range: Range<Offset>) {
+    func scheduleUrgentCheck(at key: PartitionKey, _ range: Range<Offset>) {
         guard !shard.isClosed, let partition = shard.partitions[key] else { return }
-        let place = Place(key: key, baseOffset: range.lowerBound)
-        guard urgent.count < Self.urgentMax, !urgent.contains(place) else { return }
-        partition.holeFound(
-            Hole(from: range.lowerBound, to: range.upperBound, isSuspected: true))
-        urgent.append(place)
-        if runs[partition.directory.id] == nil { goOn(in: partition.directory) }
+        let segment = SegmentKey(key: key, baseOffset: range.lowerBound)
+        guard urgent.count < Self.urgentMax, !urgent.contains(segment) else { return }
+        partition.addCorruptRange(
+            CorruptRange(from: range.lowerBound, to: range.upperBound, isSuspected: true))
+        urgent.append(segment)
+        if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
     }
 
     /// Returns the next urgent check in `directory`. Data written since the last checkpoint cannot be checked until the
     /// next checkpoint.
-    private func nextUrgent(in directory: LogDirectoryHandle) -> Run? {
-        for place in urgent where shard.partitions[place.key]?.directory === directory {
-            guard let partition = shard.partitions[place.key] else { continue }
-            let (log, offset) = (partition.log, place.baseOffset)
+    private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
+        for segment in urgent where shard.partitions[segment.key]?.directory === directory {
+            guard let partition = shard.partitions[segment.key] else { continue }
+            let (log, offset) = (partition.log, segment.baseOffset)
             guard offset >= log.logStartOffset, offset < log.logEndOffset else {
-                urgent.removeAll { $0 == place }
-                partition.suspicionEnded(in: offset..<offset.next)
+                urgent.removeAll { $0 == segment }
+                partition.clearSuspectedRanges(in: offset..<offset.next)
                 continue
             }
             // A leader scans up to the log end, because its high watermark may be waiting for followers that the
@@ -113,17 +113,17 @@ final class LogScrubber {
             let bound = partition.leader == nil ? partition.highWatermark : log.logEndOffset
             guard let scan = log.scan(at: offset, below: bound) else {
                 closeSegment(of: partition, at: offset)
-                lookAgain()
+                scheduleRecheck()
                 continue
             }
-            urgent.removeAll { $0 == place }
-            return Run(partition, scan)
+            urgent.removeAll { $0 == segment }
+            return SegmentScrub(partition, scan)
         }
         return nil
     }
 
     private func closeSegment(of partition: Partition, at offset: Offset) {
-        guard !partition.isOffline, !partition.isHeld else { return }
+        guard !partition.isOffline, !partition.areAppendsBlocked else { return }
         do throws(LogError) {
             try partition.log.close(segmentAt: offset, now: shard.loop.wallTime)
         } catch {
@@ -131,27 +131,27 @@ final class LogScrubber {
         }
     }
 
-    private func lookAgain() {
-        guard !isLookArmed else { return }
-        isLookArmed = true
-        shard.loop.arm(at: shard.loop.now + Self.lookPause) { [weak self] in
+    private func scheduleRecheck() {
+        guard !isRecheckScheduled else { return }
+        isRecheckScheduled = true
+        shard.loop.scheduleTimer(at: shard.loop.now + Self.recheckDelay) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
-            self.isLookArmed = false
+            self.isRecheckScheduled = false
             // Drop the positions of partitions that have been removed.
             self.urgent.removeAll { self.shard.partitions[$0.key] == nil }
             for directory in self.shard.storage.directories
             where self.runs[directory.id] == nil {
-                self.goOn(in: directory)
+                self.scrubNext(in: directory)
             }
         }
     }
 
     /// Starts the next urgent check, or the next segment of the round.
-    func goOn(in directory: LogDirectoryHandle) {
+    func scrubNext(in directory: LogDirectoryHandle) {
         runs[directory.id] = nil
         guard !shard.isClosed, !directory.isOffline, !directory.isFull else {
             endRound(in: directory)
-            if directory.isFull, !urgent.isEmpty { lookAgain() }
+            if directory.isFull, !urgent.isEmpty { scheduleRecheck() }
             return
         }
         if let run = nextUrgent(in: directory) {
@@ -164,7 +164,7 @@ final class LogScrubber {
                     from: round.offset, below: partition.highWatermark)
             {
                 rounds[directory.id]?.offset = scan.nextOffset
-                let run = Run(partition, scan)
+                let run = SegmentScrub(partition, scan)
                 runs[directory.id] = run
                 step(run)
                 return
@@ -177,62 +177,62 @@ final class LogScrubber {
 
     private func endRound(in directory: LogDirectoryHandle) {
         rounds[directory.id] = nil
-        lines.removeValue(forKey: directory.id)?.close()
+        connections.removeValue(forKey: directory.id)?.close()
     }
 
     // MARK: Reading
 
-    private func step(_ run: Run) {
+    private func step(_ run: SegmentScrub) {
         let bound = LoopBound((self, run), on: shard.loop)
         let scan = run.scan
         run.partition.directory.background.perform {
             var read = scan
-            let outcome: Result<SegmentScan.Progress, LogError>
+            let outcome: Result<SegmentIntegrityScan.Progress, LogError>
             do throws(LogError) {
                 outcome = .success(try read.step())
             } catch {
                 outcome = .failure(error)
             }
             let (result, after) = (outcome, read)
-            bound.post { scrubber, run in scrubber.stepped(run, after, result) }
+            bound.post { scrubber, run in scrubber.handleStepResult(run, after, result) }
         }
     }
 
-    private func stepped(
-        _ run: Run, _ scan: SegmentScan, _ outcome: Result<SegmentScan.Progress, LogError>
+    private func handleStepResult(
+        _ run: SegmentScrub, _ scan: SegmentIntegrityScan, _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
     ) {
         guard !shard.isClosed else { return }
         run.scan = scan
         switch outcome {
-        case .success(.more(let bytes)): pause(run, after: bytes) { $0.step($1) }
-        case .success(.whole(let bytes)):
-            lookedAt(run)
-            forget(run)
-            pause(run, after: bytes) { $0.compare($1) }
-        case .success(.gone):
-            lookedAt(run)
-            goOn(in: run.partition.directory)
-        case .success(.damaged(let damage)): found(damage, run)
+        case .success(.inProgress(let bytes)): throttle(run, after: bytes) { $0.step($1) }
+        case .success(.intact(let bytes)):
+            clearSuspectedRanges(run)
+            clearCorruption(run)
+            throttle(run, after: bytes) { $0.compare($1) }
+        case .success(.deleted):
+            clearSuspectedRanges(run)
+            scrubNext(in: run.partition.directory)
+        case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):
             // A read error fails the directory, so that it is not written to either.
             run.partition.storageFailed(error)
-            goOn(in: run.partition.directory)
+            scrubNext(in: run.partition.directory)
         }
     }
 
     /// Clears the suspected ranges in a segment that has been scanned.
-    func lookedAt(_ run: Run) {
-        run.partition.suspicionEnded(in: run.scan.baseOffset..<run.scan.nextOffset)
+    func clearSuspectedRanges(_ run: SegmentScrub) {
+        run.partition.clearSuspectedRanges(in: run.scan.baseOffset..<run.scan.nextOffset)
     }
 
     /// Calls `next` after the delay that the node-wide `log.scrub.io.max.bytes.per.second` requires.
-    private func pause(
-        _ run: Run, after bytes: Int, _ next: @escaping (LogScrubber, Run) -> Void
+    private func throttle(
+        _ run: SegmentScrub, after bytes: Int, _ next: @escaping (LogScrubber, SegmentScrub) -> Void
     ) {
         metrics.read(bytes)
         let rate = shard.brokerSettings.number("log.scrub.io.max.bytes.per.second")
         let after = shard.node.scrubbingRate.spend(bytes, at: shard.loop.now, rate: rate)
-        shard.loop.arm(at: after) { [weak self] in
+        shard.loop.scheduleTimer(at: after) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
             next(self, run)
         }
@@ -240,35 +240,35 @@ final class LogScrubber {
 
     // MARK: Comparing
 
-    private func compare(_ run: Run) {
+    private func compare(_ run: SegmentScrub) {
         let partition = run.partition
         // Compacted logs are not compared, because each replica compacts independently.
         guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
             partition.log.cleanedUpTo <= run.scan.baseOffset
-        else { return goOn(in: partition.directory) }
-        let lines = lines[partition.directory.id] ?? ReplicaLines(shard)
-        self.lines[partition.directory.id] = lines
+        else { return scrubNext(in: partition.directory) }
+        let connections = connections[partition.directory.id] ?? ReplicaConnections(shard)
+        self.connections[partition.directory.id] = connections
         let comparison = SegmentComparison(
-            partition, run.scan, leader: leader, shard: shard, over: lines
+            partition, run.scan, leader: leader, shard: shard, over: connections
         ) { [weak self] outcome in
-            self?.compared(run, with: leader, outcome)
-        } pause: { [weak self] bytes, next in
-            self?.pause(run, after: bytes) { _, _ in next() }
+            self?.handleComparisonResult(run, with: leader, outcome)
+        } throttle: { [weak self] bytes, next in
+            self?.throttle(run, after: bytes) { _, _ in next() }
         }
         run.comparison = comparison
         comparison.step()
     }
 
-    private func compared(
-        _ run: Run, with leader: BrokerID, _ outcome: SegmentComparison.Outcome
+    private func handleComparisonResult(
+        _ run: SegmentScrub, with leader: BrokerID, _ outcome: SegmentComparison.Outcome
     ) {
         run.comparison = nil
         switch outcome {
-        case .same: differing.remove(place(of: run))
+        case .same: differing.remove(segmentKey(of: run))
         case .unknown: break
         case .differs(let from, let end):
-            guard run.partition.log.holds(run.scan) else { break }
-            guard differing.insert(place(of: run)).inserted else { break }
+            guard run.partition.log.containsSegment(run.scan) else { break }
+            guard differing.insert(segmentKey(of: run)).inserted else { break }
             shard.node.log.error(
                 "replicasDiffer",
                 [
@@ -276,23 +276,23 @@ final class LogScrubber {
                     "from": from.rawValue, "below": end.rawValue,
                 ])
         }
-        metrics.differing(differing.count)
-        goOn(in: run.partition.directory)
+        metrics.setDifferingSegments(differing.count)
+        scrubNext(in: run.partition.directory)
     }
 
-    func place(of run: Run) -> Place {
-        Place(key: run.partition.key, baseOffset: run.scan.baseOffset)
+    func segmentKey(of run: SegmentScrub) -> SegmentKey {
+        SegmentKey(key: run.partition.key, baseOffset: run.scan.baseOffset)
     }
 
     /// Removes a segment from `damaged` because it is intact again.
-    func forget(_ run: Run) {
-        guard damaged.remove(place(of: run)) != nil else { return }
-        metrics.damaged(damaged.count)
+    func clearCorruption(_ run: SegmentScrub) {
+        guard corruptSegments.remove(segmentKey(of: run)) != nil else { return }
+        metrics.setCorruptSegments(corruptSegments.count)
     }
 
     /// Removes all of a partition's segments from `damaged` because its log was replaced.
-    func forget(_ key: PartitionKey) {
-        damaged = damaged.filter { $0.key != key }
-        metrics.damaged(damaged.count)
+    func clearCorruption(_ key: PartitionKey) {
+        corruptSegments = corruptSegments.filter { $0.key != key }
+        metrics.setCorruptSegments(corruptSegments.count)
     }
 }

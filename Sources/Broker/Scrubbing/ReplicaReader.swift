@@ -13,22 +13,22 @@ internal import WireMessages
 /// partition's event loop.
 final class ReplicaReader {
     /// The reason why a replica did not return records.
-    struct Refusal: Error {
+    struct FetchFailure: Error {
         let cause: String
         /// True if a retry may succeed, for example because the leader was just elected or the broker is starting.
-        let isPassing: Bool
+        let isRetriable: Bool
 
-        init(_ cause: String, isPassing: Bool = false) {
+        init(_ cause: String, isRetriable: Bool = false) {
             self.cause = cause
-            self.isPassing = isPassing
+            self.isRetriable = isRetriable
         }
 
         init(_ error: ErrorCode) {
-            let passing: [ErrorCode] = [
+            let retriable: [ErrorCode] = [
                 .unknownLeaderEpoch, .fencedLeaderEpoch, .notLeaderOrFollower, .unknownTopicId,
                 .unknownTopicOrPartition, .replicaNotAvailable,
             ]
-            self.init(error.name, isPassing: passing.contains(error))
+            self.init(error.name, isRetriable: retriable.contains(error))
         }
     }
 
@@ -38,31 +38,31 @@ final class ReplicaReader {
 
     private let partition: Partition
     private unowned let shard: Shard
-    private let lines: ReplicaLines
+    private let connections: ReplicaConnections
 
-    /// - Parameter lines: Connections shared by successive readers. The caller is responsible for closing them.
-    init(_ partition: Partition, shard: Shard, over lines: ReplicaLines? = nil) {
+    /// - Parameter connections: Connections shared by successive readers. The caller is responsible for closing them.
+    init(_ partition: Partition, shard: Shard, over connections: ReplicaConnections? = nil) {
         self.partition = partition
         self.shard = shard
-        self.lines = lines ?? ReplicaLines(shard)
+        self.connections = connections ?? ReplicaConnections(shard)
     }
 
     /// Fetches about 1 MiB from `replica`, starting at `offset`.
     func read(
         from offset: Offset, at replica: BrokerID,
-        completion: @escaping (Result<SharedBytes, Refusal>) -> Void
+        completion: @escaping (Result<SharedBytes, FetchFailure>) -> Void
     ) {
-        guard let peer = lines.peer(of: replica) else {
-            return completion(.failure(Refusal("the replica's address is unknown", isPassing: true)))
+        guard let peer = connections.peer(of: replica) else {
+            return completion(.failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
         }
         peer.send(request(from: offset), versions: ReplicaFetcher.versions, timeout: Self.timeout) {
-            [weak self] answer in
+            [weak self] result in
             guard let self, !self.shard.isClosed else { return }
-            completion(Self.records(in: answer))
+            completion(Self.records(in: result))
         }
     }
 
-    func close() { lines.close() }
+    func close() { connections.close() }
 
     /// Builds a sessionless fetch request. A follower omits its replica ID, because a follower fetch at an earlier
     /// offset would retract its acknowledgements. A leader sends its ID, because a follower would otherwise reject the
@@ -74,29 +74,29 @@ final class ReplicaReader {
         request.minBytes = 1
         request.maxBytes = Self.fetchSize
         request.sessionEpoch = -1
-        var asked = FetchRequest.FetchPartition()
-        asked.partition = partition.key.partition
-        asked.currentLeaderEpoch = partition.assigned.leaderEpoch.rawValue
-        asked.fetchOffset = offset.rawValue
-        asked.partitionMaxBytes = Self.fetchSize
+        var fetchPartition = FetchRequest.FetchPartition()
+        fetchPartition.partition = partition.key.partition
+        fetchPartition.currentLeaderEpoch = partition.assigned.leaderEpoch.rawValue
+        fetchPartition.fetchOffset = offset.rawValue
+        fetchPartition.partitionMaxBytes = Self.fetchSize
         var topic = FetchRequest.FetchTopic()
         topic.topicID = partition.key.topicID.uuid
-        topic.partitions = [asked]
+        topic.partitions = [fetchPartition]
         request.topics = [topic]
         return request
     }
 
     private static func records(
-        in answer: Result<FetchResponse, PeerError>
-    ) -> Result<SharedBytes, Refusal> {
-        switch answer {
-        case .failure(let error): return .failure(Refusal("\(error)", isPassing: true))
+        in result: Result<FetchResponse, PeerError>
+    ) -> Result<SharedBytes, FetchFailure> {
+        switch result {
+        case .failure(let error): return .failure(FetchFailure("\(error)", isRetriable: true))
         case .success(let response):
-            let told = response.responses.first?.partitions.first
-            let error = told?.errorCode ?? response.errorCode
-            guard error == .none else { return .failure(Refusal(error)) }
-            guard let bytes = told?.records, !bytes.isEmpty else {
-                return .failure(Refusal("the replica returned no records"))
+            let partitionData = response.responses.first?.partitions.first
+            let error = partitionData?.errorCode ?? response.errorCode
+            guard error == .none else { return .failure(FetchFailure(error)) }
+            guard let bytes = partitionData?.records, !bytes.isEmpty else {
+                return .failure(FetchFailure("the replica returned no records"))
             }
             return .success(bytes)
         }

@@ -8,14 +8,14 @@ struct ScrubMetrics {
     private let different: Gauge
 
     init(registry: Metrics) {
-        bytes = registry.counter(Catalogue.scrubbedBytes)
-        repairs = registry.counter(Catalogue.repairedSegments)
-        segments = registry.gauge(Catalogue.damagedSegments)
-        different = registry.gauge(Catalogue.differingSegments)
+        bytes = registry.counter(MetricCatalog.scrubbedBytes)
+        repairs = registry.counter(MetricCatalog.repairedSegments)
+        segments = registry.gauge(MetricCatalog.corruptSegments)
+        different = registry.gauge(MetricCatalog.differingSegments)
     }
 
     func read(_ count: Int) { bytes.add(Int64(count)) }
     func repaired() { repairs.add(1) }
-    func damaged(_ count: Int) { segments.set(Int64(count)) }
-    func differing(_ count: Int) { different.set(Int64(count)) }
+    func setCorruptSegments(_ count: Int) { segments.set(Int64(count)) }
+    func setDifferingSegments(_ count: Int) { different.set(Int64(count)) }
 }

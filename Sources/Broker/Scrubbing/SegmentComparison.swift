@@ -22,30 +22,30 @@ final class SegmentComparison {
     private let partition: Partition
     private let leader: BrokerID
     private let reader: ReplicaReader
-    private var walk: DigestWalk
+    private var walk: DigestComparison
     private let completion: (Outcome) -> Void
     /// Calls its closure after the throttling delay for the given number of bytes.
-    private let pause: (Int, @escaping () -> Void) -> Void
+    private let throttle: (Int, @escaping () -> Void) -> Void
 
     init(
-        _ partition: Partition, _ scan: SegmentScan, leader: BrokerID, shard: Shard,
-        over lines: ReplicaLines, completion: @escaping (Outcome) -> Void,
-        pause: @escaping (Int, @escaping () -> Void) -> Void
+        _ partition: Partition, _ scan: SegmentIntegrityScan, leader: BrokerID, shard: Shard,
+        over connections: ReplicaConnections, completion: @escaping (Outcome) -> Void,
+        throttle: @escaping (Int, @escaping () -> Void) -> Void
     ) {
         self.partition = partition
         self.leader = leader
         self.completion = completion
-        self.pause = pause
-        reader = ReplicaReader(partition, shard: shard, over: lines)
-        walk = DigestWalk(from: scan.baseOffset, marks: scan.marks)
+        self.throttle = throttle
+        reader = ReplicaReader(partition, shard: shard, over: connections)
+        walk = DigestComparison(from: scan.baseOffset, marks: scan.rangeDigests)
     }
 
     /// Fetches and compares the next chunk.
     func step() {
         guard partition.role == .follower(of: leader) else { return completion(.unknown) }
-        reader.read(from: walk.next, at: leader) { [weak self] answer in
+        reader.read(from: walk.next, at: leader) { [weak self] result in
             guard let self else { return }
-            guard case .success(let bytes) = answer else { return self.completion(.unknown) }
+            guard case .success(let bytes) = result else { return self.completion(.unknown) }
             self.compare(bytes)
         }
     }
@@ -56,7 +56,7 @@ final class SegmentComparison {
         do throws(RecordBatchError) {
             while let batch = try batches.next() {
                 try batch.checkCRC()
-                if let range = walk.take(batch.header) {
+                if let range = walk.compare(batch.header) {
                     return completion(.differs(from: range.lowerBound, below: range.upperBound))
                 }
                 if walk.isDone { return completion(.same) }
@@ -65,6 +65,6 @@ final class SegmentComparison {
             return completion(.unknown)
         }
         guard walk.next > before else { return completion(.unknown) }
-        pause(bytes.count) { self.step() }
+        throttle(bytes.count) { self.step() }
     }
 }

@@ -18,11 +18,11 @@ final class SegmentRepair {
     }
 
     /// The timeout and the backoff for retrying replicas that return retriable errors.
-    private static let patience = Duration.seconds(10)
-    private static let pause = Duration.milliseconds(200)
+    private static let retryTimeout = Duration.seconds(10)
+    private static let retryBackoff = Duration.milliseconds(200)
 
     private let partition: Partition
-    private let job: CleaningJob
+    private let job: SegmentRewriteJob
     private unowned let shard: Shard
     /// The replicas that have not been ruled out. The next one to try is last.
     private var sources: [BrokerID]
@@ -30,13 +30,13 @@ final class SegmentRepair {
     private var epoch: LeaderEpoch
     private let reader: ReplicaReader
     /// The deadline for retries, or nil if the last fetch succeeded.
-    private var patienceEnds: Instant?
+    private var retryDeadline: Instant?
     /// True if the last replica tried has different batches in the corrupt range.
     private var isLost = false
     private let completion: (Outcome) -> Void
 
     init(
-        _ partition: Partition, _ job: CleaningJob, shard: Shard,
+        _ partition: Partition, _ job: SegmentRewriteJob, shard: Shard,
         completion: @escaping (Outcome) -> Void
     ) {
         self.partition = partition
@@ -65,14 +65,14 @@ final class SegmentRepair {
     /// Runs the next step of the repair job on the background thread.
     func step() {
         let job = job
-        onDisk { () throws(LogError) in
+        runInBackground { () throws(LogError) in
             try job.step()
         } then: { repair, outcome in
-            repair.stepped(outcome)
+            repair.handleStepResult(outcome)
         }
     }
 
-    private func onDisk<Value: Sendable>(
+    private func runInBackground<Value: Sendable>(
         _ work: @escaping @Sendable () throws(LogError) -> Value,
         then: @escaping @Sendable (SegmentRepair, Result<Value, LogError>) -> Void
     ) {
@@ -92,11 +92,11 @@ final class SegmentRepair {
         }
     }
 
-    private func stepped(_ outcome: Result<CleaningJob.Progress, LogError>) {
+    private func handleStepResult(_ outcome: Result<SegmentRewriteJob.Progress, LogError>) {
         switch outcome {
-        case .success(.more): step()
-        case .success(.wants(let offset, _)): ask(from: offset)
-        case .success(.ready(let group, _)): adopt(group)
+        case .success(.inProgress): step()
+        case .success(.needsBatches(let offset, _)): fetch(from: offset)
+        case .success(.ready(let group, _)): swapIn(group)
         case .success(.done(let outcome)):
             partition.log.cleaningEnded(job, outcome)
             end(.repaired)
@@ -105,66 +105,66 @@ final class SegmentRepair {
             end(.closed)
         case .failure(let error):
             if case .corruptFile = error { isLost = true }
-            give(up: error.description)
+            abort(because: error.description)
             if case .file = error { partition.storageFailed(error) }
         }
     }
 
     // MARK: Other replicas
 
-    private func ask(from offset: Offset) {
-        guard !partition.isOffline else { return give(up: "the replica is offline") }
+    private func fetch(from offset: Offset) {
+        guard !partition.isOffline else { return abort(because: "the replica is offline") }
         if partition.assigned.leaderEpoch != epoch, partition.role != .idle {
             epoch = partition.assigned.leaderEpoch
             sources = Self.sources(for: partition)
         }
         guard let replica = sources.last else {
-            return give(up: "no other replica has the records")
+            return abort(because: "no other replica has the records")
         }
-        reader.read(from: offset, at: replica) { [weak self] answer in
-            switch answer {
+        reader.read(from: offset, at: replica) { [weak self] result in
+            switch result {
             case .success(let bytes): self?.supply(bytes, by: replica, from: offset)
-            case .failure(let refusal) where refusal.isPassing:
-                self?.notYet(replica, refusal.cause, from: offset)
-            case .failure(let refusal): self?.refused(by: replica, refusal.cause, from: offset)
+            case .failure(let rejection) where rejection.isRetriable:
+                self?.retryLater(replica, rejection.cause, from: offset)
+            case .failure(let rejection): self?.dropSource(by: replica, rejection.cause, from: offset)
             }
         }
     }
 
     /// Handles a retriable error by moving the replica behind the other sources and retrying after a backoff.
-    private func notYet(_ replica: BrokerID, _ cause: String, from offset: Offset) {
+    private func retryLater(_ replica: BrokerID, _ cause: String, from offset: Offset) {
         let now = shard.loop.now
-        let end = patienceEnds ?? now + Self.patience
-        patienceEnds = end
-        guard now < end else { return refused(by: replica, cause, from: offset) }
+        let end = retryDeadline ?? now + Self.retryTimeout
+        retryDeadline = end
+        guard now < end else { return dropSource(by: replica, cause, from: offset) }
         sources.insert(sources.removeLast(), at: 0)
-        shard.loop.arm(at: now + Self.pause) { [weak self] in
+        shard.loop.scheduleTimer(at: now + Self.retryBackoff) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
-            self.ask(from: offset)
+            self.fetch(from: offset)
         }
     }
 
     private func supply(_ bytes: SharedBytes, by replica: BrokerID, from offset: Offset) {
-        patienceEnds = nil
+        retryDeadline = nil
         isLost = false
         let job = job
-        onDisk { () throws(LogError) in
+        runInBackground { () throws(LogError) in
             try job.supply(bytes)
         } then: { repair, outcome in
             switch outcome {
             case .success: repair.step()
             case .failure(.file(let error)):
-                repair.give(up: error.description)
+                repair.abort(because: error.description)
                 repair.partition.storageFailed(.file(error))
             case .failure(let error):
                 if case .unexpectedOffset = error { repair.isLost = true }
-                repair.refused(by: replica, error.description, from: offset)
+                repair.dropSource(by: replica, error.description, from: offset)
             }
         }
     }
 
     /// Rules out `replica`. The next source continues from the same offset.
-    private func refused(by replica: BrokerID, _ cause: String, from offset: Offset) {
+    private func dropSource(by replica: BrokerID, _ cause: String, from offset: Offset) {
         shard.node.log.warn(
             "repairFetchFailed",
             [
@@ -177,10 +177,10 @@ final class SegmentRepair {
 
     // MARK: Completion
 
-    private func adopt(_ group: CleanedGroup) {
-        guard !partition.isOffline else { return give(up: "the replica is offline") }
+    private func swapIn(_ group: CleanedSegment) {
+        guard !partition.isOffline else { return abort(because: "the replica is offline") }
         do throws(LogError) {
-            let removal = try partition.log.adopt(group, of: job, now: shard.loop.wallTime)
+            let removal = try partition.log.replaceSegments(group, of: job, now: shard.loop.wallTime)
             guard let removal else {
                 discard()
                 return end(.closed)
@@ -188,13 +188,13 @@ final class SegmentRepair {
             shard.remove(removal, of: partition)
             step()
         } catch {
-            give(up: error.description)
+            abort(because: error.description)
             partition.storageFailed(error)
         }
     }
 
     /// Aborts the repair, deletes its output and leaves the log unchanged.
-    private func give(up cause: String) {
+    private func abort(because cause: String) {
         discard()
         end(.failed(cause, isLost: isLost))
     }

@@ -3,9 +3,9 @@ internal import Ports
 internal import Shares
 
 /// The request-level parameters of a share fetch.
-struct ShareTerms: Sendable {
-    let member: ShareMember
-    let wish: ShareWish
+struct ShareFetchParams: Sendable {
+    let member: ShareSessionKey
+    let options: ShareAcquireParams
     let minBytes: Int
     let maxBytes: Int
     let deadline: Instant
@@ -20,156 +20,156 @@ final class ShareFetchOperation: ParkedFetch {
     private enum Phase {
         /// The request's acknowledgements are still being persisted.
         case new
-        case asking
+        case acquiring
         case waiting
-        case answered
+        case completed
     }
 
-    private let home: Shard
-    private let terms: ShareTerms
-    private let parts: [(shard: Int, parts: [SharePart])]
-    private var answers: [ShareAnswer]
-    private let finish: ([ShareAnswer]) -> Void
+    private let homeShard: Shard
+    private let params: ShareFetchParams
+    private let parts: [(shard: Int, parts: [ShareFetchPartitionEntry])]
+    private var results: [SharePartitionResult]
+    private let finish: ([SharePartitionResult]) -> Void
     private var phase = Phase.new
     private var round = 0
     /// The index in `parts` of the next shard to query in this round.
     private var next = 0
-    private var isWeighing = false
+    private var isMeasuring = false
     private var isOverdue = false
     /// True if the fetch must complete without waiting for more records.
     private var isInterrupted = false
     private var timer: TimerID?
-    private var watches: [LoopBound<ShareWatch>] = []
+    private var watches: [LoopBound<ShareFetchWatch>] = []
     /// This fetch's wake-up turn at a partition. It is released at the end of the round.
-    private var turn: ShareTurn?
+    private var turn: ShareWakeupToken?
 
     /// - Parameter finish: Called once, with one result per partition.
     init(
-        home: Shard, terms: ShareTerms, _ keys: [PartitionKey],
-        finish: @escaping ([ShareAnswer]) -> Void
+        homeShard: Shard, params: ShareFetchParams, _ keys: [PartitionKey],
+        finish: @escaping ([SharePartitionResult]) -> Void
     ) {
-        self.home = home
-        self.terms = terms
+        self.homeShard = homeShard
+        self.params = params
         self.finish = finish
-        answers = Array(repeating: ShareAnswer(), count: keys.count)
-        let all = keys.enumerated().map { SharePart(index: $0.offset, key: $0.element) }
+        results = Array(repeating: SharePartitionResult(), count: keys.count)
+        let all = keys.enumerated().map { ShareFetchPartitionEntry(index: $0.offset, key: $0.element) }
         // Start with the shard that owns the first partition, to preserve the rotation of partitions.
-        let byShard = home.node.byShard(all, \.key)
+        let byShard = homeShard.node.byShard(all, \.key)
         let first = byShard.firstIndex { $0.parts.first?.index == 0 } ?? 0
         parts = Array(byShard[first...] + byShard[..<first])
     }
 
-    var isAnswered: Bool { phase == .answered }
+    var isCompleted: Bool { phase == .completed }
 
     func begin() {
-        if terms.deadline <= home.loop.now { isOverdue = true }
-        guard !parts.isEmpty, terms.wish.recordsMax > 0, terms.maxBytes > 0 else { return answer() }
-        ask()
+        if params.deadline <= homeShard.loop.now { isOverdue = true }
+        guard !parts.isEmpty, params.options.recordsMax > 0, params.maxBytes > 0 else { return complete() }
+        startRound()
     }
 
-    private func ask() {
-        phase = .asking
+    private func startRound() {
+        phase = .acquiring
         round += 1
         next = 0
-        isWeighing = terms.minBytes > 1 && !isOverdue
-        for index in answers.indices { answers[index] = ShareAnswer() }
-        askNext()
+        isMeasuring = params.minBytes > 1 && !isOverdue
+        for index in results.indices { results[index] = SharePartitionResult() }
+        queryNextShard()
     }
 
-    private func askNext() {
-        let count = answers.reduce(0) { $0 + $1.count }
-        let bytes = answers.reduce(0) { $0 + $1.recordBytes }
-        guard next < parts.count, !isInterrupted, count < terms.wish.recordsMax,
-            bytes < terms.maxBytes
-        else { return decide() }
+    private func queryNextShard() {
+        let count = results.reduce(0) { $0 + $1.count }
+        let bytes = results.reduce(0) { $0 + $1.recordBytes }
+        guard next < parts.count, !isInterrupted, count < params.options.recordsMax,
+            bytes < params.maxBytes
+        else { return finishRound() }
         let (shard, parts) = parts[next]
         next += 1
-        var wish = terms.wish
-        wish.recordsMax -= count
-        let ask = ShareAsk(
-            member: terms.member, wish: wish, bytesMax: terms.maxBytes - bytes,
-            takesOversized: count == 0, isWeighing: isWeighing)
-        let me = LoopBound(self, on: home.loop)
-        home.peers[shard].run { shard in
-            let given = shard.shares.give(parts, ask)
-            me.run { $0.gathered(given) }
+        var options = params.options
+        options.recordsMax -= count
+        let request = ShareAcquireRequest(
+            member: params.member, options: options, bytesMax: params.maxBytes - bytes,
+            minOneBatch: count == 0, isMeasuring: isMeasuring)
+        let boundSelf = LoopBound(self, on: homeShard.loop)
+        homeShard.peers[shard].run { shard in
+            let shardResults = shard.shares.acquire(parts, request)
+            boundSelf.run { $0.shardResponded(shardResults) }
         }
     }
 
-    private func gathered(_ given: [(Int, ShareAnswer)]) {
-        for (index, answer) in given { answers[index] = answer }
-        askNext()
+    private func shardResponded(_ shardResults: [(Int, SharePartitionResult)]) {
+        for (index, result) in shardResults { results[index] = result }
+        queryNextShard()
     }
 
-    private func decide() {
+    private func finishRound() {
         defer { endTurn() }
-        let hasNews = answers.contains {
-            $0.count > 0 || $0.error != .none || $0.isPointless
+        let hasResults = results.contains {
+            $0.count > 0 || $0.error != .none || $0.isSessionClosed
         }
-        if isWeighing {
-            let weight = answers.reduce(0) { $0 + $1.weight }
-            guard hasNews || weight >= terms.minBytes else { return wait() }
+        if isMeasuring {
+            let availableBytes = results.reduce(0) { $0 + $1.availableBytes }
+            guard hasResults || availableBytes >= params.minBytes else { return wait() }
             isOverdue = true
-            ask()
-        } else if hasNews || isOverdue || isInterrupted {
-            answer()
-        } else if answers.contains(where: \.isUnfinished) {
+            startRound()
+        } else if hasResults || isOverdue || isInterrupted {
+            complete()
+        } else if results.contains(where: \.isScanIncomplete) {
             // Continue in a later loop iteration, because this one has already scanned many batches.
-            let me = LoopBound(self, on: home.loop)
-            home.loop.post { me.take().goOn() }
+            let boundSelf = LoopBound(self, on: homeShard.loop)
+            homeShard.loop.post { boundSelf.take().continueScan() }
         } else {
             wait()
         }
     }
 
-    private func goOn() {
-        if isInterrupted { answer() } else { ask() }
+    private func continueScan() {
+        if isInterrupted { complete() } else { startRound() }
     }
 
     private func wait() {
-        guard !isInterrupted else { return answer() }
+        guard !isInterrupted else { return complete() }
         phase = .waiting
         watches = []
         if timer == nil {
             // The capture is strong, because nothing else retains a parked fetch.
-            timer = home.loop.arm(at: terms.deadline) { self.deadlineReached() }
+            timer = homeShard.loop.scheduleTimer(at: params.deadline) { self.deadlineReached() }
         }
-        let me = LoopBound(self, on: home.loop)
-        let (round, group) = (round, terms.member.group)
+        let boundSelf = LoopBound(self, on: homeShard.loop)
+        let (round, group) = (round, params.member.group)
         for (shard, parts) in parts {
-            let seen = parts.map { (key: $0.key, seen: answers[$0.index].seen) }
-            home.peers[shard].run { shard in
-                let watch = ShareWatch(operation: me, round: round)
-                shard.shares.watch(seen, of: group, watch)
+            let seenChangeCount = parts.map { (key: $0.key, seenChangeCount: results[$0.index].seenChangeCount) }
+            homeShard.peers[shard].run { shard in
+                let watch = ShareFetchWatch(operation: boundSelf, round: round)
+                shard.shares.watch(seenChangeCount, of: group, watch)
                 let bound = LoopBound(watch, on: shard.loop)
-                me.run { $0.watched(by: bound, round: round) }
+                boundSelf.run { $0.registerWatch(by: bound, round: round) }
             }
         }
     }
 
-    private func watched(by watch: LoopBound<ShareWatch>, round: Int) {
+    private func registerWatch(by watch: LoopBound<ShareFetchWatch>, round: Int) {
         guard phase == .waiting, round == self.round else { return watch.run { $0.cancel() } }
         watches.append(watch)
     }
 
     /// Retries the fetch after a partition has reported new records or a state change.
-    func woken(round: Int, _ turn: ShareTurn?) {
+    func wake(round: Int, _ turn: ShareWakeupToken?) {
         guard phase == .waiting, round == self.round else {
             turn?.end()
             return
         }
         self.turn = turn
         cancelWatches()
-        ask()
+        startRound()
     }
 
     func interrupt() {
         switch phase {
         // The fetch makes one attempt and does not wait.
         case .new: isOverdue = true
-        case .asking: isInterrupted = true
-        case .waiting: answer()
-        case .answered: break
+        case .acquiring: isInterrupted = true
+        case .waiting: complete()
+        case .completed: break
         }
     }
 
@@ -178,11 +178,11 @@ final class ShareFetchOperation: ParkedFetch {
         isOverdue = true
         guard phase == .waiting else { return }
         // At the deadline, return the available records even if they are fewer than `minBytes`.
-        if terms.minBytes > 1 {
+        if params.minBytes > 1 {
             cancelWatches()
-            ask()
+            startRound()
         } else {
-            answer()
+            complete()
         }
     }
 
@@ -198,11 +198,11 @@ final class ShareFetchOperation: ParkedFetch {
         watches = []
     }
 
-    private func answer() {
-        phase = .answered
+    private func complete() {
+        phase = .completed
         cancelWatches()
-        if let timer { home.loop.disarm(timer) }
+        if let timer { homeShard.loop.cancelTimer(timer) }
         timer = nil
-        finish(answers)
+        finish(results)
     }
 }

@@ -4,35 +4,35 @@ internal import Ports
 internal import Shares
 internal import Wire
 
-/// The encoder of ShareFetch responses (v1 and v2). Like `FetchResponseRenderer`, it does not copy the records.
+/// The encoder of ShareFetch responses (v1 and v2). Like `FetchResponseEncoder`, it does not copy the records.
 enum ShareFetchResponseRenderer {
     /// The result for one partition.
     struct Partition {
         let key: PartitionKey
-        let answer: ShareAnswer
+        let result: SharePartitionResult
         /// The error code of the request's acknowledgements for this partition.
         let acknowledgement: ErrorCode
     }
 
-    struct Head {
+    struct TopLevelFields {
         let correlationID: Int32
         var error = ErrorCode.none
         /// The acquisition lock timeout.
-        var lock = Duration.zero
-        var pause = Duration.zero
+        var lockTimeout = Duration.zero
+        var throttleTime = Duration.zero
     }
 
     /// Returns the complete frame, including its length prefix. Partitions of the same topic must be adjacent.
     static func render(
-        _ head: Head, _ partitions: [Partition], nodes: [LeaderEndpoints.Found]
-    ) throws(EncodeError) -> [OutgoingPiece] {
+        _ fields: TopLevelFields, _ partitions: [Partition], nodes: [LeaderEndpoints.LeaderEndpoint]
+    ) throws(EncodeError) -> [OutgoingChunk] {
         var frame = FrameWriter(
-            correlationID: head.correlationID, isFlexible: true,
+            correlationID: fields.correlationID, isFlexible: true,
             capacity: 64 + partitions.count * 80)
-        frame.writer.int32(Int32(clamping: head.pause.inMilliseconds))
-        frame.writer.int16(head.error.rawValue)
+        frame.writer.int32(Int32(clamping: fields.throttleTime.inMilliseconds))
+        frame.writer.int16(fields.error.rawValue)
         frame.writer.compact(nil)
-        frame.writer.int32(Int32(clamping: head.lock.inMilliseconds))
+        frame.writer.int32(Int32(clamping: fields.lockTimeout.inMilliseconds))
         let topics = partitions.chunked { $0.key.topicID == $1.key.topicID }
         frame.writer.unsignedVarint(UInt32(topics.count + 1))
         for topic in topics {
@@ -56,22 +56,22 @@ enum ShareFetchResponseRenderer {
     }
 
     private static func write(_ partition: Partition, into frame: inout FrameWriter) {
-        let answer = partition.answer
+        let result = partition.result
         frame.writer.int32(partition.key.partition)
-        frame.writer.int16(answer.error.rawValue)
+        frame.writer.int16(result.error.rawValue)
         frame.writer.compact(nil)
         frame.writer.int16(partition.acknowledgement.rawValue)
         frame.writer.compact(nil)
-        frame.writer.int32((answer.currentLeader?.id ?? .none).rawValue)
-        frame.writer.int32((answer.currentLeader?.epoch ?? .none).rawValue)
+        frame.writer.int32((result.currentLeader?.id ?? .none).rawValue)
+        frame.writer.int32((result.currentLeader?.epoch ?? .none).rawValue)
         frame.writer.unsignedVarint(0)
-        frame.writer.unsignedVarint(UInt32(answer.recordBytes + 1))
-        frame.add(answer.records)
-        frame.writer.unsignedVarint(UInt32(answer.acquired.count + 1))
-        for records in answer.acquired {
+        frame.writer.unsignedVarint(UInt32(result.recordBytes + 1))
+        frame.add(result.records)
+        frame.writer.unsignedVarint(UInt32(result.acquired.count + 1))
+        for records in result.acquired {
             frame.writer.int64(records.first.rawValue)
             frame.writer.int64(records.end.rawValue - 1)
-            frame.writer.int16(records.deliveries)
+            frame.writer.int16(records.deliveryCount)
             frame.writer.unsignedVarint(0)
         }
         frame.writer.unsignedVarint(0)

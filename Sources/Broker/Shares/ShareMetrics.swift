@@ -4,7 +4,7 @@ internal import Telemetry
 
 /// The share group delivery metrics of one loop. Only that loop updates them.
 final class ShareMetrics {
-    private let words: [AcknowledgeType: Counter]
+    private let acknowledgements: [AcknowledgeType: Counter]
     private let timeouts: Counter
     private let lostSessions: Counter
     private let loadTime: Gauge
@@ -14,29 +14,29 @@ final class ShareMetrics {
     private var longestLoad: Int64 = 0
 
     init(registry: Metrics) {
-        var words: [AcknowledgeType: Counter] = [:]
+        var acknowledgements: [AcknowledgeType: Counter] = [:]
         for type in AcknowledgeType.allCases {
-            words[type] = registry.counter(Catalogue.shareAcknowledgements, "\(type)")
+            acknowledgements[type] = registry.counter(MetricCatalog.shareAcknowledgements, "\(type)")
         }
-        self.words = words
-        timeouts = registry.counter(Catalogue.shareLockTimeouts)
-        lostSessions = registry.counter(Catalogue.shareSessionEvictions)
-        loadTime = registry.gauge(Catalogue.shareLoadTime)
-        partitions = registry.gauge(Catalogue.sharePartitions)
-        inFlight = registry.gauge(Catalogue.shareRecordsInFlight)
-        sessions = registry.gauge(Catalogue.shareSessions)
+        self.acknowledgements = acknowledgements
+        timeouts = registry.counter(MetricCatalog.shareLockTimeouts)
+        lostSessions = registry.counter(MetricCatalog.shareSessionEvictions)
+        loadTime = registry.gauge(MetricCatalog.shareLoadTime)
+        partitions = registry.gauge(MetricCatalog.sharePartitions)
+        inFlight = registry.gauge(MetricCatalog.shareRecordsInFlight)
+        sessions = registry.gauge(MetricCatalog.shareSessions)
     }
 
-    func acknowledged(_ some: ShareAcknowledgement) {
-        some.forEachCount { type, count in words[type]?.add(count) }
+    func acknowledged(_ acknowledgement: ShareAcknowledgement) {
+        acknowledgement.forEachCount { type, count in acknowledgements[type]?.add(count) }
     }
 
     func lockTimedOut() { timeouts.add() }
 
     func sessionLost() { lostSessions.add() }
 
-    func loaded(took: Duration) {
-        longestLoad = max(longestLoad, took.inMilliseconds)
+    func loaded(latency: Duration) {
+        longestLoad = max(longestLoad, latency.inMilliseconds)
         loadTime.set(longestLoad)
     }
 

@@ -55,15 +55,15 @@ final class BrokerStorage: Sendable {
         guard let directory = preferred.withLock({ $0.removeValue(forKey: name) }),
             !directory.isOffline, !directory.isFull
         else { return place() }
-        took(directory)
+        addReplica(directory)
         return directory
     }
 
     /// Counts a replica in `directory` that was not assigned by `place()`.
-    func took(_ directory: LogDirectoryHandle) { change(directory, by: 1) }
+    func addReplica(_ directory: LogDirectoryHandle) { change(directory, by: 1) }
 
     /// Decrements the replica count of `directory`.
-    func released(_ directory: LogDirectoryHandle) { change(directory, by: -1) }
+    func removeReplica(_ directory: LogDirectoryHandle) { change(directory, by: -1) }
 
     private func change(_ directory: LogDirectoryHandle, by difference: Int) {
         guard let place = directories.firstIndex(where: { $0 === directory }) else { return }

@@ -11,16 +11,16 @@ struct DirectorySpace: Sendable, Equatable {
 
 /// Measures the space of log directories, each on its own background thread. A directory that times out is reported as
 /// unknown. The result is delivered on the calling loop.
-enum SpaceMeasurement {
-    static let patience = Duration.seconds(2)
+enum DiskSpaceQuery {
+    static let timeout = Duration.seconds(2)
 
     static func run(
-        of directories: [LogDirectoryHandle], on loop: any Loop, _ fileSystem: any FileSystem,
+        of directories: [LogDirectoryHandle], on loop: any EventLoop, _ fileSystem: any FileSystem,
         finish: @escaping ([DirectorySpace]) -> Void
     ) {
         var isDone = false
         var known = Array(repeating: DirectorySpace.unknown, count: directories.count)
-        let gather = Gather<DirectorySpace>(count: directories.count) { _ in
+        let gather = ResultCollector<DirectorySpace>(count: directories.count) { _ in
             guard !isDone else { return }
             isDone = true
             finish(known)
@@ -28,7 +28,7 @@ enum SpaceMeasurement {
         let take = LoopBound(
             { (index: Int, space: DirectorySpace) in
                 known[index] = space
-                gather.take(index, space)
+                gather.record(index, space)
             }, on: loop)
         for (index, directory) in directories.enumerated() {
             guard !directory.isOffline else {
@@ -40,7 +40,7 @@ enum SpaceMeasurement {
                 take.post { $0(index, space) }
             }
         }
-        loop.arm(at: loop.now + patience) {
+        loop.scheduleTimer(at: loop.now + timeout) {
             guard !isDone else { return }
             isDone = true
             finish(known)

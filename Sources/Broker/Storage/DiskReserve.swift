@@ -14,7 +14,7 @@ final class DiskReserve: Sendable {
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 16 << 20
     /// A new reserve takes the free space divided by this number, so that it stays small on a small disk.
-    static let share: Int64 = 16
+    static let freeSpaceDivisor: Int64 = 16
 
     let size: Int64
     private let path: String
@@ -35,7 +35,7 @@ final class DiskReserve: Sendable {
             size = known
         } else {
             let free = try fileSystem.freeBytes(at: directory)
-            size = min(max(free / Self.share, Self.sizeMin), Self.sizeMax)
+            size = min(max(free / Self.freeSpaceDivisor, Self.sizeMin), Self.sizeMax)
         }
     }
 
@@ -55,7 +55,7 @@ final class DiskReserve: Sendable {
     var isHeld: Bool { held.load(ordering: .acquiring) }
 
     /// Allocates the reserve unless it is already held. Blocks on disk I/O. Throws `noSpace` if the disk is full.
-    func take() throws(FileError) {
+    func allocate() throws(FileError) {
         guard !isHeld else { return }
         let file = try fileSystem.open(path, .create)
         defer { file.close() }
@@ -74,16 +74,16 @@ final class DiskReserve: Sendable {
     }
 
     /// Runs `write`. If it runs out of space, releases the reserve and retries once.
-    func backing<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
+    func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
         do throws(LogError) {
             return try write()
         } catch {
-            guard error.isNoSpace, try isGivenUpNow() else { throw error }
+            guard error.isNoSpace, try releaseForRetry() else { throw error }
         }
         return try write()
     }
 
-    private func isGivenUpNow() throws(LogError) -> Bool {
+    private func releaseForRetry() throws(LogError) -> Bool {
         do throws(FileError) {
             return try release()
         } catch {

@@ -5,7 +5,7 @@ extension Flusher {
     /// Syncs the files of `tickets` and then their parent directories. Calls `completion` on `loop` with the first
     /// error.
     func sync(
-        _ tickets: [FlushTicket], on loop: any Loop,
+        _ tickets: [FlushRequest], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         let files = tickets.flatMap(\.files)

@@ -8,7 +8,7 @@ internal import Synchronization
 ///     online ── a write runs out of space ─▶ full ── space is freed ─▶ online
 ///        └──────── a sync fails ──────────────┴──────▶ offline, until the process restarts
 ///
-/// Independently of these states, a directory is stalled while a sync is overdue (`StallMonitor`).
+/// Independently of these states, a directory is stalled while a sync is overdue (`DiskStallMonitor`).
 final class LogDirectoryHandle: Sendable {
     let id: DirectoryID
     let path: String
@@ -17,7 +17,7 @@ final class LogDirectoryHandle: Sendable {
     /// The thread for slow background work, such as file deletion and compaction.
     let background: any Flusher
     /// Bytes that must be free before a full directory is written to again.
-    static let roomMin: Int64 = 1 << 20
+    static let freeBytesMin: Int64 = 1 << 20
 
     private let failed = Atomic<Bool>(false)
     private let full = Atomic<Bool>(false)
@@ -25,7 +25,7 @@ final class LogDirectoryHandle: Sendable {
     /// The deleted logs that may still have entries in the checkpoint files, each with the checkpoint round in which it
     /// was deleted.
     private let stale = Mutex<(round: Int, written: Int, names: [TopicPartition: Int])>((0, 0, [:]))
-    private let kept = Mutex<DiskReserve?>(nil)
+    private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
     init(id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher) {
@@ -36,7 +36,7 @@ final class LogDirectoryHandle: Sendable {
     }
 
     /// Schedules a sync of the directory's entries. Calls made before that sync starts share it.
-    func syncNamesSoon(
+    func scheduleDirectorySync(
         on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
     ) {
         guard !isSyncDue.exchange(true, ordering: .acquiringAndReleasing) else { return }
@@ -70,21 +70,21 @@ final class LogDirectoryHandle: Sendable {
 
     /// The space reserved for the metadata log, if that log is in this directory.
     var reserve: DiskReserve? {
-        get { kept.withLock { $0 } }
-        set { kept.withLock { $0 = newValue } }
+        get { storedReserve.withLock { $0 } }
+        set { storedReserve.withLock { $0 = newValue } }
     }
 
     /// Marks the directory as full. Returns true if it was not full before.
     @discardableResult
-    func noteFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
+    func markFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
 
     /// Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
-    func lookForRoom(on fileSystem: any FileSystem) throws(FileError) -> Bool {
+    func recheckFreeSpace(on fileSystem: any FileSystem) throws(FileError) -> Bool {
         guard isFull else { return false }
         let reserve = reserve
         let owed = reserve.map { $0.isHeld ? 0 : $0.size } ?? 0
-        guard try fileSystem.freeBytes(at: path) >= Self.roomMin + owed else { return false }
-        try reserve?.take()
+        guard try fileSystem.freeBytes(at: path) >= Self.freeBytesMin + owed else { return false }
+        try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
     }
 
@@ -98,21 +98,21 @@ final class LogDirectoryHandle: Sendable {
     // MARK: Checkpoints
 
     /// Records that a log was deleted, so that a new log of the same name does not inherit its checkpoint entries.
-    func checkpointsOutlive(_ name: TopicPartition) {
+    func markCheckpointsStale(_ name: TopicPartition) {
         stale.withLock { $0.names[name] = $0.round }
     }
 
     /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
-    func mayInherit(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
+    func hasStaleCheckpoints(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
 
     /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
     var round: Int { stale.withLock { $0.round } }
 
     /// Returns true if the checkpoint files no longer list the logs that were deleted in `round`.
-    func areRowsGone(since round: Int) -> Bool { stale.withLock { $0.written > round } }
+    func areStaleEntriesRemoved(since round: Int) -> Bool { stale.withLock { $0.written > round } }
 
     /// Starts a round of writing all checkpoint files and returns its number.
-    func checkpointsBegin() -> Int {
+    func beginCheckpointRound() -> Int {
         stale.withLock { stale in
             stale.round += 1
             return stale.round

@@ -7,7 +7,7 @@ internal import Ports
 internal import Telemetry
 
 /// A log that was found on disk at startup and is being passed to its event loop.
-struct FoundLog {
+struct LoadedLog {
     let key: PartitionKey
     let log: PartitionLog
     let directory: LogDirectoryHandle
@@ -15,11 +15,11 @@ struct FoundLog {
     /// True for a future log that is being copied into `directory` from another directory.
     var isFuture = false
     /// Another directory has a log of that name too.
-    var isTwin = false
+    var isDuplicate = false
 }
 
 /// The storage that is opened before the event loops run: the metadata log and the bootstrap metadata. Partition logs
-/// are opened later by `LogLoading`.
+/// are opened later by `StartupLogLoader`.
 final class NodeStorage {
     let clusterID: String
     let metadata: MetadataStore
@@ -40,11 +40,11 @@ final class NodeStorage {
 
     /// Reserves disk space for the metadata log. If the disk is already full, the reserve from the previous run is
     /// released immediately, because opening logs may need to write.
-    private static func keepRoom(
-        in home: OpenDirectory, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
+    private static func reserveSpace(
+        in metadataDirectory: LockedLogDirectory, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log
     ) throws(FileError) {
-        let path = home.directory.path
+        let path = metadataDirectory.directory.path
         let volume = try fileSystem.volume(of: path)
         let neighbours = all.filter { handle in
             do throws(FileError) {
@@ -55,69 +55,69 @@ final class NodeStorage {
             }
         }
         let reserve = try DiskReserve(in: path, on: fileSystem) {
-            for handle in neighbours where handle.noteFull() {
+            for handle in neighbours where handle.markFull() {
                 log.error(
                     "diskFull", ["directory": handle.path, "cause": "no free space for the metadata log"])
             }
         }
-        home.handle.reserve = reserve
+        metadataDirectory.handle.reserve = reserve
         do throws(FileError) {
-            try reserve.take()
-            if try fileSystem.freeBytes(at: path) < LogDirectoryHandle.roomMin {
+            try reserve.allocate()
+            if try fileSystem.freeBytes(at: path) < LogDirectoryHandle.freeBytesMin {
                 _ = try reserve.release()
             }
         } catch {
             guard error.kind == .noSpace else { throw error }
-            home.handle.noteFull()
+            metadataDirectory.handle.markFull()
             log.error("diskFull", ["directory": path, "cause": error])
         }
     }
 
     /// Opens the metadata log in the validated storage.
     static func open(
-        _ checked: CheckedStorage, world: World, log: Log
+        _ checked: ValidatedLogDirectories, world: NodeEnvironment, log: Log
     ) throws(StartError) -> NodeStorage {
         let configuration = checked.configuration
         guard
-            let home = checked.directories.first(where: {
+            let metadataDirectory = checked.directories.first(where: {
                 $0.directory.path == configuration.metadataDirectory
             })
         else { preconditionFailure("the validated directories must include the metadata directory") }
         do throws(FileError) {
-            try keepRoom(in: home, checked.directories.map(\.handle), world.fileSystem, log)
+            try reserveSpace(in: metadataDirectory, checked.directories.map(\.handle), world.fileSystem, log)
         } catch {
-            throw StartError(LogDirectory.remedy(for: .file(error), at: home.directory.path))
+            throw StartError(LogDirectory.remedy(for: .file(error), at: metadataDirectory.directory.path))
         }
         do throws(MetadataStoreError) {
             let metadata = try MetadataStore.open(
-                in: home.directory.path, configuration, on: world.fileSystem,
+                in: metadataDirectory.directory.path, configuration, on: world.fileSystem,
                 now: world.dataLoops[0].wallTime)
-            metadata.reserve = home.handle.reserve
-            let opening = metadata.log.opening
-            if opening.bytesCutOff > 0 || opening.segmentsRemoved > 0 {
+            metadata.reserve = metadataDirectory.handle.reserve
+            let opening = metadata.log.recoveryReport
+            if opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 {
                 // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
                 // repair from the other controllers if there are any.
                 log.warn(
                     "metadataLogTailTruncated",
                     [
                         "logEnd": metadata.log.logEndOffset.rawValue,
-                        "bytesCutOff": opening.bytesCutOff,
+                        "bytesCutOff": opening.truncatedBytes,
                         "segmentsRemoved": opening.segmentsRemoved,
                         "fault": opening.fault ?? "none",
                     ])
             }
-            if metadata.forgotten.isThere, configuration.isController {
+            if metadata.dataLossMarker.exists, configuration.isController {
                 log.warn(
                     "metadataLogDataLost",
                     [
                         "logEnd": metadata.log.logEndOffset.rawValue,
-                        "cause": metadata.forgotten.meaning,
+                        "cause": metadata.dataLossMarker.explanation,
                     ])
             }
             return NodeStorage(
-                clusterID: checked.clusterID, metadata: metadata, metadataID: home.handle.id,
+                clusterID: checked.clusterID, metadata: metadata, metadataID: metadataDirectory.handle.id,
                 bootstrap: try MetadataStore.bootstrapRecords(
-                    in: home.directory.path, on: world.fileSystem))
+                    in: metadataDirectory.directory.path, on: world.fileSystem))
         } catch {
             throw StartError(error.description)
         }

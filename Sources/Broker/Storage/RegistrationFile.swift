@@ -3,16 +3,16 @@ internal import Model
 internal import Ports
 
 /// The previous run's registration, as stored in `.martlet_registration`.
-struct RegistrationNote: Hashable, Sendable {
+struct StoredRegistration: Hashable, Sendable {
     /// The broker epoch under which the directory was last used, or `.none` if acknowledged records may have been lost.
     var epoch: BrokerEpoch
     /// The incarnation ID of a process that requested a new registration. The request may have succeeded, but the
     /// broker was never unfenced, because it stores the new epoch first.
-    var attempt: UUID?
+    var pendingIncarnationID: UUID?
 
-    init(_ epoch: BrokerEpoch, attempt: UUID? = nil) {
+    init(_ epoch: BrokerEpoch, pendingIncarnationID: UUID? = nil) {
         self.epoch = epoch
-        self.attempt = attempt
+        self.pendingIncarnationID = pendingIncarnationID
     }
 }
 
@@ -31,7 +31,7 @@ struct RegistrationNote: Hashable, Sendable {
 /// lets a node identify a directory whose disk has failed.
 struct RegistrationFile: Sendable {
     static let name = ".martlet_registration"
-    private static let attemptWord = "incarnation "
+    private static let incarnationPrefix = "incarnation "
 
     private let directory: String
     private let fileSystem: any FileSystem
@@ -59,15 +59,15 @@ struct RegistrationFile: Sendable {
     }
 
     /// Returns the stored registration, or nil if the file is missing or unreadable.
-    func read() -> RegistrationNote? {
+    func read() -> StoredRegistration? {
         let lines = lines
         guard let epoch = lines.first.flatMap({ Int64($0) }) else { return nil }
-        var note = RegistrationNote(BrokerEpoch(epoch))
-        if let line = lines.dropFirst().first, line.hasPrefix(Self.attemptWord) {
-            guard let id = UUID(String(line.dropFirst(Self.attemptWord.count))) else { return nil }
-            note.attempt = id
+        var registration = StoredRegistration(BrokerEpoch(epoch))
+        if let line = lines.dropFirst().first, line.hasPrefix(Self.incarnationPrefix) {
+            guard let id = UUID(String(line.dropFirst(Self.incarnationPrefix.count))) else { return nil }
+            registration.pendingIncarnationID = id
         }
-        return note
+        return registration
     }
 
     /// Returns the IDs of the node's directories at the stored registration, by path.
@@ -91,14 +91,14 @@ struct RegistrationFile: Sendable {
     /// Replaces the file durably. Blocks on disk I/O.
     ///
     /// - Parameter directories: All directories of the node, including failed ones.
-    func write(_ note: RegistrationNote, _ directories: [LogDirectoryHandle]) throws(FileError) {
-        let attempt = note.attempt.map { "\(Self.attemptWord)\($0)\n" } ?? ""
+    func write(_ registration: StoredRegistration, _ directories: [LogDirectoryHandle]) throws(FileError) {
+        let attempt = registration.pendingIncarnationID.map { "\(Self.incarnationPrefix)\($0)\n" } ?? ""
         let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)\n" }
         let temporary = path + ".tmp"
         let file = try fileSystem.open(temporary, .replace)
         defer { file.close() }
         try file.write(
-            [SharedBytes(utf8: "\(note.epoch.rawValue)\n\(attempt)\(known.joined())")], at: 0)
+            [SharedBytes(utf8: "\(registration.epoch.rawValue)\n\(attempt)\(known.joined())")], at: 0)
         try file.sync()
         try fileSystem.rename(temporary, to: path)
         try fileSystem.syncDirectory(directory)
@@ -106,10 +106,10 @@ struct RegistrationFile: Sendable {
     /// Replaces the file, or deletes it if the disk is full, so that a stale registration is never used. Blocks on disk
     /// I/O.
     func replace(
-        with note: RegistrationNote, _ directories: [LogDirectoryHandle]
+        with registration: StoredRegistration, _ directories: [LogDirectoryHandle]
     ) throws(FileError) {
         do throws(FileError) {
-            try write(note, directories)
+            try write(registration, directories)
         } catch {
             guard error.kind == .noSpace else { throw error }
             try remove()

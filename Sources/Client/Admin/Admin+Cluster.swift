@@ -8,15 +8,15 @@ extension Admin {
         includingFenced: Bool = false
     ) async throws(ClientError) -> ClusterDescription {
         try await retrying("describing the cluster") {
-            left throws(ClientError) -> ClusterDescription in
+            remaining throws(ClientError) -> ClusterDescription in
             var request = DescribeClusterRequest()
             request.endpointType = configuration.endpointType == .controllers ? 2 : 1
             request.includeFencedBrokers = includingFenced
             // Require a newer version only if a field that it added differs from its default.
-            let lowest: Int16 = includingFenced ? 2 : request.endpointType == 2 ? 1 : 0
-            let answer = try await ask(request, versions: lowest...2, within: left).message
-            try answer.errorCode.check(answer.errorMessage)
-            let nodes = answer.brokers.map { broker in
+            let minimumVersion: Int16 = includingFenced ? 2 : request.endpointType == 2 ? 1 : 0
+            let response = try await send(request, versions: minimumVersion...2, within: remaining).message
+            try response.errorCode.check(response.errorMessage)
+            let nodes = response.brokers.map { broker in
                 NodeDescription(
                     id: BrokerID(broker.brokerID),
                     address: ServerAddress(
@@ -24,7 +24,7 @@ extension Admin {
                     rack: broker.rack, isFenced: broker.isFenced)
             }
             return ClusterDescription(
-                clusterID: answer.clusterID, controllerID: BrokerID(answer.controllerID),
+                clusterID: response.clusterID, controllerID: BrokerID(response.controllerID),
                 nodes: nodes.sorted { $0.id < $1.id })
         }
     }
@@ -36,7 +36,7 @@ extension Admin {
         within limit: Duration? = nil
     ) async throws(ClientError) -> QuorumDescription {
         try await retrying("describing the quorum", within: limit) {
-            left throws(ClientError) -> QuorumDescription in
+            remaining throws(ClientError) -> QuorumDescription in
             var partition = DescribeQuorumRequest.PartitionData()
             partition.partitionIndex = TopicPartition.metadata.partition
             var topic = DescribeQuorumRequest.TopicData()
@@ -45,15 +45,15 @@ extension Admin {
             var request = DescribeQuorumRequest()
             request.topics = [topic]
             let isDirect = configuration.endpointType == .controllers
-            let answer = try await ask(
-                request, of: isDirect ? .controller : .any, within: left
+            let response = try await send(
+                request, to: isDirect ? .controller : .any, within: remaining
             ).message
-            try answer.errorCode.check(answer.errorMessage)
-            guard let result = answer.topics.first?.partitions.first else {
-                throw .refused(.unknownServerError, message: "The response contains no quorum.")
+            try response.errorCode.check(response.errorMessage)
+            guard let result = response.topics.first?.partitions.first else {
+                throw .rejected(.unknownServerError, message: "The response contains no quorum.")
             }
             try result.errorCode.check(result.errorMessage)
-            return Self.quorum(result, nodes: answer.nodes)
+            return Self.quorum(result, nodes: response.nodes)
         }
     }
 
@@ -84,24 +84,24 @@ extension Admin {
     public func apiVersions(
         of node: BrokerID? = nil
     ) async throws(ClientError) -> NodeApiVersions {
-        let answer = try await ask(
-            ApiVersionsQuestion.request, of: node.map { .node($0) } ?? .any
+        let response = try await send(
+            ApiVersionsExchange.request, to: node.map { .node($0) } ?? .any
         ).message
-        try answer.errorCode.check()
+        try response.errorCode.check()
         var supported: [String: FeatureRange] = [:]
-        for feature in answer.supportedFeatures {
+        for feature in response.supportedFeatures {
             supported[feature.name] = FeatureRange(
                 min: feature.minVersion, max: feature.maxVersion)
         }
         var finalized: [String: Int16] = [:]
-        for feature in answer.finalizedFeatures {
+        for feature in response.finalizedFeatures {
             finalized[feature.name] = feature.maxVersionLevel
         }
         return NodeApiVersions(
-            entries: answer.apiKeys.map {
+            entries: response.apiKeys.map {
                 NodeApiVersions.Entry(key: $0.apiKey, min: $0.minVersion, max: $0.maxVersion)
             },
             supportedFeatures: supported, finalizedFeatures: finalized,
-            finalizedEpoch: answer.finalizedFeaturesEpoch)
+            finalizedEpoch: response.finalizedFeaturesEpoch)
     }
 }

@@ -10,9 +10,9 @@ extension Admin {
         var described: [(resource: ConfigResource, entries: [ConfigEntry])] = []
         for resource in resources {
             let found = try await retrying("describing configs") {
-                left throws(ClientError) -> Result<[ConfigEntry], ClientError> in
-                try await settled { () async throws(ClientError) in
-                    try await entries(of: resource, within: left)
+                remaining throws(ClientError) -> Result<[ConfigEntry], ClientError> in
+                try await capturingUnknownTopic { () async throws(ClientError) in
+                    try await entries(of: resource, within: remaining)
                 }
             }
             described.append((resource, try found.get()))
@@ -35,7 +35,7 @@ extension Admin {
             return resource
         }
         var values: [Identifier: String] = [:]
-        for result in try await ask(request).message.results where result.errorCode == .none {
+        for result in try await send(request).message.results where result.errorCode == .none {
             values[result.resourceName] = result.configs.first { $0.name == key }?.value
         }
         return values
@@ -46,28 +46,28 @@ extension Admin {
     public func listConfigResources(
         _ kind: ConfigResource.Kind
     ) async throws(ClientError) -> [Identifier] {
-        try await retrying("listing config resources") { left throws(ClientError) -> [Identifier] in
+        try await retrying("listing config resources") { remaining throws(ClientError) -> [Identifier] in
             var request = ListConfigResourcesRequest()
             request.resourceTypes = [kind.rawValue]
-            let answer = try await ask(request, versions: 1...1, within: left).message
-            try answer.errorCode.check(nil)
-            return answer.configResources.map(\.resourceName).sorted()
+            let response = try await send(request, versions: 1...1, within: remaining).message
+            try response.errorCode.check(nil)
+            return response.configResources.map(\.resourceName).sorted()
         }
     }
 
     /// Runs `attempt` and returns UNKNOWN_TOPIC_OR_PARTITION as a failure result instead of throwing it, so that
     /// `retrying` does not retry it.
-    private func settled<R>(
+    private func capturingUnknownTopic<R>(
         _ attempt: () async throws(ClientError) -> R
     ) async throws(ClientError) -> Result<R, ClientError> {
         do { return .success(try await attempt()) } catch {
-            guard case .refused(.unknownTopicOrPartition, _) = error else { throw error }
+            guard case .rejected(.unknownTopicOrPartition, _) = error else { throw error }
             return .failure(error)
         }
     }
 
     private func entries(
-        of resource: ConfigResource, within left: Duration
+        of resource: ConfigResource, within remaining: Duration
     ) async throws(ClientError) -> [ConfigEntry] {
         var entry = DescribeConfigsRequest.DescribeConfigsResource()
         entry.resourceType = resource.kind.rawValue
@@ -76,9 +76,9 @@ extension Admin {
         var request = DescribeConfigsRequest()
         request.resources = [entry]
         request.includeSynonyms = true
-        let answer = try await ask(request, of: destination(for: resource), within: left).message
-        guard let result = answer.results.first else {
-            throw .refused(.unknownServerError, message: "The response contains no resource.")
+        let response = try await send(request, to: destination(for: resource), within: remaining).message
+        guard let result = response.results.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no resource.")
         }
         try result.errorCode.check(result.errorMessage)
         return result.configs.map { config in
@@ -95,7 +95,7 @@ extension Admin {
     }
 
     /// Returns the node to query for a resource. Only a broker itself knows its own configuration.
-    private func destination(for resource: ConfigResource) -> Destination {
+    private func destination(for resource: ConfigResource) -> RequestDestination {
         switch resource.kind {
         case .broker, .brokerLogger:
             Int32(resource.name.text).map { .node(BrokerID($0)) } ?? .any
@@ -128,20 +128,20 @@ extension Admin {
         var request = IncrementalAlterConfigsRequest()
         request.resources = [entry]
         request.validateOnly = validateOnly
-        let asked = request
+        let preparedRequest = request
         // Send logger changes to the affected broker, which owns its log levels. Do the same for SSL changes, because
         // the broker validates its certificate files first. The controller stores everything else.
-        let isAboutFiles =
+        let changesSSLConfig =
             resource.kind == .broker && entry.configs.contains { $0.name.contains("ssl.") }
-        let isItsOwn =
+        let isHandledByBroker =
             resource.kind == .brokerLogger
-            || isAboutFiles && configuration.endpointType == .brokers && !resource.name.isEmpty
-        let destination: Destination = isItsOwn ? destination(for: resource) : .controller
+            || changesSSLConfig && configuration.endpointType == .brokers && !resource.name.isEmpty
+        let destination: RequestDestination = isHandledByBroker ? destination(for: resource) : .controller
         let done = try await retrying("changing configs") {
-            left throws(ClientError) -> Result<Void, ClientError> in
-            try await settled { () async throws(ClientError) in
-                let answer = try await ask(asked, of: destination, within: left).message
-                for result in answer.responses { try result.errorCode.check(result.errorMessage) }
+            remaining throws(ClientError) -> Result<Void, ClientError> in
+            try await capturingUnknownTopic { () async throws(ClientError) in
+                let response = try await send(preparedRequest, to: destination, within: remaining).message
+                for result in response.responses { try result.errorCode.check(result.errorMessage) }
             }
         }
         try done.get()

@@ -7,30 +7,30 @@ extension Admin {
     /// Returns each partition's low watermark (the lowest log start offset among its replicas) or error, in input
     /// order.
     public func deleteRecords(
-        _ wanted: [(partition: TopicPartition, before: Offset)]
+        _ requested: [(partition: TopicPartition, before: Offset)]
     ) async throws(ClientError)
         -> [(partition: TopicPartition, result: Result<Offset, ClientError>)]
     {
         let limit = configuration.operationTimeout
-        let found = try await atLeaders(of: wanted.map(\.partition)) { node, partitions in
-            let mine = wanted.filter { partitions.contains($0.partition) }
-            return await delete(mine, at: node, within: limit)
+        let found = try await withLeaders(of: requested.map(\.partition)) { node, partitions in
+            let nodePartitions = requested.filter { partitions.contains($0.partition) }
+            return await delete(nodePartitions, at: node, within: limit)
         }
-        return wanted.map { item in
+        return requested.map { item in
             (
                 item.partition,
-                found[item.partition] ?? .failure(.refused(.leaderNotAvailable, message: nil))
+                found[item.partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))
             )
         }
     }
 
     private func delete(
-        _ wanted: [(partition: TopicPartition, before: Offset)], at node: BrokerID,
+        _ requested: [(partition: TopicPartition, before: Offset)], at node: BrokerID,
         within limit: Duration
     ) async -> [TopicPartition: Result<Offset, ClientError>] {
         var request = DeleteRecordsRequest()
         request.timeoutMs = Self.serverTimeout(limit)
-        for item in wanted {
+        for item in requested {
             var entry = DeleteRecordsRequest.DeleteRecordsPartition()
             entry.partitionIndex = item.partition.partition
             entry.offset = item.before.rawValue
@@ -43,17 +43,17 @@ extension Admin {
         }
         var found: [TopicPartition: Result<Offset, ClientError>] = [:]
         do {
-            let answer = try await ask(request, of: .node(node), within: limit).message
-            for topic in answer.topics {
+            let response = try await send(request, to: .node(node), within: limit).message
+            for topic in response.topics {
                 for result in topic.partitions {
                     found[TopicPartition(topic.name, result.partitionIndex)] =
                         result.errorCode == .none
                         ? .success(Offset(result.lowWatermark))
-                        : .failure(.refused(result.errorCode, message: nil))
+                        : .failure(.rejected(result.errorCode, message: nil))
                 }
             }
         } catch {
-            for item in wanted { found[item.partition] = .failure(error) }
+            for item in requested { found[item.partition] = .failure(error) }
         }
         return found
     }

@@ -30,9 +30,9 @@ extension Admin {
         _ updates: [FeatureUpdate], validateOnly: Bool = false
     ) async throws(ClientError) -> [(update: FeatureUpdate, failure: ClientError?)] {
         try await retrying("updating features") {
-            left throws(ClientError) -> [(update: FeatureUpdate, failure: ClientError?)] in
+            remaining throws(ClientError) -> [(update: FeatureUpdate, failure: ClientError?)] in
             var request = UpdateFeaturesRequest()
-            request.timeoutMs = Self.serverTimeout(left)
+            request.timeoutMs = Self.serverTimeout(remaining)
             request.validateOnly = validateOnly
             request.featureUpdates = updates.map { update in
                 var key = UpdateFeaturesRequest.FeatureUpdateKey()
@@ -41,19 +41,19 @@ extension Admin {
                 key.upgradeType = update.kind.rawValue
                 return key
             }
-            let answer = try await ask(
-                request, of: .controller,
-                versions: 1...UpdateFeaturesRequest.validVersions.upperBound, within: left
+            let response = try await send(
+                request, to: .controller,
+                versions: 1...UpdateFeaturesRequest.validVersions.upperBound, within: remaining
             ).message
-            let whole = ClientError.refused(answer.errorCode, message: answer.errorMessage)
-            guard answer.errorCode == .none else {
+            let whole = ClientError.rejected(response.errorCode, message: response.errorMessage)
+            guard response.errorCode == .none else {
                 if whole.isRetriable { throw whole }
                 return updates.map { ($0, whole) }
             }
             return updates.map { update in
-                let result = answer.results.first { $0.feature == update.feature }
+                let result = response.results.first { $0.feature == update.feature }
                 guard let result, result.errorCode != .none else { return (update, nil) }
-                return (update, .refused(result.errorCode, message: result.errorMessage))
+                return (update, .rejected(result.errorCode, message: result.errorMessage))
             }
         }
     }

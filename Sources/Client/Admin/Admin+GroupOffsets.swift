@@ -8,19 +8,19 @@ extension Admin {
     public func listGroupOffsets(
         _ group: Identifier, of partitions: [TopicPartition]? = nil, requireStable: Bool = false
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
-        var wanted = OffsetFetchRequest.OffsetFetchRequestGroup()
-        wanted.groupID = group
-        wanted.topics = partitions.map(OffsetFetchRequest.topics(of:))
+        var requested = OffsetFetchRequest.OffsetFetchRequestGroup()
+        requested.groupID = group
+        requested.topics = partitions.map(OffsetFetchRequest.topics(of:))
         var request = OffsetFetchRequest()
-        request.groups = [wanted]
+        request.groups = [requested]
         request.requireStable = requireStable
-        let asked = request
-        let answer = try await atCoordinator(of: group, "reading offsets of group \(group)") {
-            node, left throws(ClientError) -> OffsetFetchResponse.OffsetFetchResponseGroup in
-            let answer = try await ask(asked, of: .node(node.id), versions: 8...9, within: left)
+        let preparedRequest = request
+        let response = try await withCoordinator(of: group, "reading offsets of group \(group)") {
+            node, remaining throws(ClientError) -> OffsetFetchResponse.OffsetFetchResponseGroup in
+            let response = try await send(preparedRequest, to: .node(node.id), versions: 8...9, within: remaining)
                 .message
-            guard let found = answer.groups.first else {
-                throw .refused(.unknownServerError, message: "The response contains no group.")
+            guard let found = response.groups.first else {
+                throw .rejected(.unknownServerError, message: "The response contains no group.")
             }
             try found.errorCode.check()
             for topic in found.topics {
@@ -28,7 +28,7 @@ extension Admin {
             }
             return found
         }
-        return CommittedOffset.byPartition(answer)
+        return CommittedOffset.byPartition(response)
     }
 
     /// Sets the committed offsets of an empty group. Returns a result for each partition.
@@ -39,16 +39,16 @@ extension Admin {
         var request = OffsetCommitRequest()
         request.groupID = group
         request.topics = OffsetCommitRequest.topics(of: offsets)
-        let asked = request
-        let answer = try await atCoordinator(of: group, "setting offsets of group \(group)") {
-            node, left throws(ClientError) -> OffsetCommitResponse in
-            let answer = try await ask(asked, of: .node(node.id), versions: 2...9, within: left)
+        let preparedRequest = request
+        let response = try await withCoordinator(of: group, "setting offsets of group \(group)") {
+            node, remaining throws(ClientError) -> OffsetCommitResponse in
+            let response = try await send(preparedRequest, to: .node(node.id), versions: 2...9, within: remaining)
                 .message
             try Self.checkCoordinator(
-                answer.topics.flatMap { $0.partitions.map(\.errorCode) })
-            return answer
+                response.topics.flatMap { $0.partitions.map(\.errorCode) })
+            return response
         }
-        return answer.topics.flatMap { topic in
+        return response.topics.flatMap { topic in
             topic.partitions.map {
                 (TopicPartition(topic.name, $0.partitionIndex), Self.failure($0.errorCode))
             }
@@ -71,14 +71,14 @@ extension Admin {
             }
             return entry
         }
-        let asked = request
-        let answer = try await atCoordinator(of: group, "deleting offsets of group \(group)") {
-            node, left throws(ClientError) -> OffsetDeleteResponse in
-            let answer = try await ask(asked, of: .node(node.id), within: left).message
-            try answer.errorCode.check()
-            return answer
+        let preparedRequest = request
+        let response = try await withCoordinator(of: group, "deleting offsets of group \(group)") {
+            node, remaining throws(ClientError) -> OffsetDeleteResponse in
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            try response.errorCode.check()
+            return response
         }
-        return answer.topics.flatMap { topic in
+        return response.topics.flatMap { topic in
             topic.partitions.map {
                 (TopicPartition(topic.name, $0.partitionIndex), Self.failure($0.errorCode))
             }
@@ -86,7 +86,7 @@ extension Admin {
     }
 
     private static func failure(_ code: ErrorCode) -> ClientError? {
-        code == .none ? nil : .refused(code, message: nil)
+        code == .none ? nil : .rejected(code, message: nil)
     }
 
     /// Throws a retriable error if any code indicates that the coordinator has moved, is unavailable or is loading.

@@ -26,16 +26,16 @@ extension Admin {
     private func groups(
         of node: BrokerID, _ states: [String], _ types: [String]
     ) async throws(ClientError) -> [GroupListing] {
-        try await retrying("listing groups") { left throws(ClientError) -> [GroupListing] in
+        try await retrying("listing groups") { remaining throws(ClientError) -> [GroupListing] in
             var request = ListGroupsRequest()
             request.statesFilter = states
             request.typesFilter = types
-            let lowest: Int16 = !types.isEmpty ? 5 : !states.isEmpty ? 4 : 0
-            let answer = try await ask(
-                request, of: .node(node), versions: lowest...5, within: left
+            let minimumVersion: Int16 = !types.isEmpty ? 5 : !states.isEmpty ? 4 : 0
+            let response = try await send(
+                request, to: .node(node), versions: minimumVersion...5, within: remaining
             ).message
-            try answer.errorCode.check()
-            return answer.groups.map {
+            try response.errorCode.check()
+            return response.groups.map {
                 GroupListing(
                     id: $0.groupID, protocolType: $0.protocolType, state: $0.groupState,
                     type: Self.groupTypeName($0.groupType))
@@ -44,43 +44,43 @@ extension Admin {
     }
 
     /// Capitalizes a group type as Kafka's clients and tools do. Brokers return types in lower case.
-    static func groupTypeName(_ told: String) -> String {
-        GroupListing.types.first { $0.lowercased() == told.lowercased() } ?? told
+    static func groupTypeName(_ reported: String) -> String {
+        GroupListing.types.first { $0.lowercased() == reported.lowercased() } ?? reported
     }
 
     /// Describes a group. Tries ConsumerGroupDescribe (KIP-848) first and falls back to DescribeGroups for a classic
     /// group.
     ///
     /// - Parameter history: Whether to also request the group's recent rebalances.
-    /// - Throws: `refused(groupIdNotFound)` if the group does not exist.
+    /// - Throws: `rejected(groupIdNotFound)` if the group does not exist.
     public func describeGroup(
         _ id: Identifier, history: Bool = false
     ) async throws(ClientError) -> GroupDescription {
-        try await atCoordinator(of: id, "describing group \(id)") {
-            node, left throws(ClientError) -> GroupDescription in
-            let question = history ? [GroupHistory.question] : []
-            if let group = try await consumerGroup(id, question, at: node, within: left) {
+        try await withCoordinator(of: id, "describing group \(id)") {
+            node, remaining throws(ClientError) -> GroupDescription in
+            let taggedFields = history ? [GroupHistory.requestField] : []
+            if let group = try await consumerGroup(id, taggedFields, at: node, within: remaining) {
                 return group
             }
-            return try await classicGroup(id, question, at: node, within: left)
+            return try await classicGroup(id, taggedFields, at: node, within: remaining)
         }
     }
 
     /// Describes a KIP-848 group. Returns nil if the group has another type or the broker does not support the API.
     private func consumerGroup(
-        _ id: Identifier, _ question: [RawTaggedField], at node: NodeDescription,
-        within left: Duration
+        _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
+        within remaining: Duration
     ) async throws(ClientError) -> GroupDescription? {
         var request = ConsumerGroupDescribeRequest()
         request.groupIDs = [id]
-        request.unknownTaggedFields = question
-        let answer: ConsumerGroupDescribeResponse
+        request.unknownTaggedFields = taggedFields
+        let response: ConsumerGroupDescribeResponse
         do {
-            answer = try await ask(request, of: .node(node.id), within: left).message
+            response = try await send(request, to: .node(node.id), within: remaining).message
         } catch .unsupportedVersion {
             return nil
         }
-        guard let group = answer.groups.first else { return nil }
+        guard let group = response.groups.first else { return nil }
         if group.errorCode == .groupIdNotFound || group.errorCode == .unsupportedVersion {
             return nil
         }
@@ -107,20 +107,20 @@ extension Admin {
     }
 
     private func classicGroup(
-        _ id: Identifier, _ question: [RawTaggedField], at node: NodeDescription,
-        within left: Duration
+        _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
+        within remaining: Duration
     ) async throws(ClientError) -> GroupDescription {
         var request = DescribeGroupsRequest()
         request.groups = [id]
-        request.unknownTaggedFields = question
-        let answer = try await ask(request, of: .node(node.id), within: left).message
-        guard let group = answer.groups.first else {
-            throw .refused(.unknownServerError, message: "The response contains no group.")
+        request.unknownTaggedFields = taggedFields
+        let response = try await send(request, to: .node(node.id), within: remaining).message
+        guard let group = response.groups.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no group.")
         }
         try group.errorCode.check(group.errorMessage)
         // Before version 6, brokers report a nonexistent group as `Dead`.
         if group.groupState == "Dead", group.members.isEmpty {
-            throw .refused(.groupIdNotFound, message: nil)
+            throw .rejected(.groupIdNotFound, message: nil)
         }
         let members = group.members.map { member in
             GroupDescription.Member(
@@ -146,12 +146,12 @@ extension Admin {
         var results: [(id: Identifier, failure: ClientError?)] = []
         for id in ids {
             do {
-                try await atCoordinator(of: id, "deleting group \(id)") {
-                    node, left throws(ClientError) -> Void in
+                try await withCoordinator(of: id, "deleting group \(id)") {
+                    node, remaining throws(ClientError) -> Void in
                     var request = DeleteGroupsRequest()
                     request.groupsNames = [id]
-                    let answer = try await ask(request, of: .node(node.id), within: left).message
-                    for result in answer.results { try result.errorCode.check() }
+                    let response = try await send(request, to: .node(node.id), within: remaining).message
+                    for result in response.results { try result.errorCode.check() }
                 }
                 results.append((id, nil))
             } catch {
@@ -163,8 +163,8 @@ extension Admin {
 
     /// Removes members from a classic group. Returns a result for each member, in input order.
     public func removeMembers(
-        _ members: [GroupMemberName], from id: Identifier, reason: String
-    ) async throws(ClientError) -> [(member: GroupMemberName, failure: ClientError?)] {
+        _ members: [MemberToRemove], from id: Identifier, reason: String
+    ) async throws(ClientError) -> [(member: MemberToRemove, failure: ClientError?)] {
         var request = LeaveGroupRequest()
         request.groupID = id
         request.members = members.map { member in
@@ -176,16 +176,16 @@ extension Admin {
             identity.reason = reason
             return identity
         }
-        let asked = request
-        let answer = try await atCoordinator(of: id, "removing members of \(id)") {
-            node, left throws(ClientError) -> LeaveGroupResponse in
-            let answer = try await ask(asked, of: .node(node.id), versions: 3...5, within: left)
+        let preparedRequest = request
+        let response = try await withCoordinator(of: id, "removing members of \(id)") {
+            node, remaining throws(ClientError) -> LeaveGroupResponse in
+            let response = try await send(preparedRequest, to: .node(node.id), versions: 3...5, within: remaining)
                 .message
-            try answer.errorCode.check()
-            return answer
+            try response.errorCode.check()
+            return response
         }
-        return zip(members, answer.members).map { member, result in
-            (member, result.errorCode == .none ? nil : .refused(result.errorCode, message: nil))
+        return zip(members, response.members).map { member, result in
+            (member, result.errorCode == .none ? nil : .rejected(result.errorCode, message: nil))
         }
     }
 }
@@ -197,14 +197,14 @@ extension GroupRebalance {
     ) throws(ClientError) -> [GroupRebalance] {
         let history: GroupHistory?
         do { history = try GroupHistory(in: fields) } catch {
-            throw .refused(.unknownServerError, message: "Malformed rebalance history: \(error)")
+            throw .rejected(.unknownServerError, message: "Malformed rebalance history: \(error)")
         }
-        return (history?.rebalances ?? []).map { told in
+        return (history?.rebalances ?? []).map { reported in
             GroupRebalance(
-                began: Timestamp(told.beganMs), took: .milliseconds(told.tookMs),
-                cause: told.cause, member: told.memberID, waitedFor: told.waitedForMemberID,
-                hasTimedOut: told.hasTimedOut, generation: told.generation,
-                memberCount: Int(told.members))
+                startTime: Timestamp(reported.beganMs), duration: .milliseconds(reported.tookMs),
+                cause: reported.cause, member: reported.memberID, waitedFor: reported.waitedForMemberID,
+                hasTimedOut: reported.hasTimedOut, generation: reported.generation,
+                memberCount: Int(reported.members))
         }
     }
 }
@@ -213,31 +213,31 @@ extension GroupRebalance {
 
 extension Admin {
     /// The coordinator key type. Raw values are the values in the wire protocol.
-    enum CoordinatedKind: Int8 {
+    enum CoordinatorType: Int8 {
         case group = 0
         case transaction = 1
     }
 
     /// Runs `body` against the coordinator of a group or transactional ID. Each retry looks up the coordinator again.
-    func atCoordinator<R: Sendable>(
-        of key: Identifier, kind: CoordinatedKind = .group, _ operation: String,
-        _ body: (_ node: NodeDescription, _ left: Duration) async throws(ClientError) -> R
+    func withCoordinator<R: Sendable>(
+        of key: Identifier, kind: CoordinatorType = .group, _ operation: String,
+        _ body: (_ node: NodeDescription, _ remaining: Duration) async throws(ClientError) -> R
     ) async throws(ClientError) -> R {
-        try await retrying(operation) { left throws(ClientError) -> R in
-            let node = try await coordinator(of: key, kind, within: left)
-            return try await body(node, left)
+        try await retrying(operation) { remaining throws(ClientError) -> R in
+            let node = try await coordinator(of: key, kind, within: remaining)
+            return try await body(node, remaining)
         }
     }
 
     private func coordinator(
-        of key: Identifier, _ kind: CoordinatedKind, within left: Duration
+        of key: Identifier, _ kind: CoordinatorType, within remaining: Duration
     ) async throws(ClientError) -> NodeDescription {
         var request = FindCoordinatorRequest()
         request.keyType = kind.rawValue
         request.coordinatorKeys = [key]
-        let answer = try await ask(request, versions: 4...6, within: left).message
-        guard let found = answer.coordinators.first else {
-            throw .refused(.coordinatorNotAvailable, message: nil)
+        let response = try await send(request, versions: 4...6, within: remaining).message
+        guard let found = response.coordinators.first else {
+            throw .rejected(.coordinatorNotAvailable, message: nil)
         }
         try found.errorCode.check(found.errorMessage)
         return NodeDescription(

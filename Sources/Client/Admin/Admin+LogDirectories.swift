@@ -31,7 +31,7 @@ extension Admin {
         of broker: BrokerID, topics: [(name: Identifier, partitions: [Int32])]? = nil
     ) async throws(ClientError) -> [LogDirectoryDescription] {
         try await retrying("describing log directories") {
-            left throws(ClientError) -> [LogDirectoryDescription] in
+            remaining throws(ClientError) -> [LogDirectoryDescription] in
             var request = DescribeLogDirsRequest()
             request.topics = topics?.map { name, partitions in
                 var topic = DescribeLogDirsRequest.DescribableLogDirTopic()
@@ -39,9 +39,9 @@ extension Admin {
                 topic.partitions = partitions
                 return topic
             }
-            let answer = try await ask(request, of: .node(broker), within: left).message
-            try answer.errorCode.check()
-            return answer.results.map(Self.description)
+            let response = try await send(request, to: .node(broker), within: remaining).message
+            try response.errorCode.check()
+            return response.results.map(Self.description)
         }
     }
 

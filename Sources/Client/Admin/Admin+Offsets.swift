@@ -6,27 +6,27 @@ extension Admin {
     /// Looks up offsets at the partition leaders. Returns one result per partition, in input order. A partition fails
     /// if it has no leader or its leader returns an error.
     public func listOffsets(
-        _ wanted: [(partition: TopicPartition, spec: OffsetSpec)],
+        _ requested: [(partition: TopicPartition, spec: OffsetSpec)],
         isolation: IsolationLevel = .readUncommitted
     ) async throws(ClientError)
         -> [(partition: TopicPartition, result: Result<ListedOffset, ClientError>)]
     {
-        guard !wanted.isEmpty else { return [] }
+        guard !requested.isEmpty else { return [] }
         let limit = configuration.operationTimeout
-        let found = try await atLeaders(of: wanted.map(\.partition)) { node, partitions in
-            let mine = wanted.filter { partitions.contains($0.partition) }
-            return await ask(node, mine, isolation: isolation, within: limit)
+        let found = try await withLeaders(of: requested.map(\.partition)) { node, partitions in
+            let nodePartitions = requested.filter { partitions.contains($0.partition) }
+            return await requestOffsets(node, nodePartitions, isolation: isolation, within: limit)
         }
-        return wanted.map { item in
+        return requested.map { item in
             (
                 item.partition,
-                found[item.partition] ?? .failure(.refused(.leaderNotAvailable, message: nil))
+                found[item.partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))
             )
         }
     }
 
-    private func ask(
-        _ node: BrokerID, _ wanted: [(partition: TopicPartition, spec: OffsetSpec)],
+    private func requestOffsets(
+        _ node: BrokerID, _ requested: [(partition: TopicPartition, spec: OffsetSpec)],
         isolation: IsolationLevel, within limit: Duration
     ) async -> [TopicPartition: Result<ListedOffset, ClientError>] {
         var found: [TopicPartition: Result<ListedOffset, ClientError>] = [:]
@@ -34,7 +34,7 @@ extension Admin {
         request.replicaID = -1
         request.isolationLevel = isolation.rawValue
         request.timeoutMs = Self.serverTimeout(limit)
-        for item in wanted {
+        for item in requested {
             var entry = ListOffsetsRequest.ListOffsetsPartition()
             entry.partitionIndex = item.partition.partition
             entry.timestamp = item.spec.wireValue
@@ -47,17 +47,17 @@ extension Admin {
                 request.topics.append(topic)
             }
         }
-        let lowest = wanted.map(\.spec.firstVersion).max() ?? 1
+        let minimumVersion = requested.map(\.spec.firstVersion).max() ?? 1
         do {
-            let answer = try await ask(
-                request, of: .node(node),
-                versions: lowest...ListOffsetsRequest.validVersions.upperBound, within: limit
+            let response = try await send(
+                request, to: .node(node),
+                versions: minimumVersion...ListOffsetsRequest.validVersions.upperBound, within: limit
             ).message
-            for topic in answer.topics {
+            for topic in response.topics {
                 for result in topic.partitions {
                     let partition = TopicPartition(topic.name, result.partitionIndex)
                     guard result.errorCode == .none else {
-                        found[partition] = .failure(.refused(result.errorCode, message: nil))
+                        found[partition] = .failure(.rejected(result.errorCode, message: nil))
                         continue
                     }
                     found[partition] = .success(
@@ -67,7 +67,7 @@ extension Admin {
                 }
             }
         } catch {
-            for item in wanted { found[item.partition] = .failure(error) }
+            for item in requested { found[item.partition] = .failure(error) }
         }
         return found
     }

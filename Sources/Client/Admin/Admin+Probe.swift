@@ -3,7 +3,7 @@ internal import Wire
 internal import WireMessages
 
 /// The identity of the server at a probed address.
-public struct ProbeAnswer: Hashable, Sendable {
+public struct ProbeResult: Hashable, Sendable {
     public let clusterID: String
     /// True if the server is the expected broker.
     public let isExpected: Bool
@@ -16,19 +16,19 @@ extension Admin {
     /// The probe requests the configuration of `broker`, which only that broker returns.
     public func probe(
         for broker: BrokerID, within limit: Duration
-    ) async throws(ClientError) -> ProbeAnswer {
+    ) async throws(ClientError) -> ProbeResult {
         var resource = DescribeConfigsRequest.DescribeConfigsResource()
         resource.resourceType = ConfigResource.Kind.broker.rawValue
         resource.resourceName = Identifier(node: broker)
         resource.configurationKeys = ["node.id"]
         var request = DescribeConfigsRequest()
         request.resources = [resource]
-        let answer = try await ask(request, within: limit).message
-        let isExpected = answer.results.first?.errorCode != .invalidRequest
-        let cluster = try await ask(
+        let response = try await send(request, within: limit).message
+        let isExpected = response.results.first?.errorCode != .invalidRequest
+        let cluster = try await send(
             DescribeClusterRequest(), versions: 0...1, within: limit
         ).message
         try cluster.errorCode.check(cluster.errorMessage)
-        return ProbeAnswer(clusterID: cluster.clusterID, isExpected: isExpected)
+        return ProbeResult(clusterID: cluster.clusterID, isExpected: isExpected)
     }
 }

@@ -47,12 +47,12 @@ extension Admin {
             }
             return component
         }
-        let asked = request
+        let preparedRequest = request
         let found = try await retrying("describing quotas") {
-            left throws(ClientError) -> [DescribeClientQuotasResponse.EntryData] in
-            let answer = try await ask(asked, within: left).message
-            try answer.errorCode.check(answer.errorMessage)
-            return answer.entries ?? []
+            remaining throws(ClientError) -> [DescribeClientQuotasResponse.EntryData] in
+            let response = try await send(preparedRequest, within: remaining).message
+            try response.errorCode.check(response.errorMessage)
+            return response.entries ?? []
         }
         return found.map { entry in
             let entity = entry.entity.compactMap { part in
@@ -84,10 +84,10 @@ extension Admin {
         }
         var request = AlterClientQuotasRequest()
         request.entries = [entry]
-        let asked = request
-        try await retrying("changing quotas") { left throws(ClientError) -> Void in
-            let answer = try await ask(asked, of: .controller, within: left).message
-            for result in answer.entries { try result.errorCode.check(result.errorMessage) }
+        let preparedRequest = request
+        try await retrying("changing quotas") { remaining throws(ClientError) -> Void in
+            let response = try await send(preparedRequest, to: .controller, within: remaining).message
+            for result in response.entries { try result.errorCode.check(result.errorMessage) }
         }
     }
 }

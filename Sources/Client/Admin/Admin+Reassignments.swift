@@ -18,39 +18,39 @@ extension Admin {
     /// Starts reassignments, or cancels those whose `replicas` is nil. Partitions succeed or fail independently.
     /// Returns the results in input order, with a nil failure on success.
     public func alterReassignments(
-        _ wishes: [(partition: TopicPartition, replicas: [BrokerID]?)],
-        mayChangeFactor: Bool = true
+        _ reassignments: [(partition: TopicPartition, replicas: [BrokerID]?)],
+        allowsReplicationFactorChange: Bool = true
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
         var request = AlterPartitionReassignmentsRequest()
-        request.allowReplicationFactorChange = mayChangeFactor
-        for wish in wishes {
+        request.allowReplicationFactorChange = allowsReplicationFactorChange
+        for reassignment in reassignments {
             var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
-            partition.partitionIndex = wish.partition.partition
-            partition.replicas = wish.replicas.map { $0.map(\.rawValue) }
-            if request.topics.last?.name != wish.partition.topic {
+            partition.partitionIndex = reassignment.partition.partition
+            partition.replicas = reassignment.replicas.map { $0.map(\.rawValue) }
+            if request.topics.last?.name != reassignment.partition.topic {
                 var topic = AlterPartitionReassignmentsRequest.ReassignableTopic()
-                topic.name = wish.partition.topic
+                topic.name = reassignment.partition.topic
                 request.topics.append(topic)
             }
             request.topics[request.topics.count - 1].partitions.append(partition)
         }
-        let asked = request
+        let preparedRequest = request
         return try await retrying("reassigning partitions") {
-            left throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
-            var request = asked
-            request.timeoutMs = Self.serverTimeout(left)
-            let answer = try await ask(
-                request, of: .controller, versions: (mayChangeFactor ? 0 : 1)...1, within: left
+            remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
+            var request = preparedRequest
+            request.timeoutMs = Self.serverTimeout(remaining)
+            let response = try await send(
+                request, to: .controller, versions: (allowsReplicationFactorChange ? 0 : 1)...1, within: remaining
             ).message
-            try answer.errorCode.check(answer.errorMessage)
+            try response.errorCode.check(response.errorMessage)
             var found: [TopicPartition: ClientError] = [:]
-            for topic in answer.responses {
+            for topic in response.responses {
                 for result in topic.partitions where result.errorCode != .none {
-                    found[TopicPartition(topic.name, result.partitionIndex)] = .refused(
+                    found[TopicPartition(topic.name, result.partitionIndex)] = .rejected(
                         result.errorCode, message: result.errorMessage)
                 }
             }
-            return wishes.map { ($0.partition, found[$0.partition]) }
+            return reassignments.map { ($0.partition, found[$0.partition]) }
         }
     }
 
@@ -59,13 +59,13 @@ extension Admin {
         within limit: Duration? = nil
     ) async throws(ClientError) -> [OngoingReassignment] {
         try await retrying("listing reassignments", within: limit) {
-            left throws(ClientError) -> [OngoingReassignment] in
+            remaining throws(ClientError) -> [OngoingReassignment] in
             var request = ListPartitionReassignmentsRequest()
-            request.timeoutMs = Self.serverTimeout(left)
+            request.timeoutMs = Self.serverTimeout(remaining)
             request.topics = nil
-            let answer = try await ask(request, of: .controller, within: left).message
-            try answer.errorCode.check(answer.errorMessage)
-            return answer.topics.flatMap { topic in
+            let response = try await send(request, to: .controller, within: remaining).message
+            try response.errorCode.check(response.errorMessage)
+            return response.topics.flatMap { topic in
                 topic.partitions.map { partition in
                     OngoingReassignment(
                         partition: TopicPartition(topic.name, partition.partitionIndex),
@@ -99,14 +99,14 @@ extension Admin {
             let last = request.dirs[own].topics.count - 1
             request.dirs[own].topics[last].partitions.append(move.partition.partition)
         }
-        let asked = request
+        let preparedRequest = request
         return try await retrying("moving replicas") {
-            left throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
-            let answer = try await ask(asked, of: .node(broker), within: left).message
+            remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
+            let response = try await send(preparedRequest, to: .node(broker), within: remaining).message
             var found: [TopicPartition: ClientError] = [:]
-            for topic in answer.results {
+            for topic in response.results {
                 for result in topic.partitions where result.errorCode != .none {
-                    found[TopicPartition(topic.topicName, result.partitionIndex)] = .refused(
+                    found[TopicPartition(topic.topicName, result.partitionIndex)] = .rejected(
                         result.errorCode, message: nil)
                 }
             }
@@ -117,11 +117,11 @@ extension Admin {
     /// Removes the registration of a permanently decommissioned broker.
     public func unregisterBroker(_ broker: BrokerID) async throws(ClientError) {
         try await retrying("unregistering broker \(broker.rawValue)") {
-            left throws(ClientError) -> Void in
+            remaining throws(ClientError) -> Void in
             var request = UnregisterBrokerRequest()
             request.brokerID = broker.rawValue
-            let answer = try await ask(request, of: .controller, within: left).message
-            try answer.errorCode.check(answer.errorMessage)
+            let response = try await send(request, to: .controller, within: remaining).message
+            try response.errorCode.check(response.errorMessage)
         }
     }
 }

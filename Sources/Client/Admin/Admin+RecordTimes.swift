@@ -7,20 +7,20 @@ internal import WireMessages
 extension Admin {
     /// Returns the timestamp of the first record at or after each offset, by fetching it from the partition leader.
     /// Partitions with no readable record are omitted.
-    public func recordTimes(
-        _ places: [(TopicPartition, Offset)]
+    public func recordTimestamps(
+        _ offsets: [(TopicPartition, Offset)]
     ) async -> [TopicPartition: Timestamp] {
-        guard !places.isEmpty else { return [:] }
+        guard !offsets.isEmpty else { return [:] }
         var consumer = ConsumerConfiguration()
-        consumer.createsTopics = false
+        consumer.allowsAutoTopicCreation = false
         consumer.offsetReset = .earliest
         // One batch per partition is enough. Brokers return a whole batch even if it exceeds this limit.
         consumer.partitionMaxBytes = 1
         let reader = Consumer(configuration, consumer: consumer, runtime: runtime)
-        await reader.assign(places.map { (partition: $0.0, start: .offset($0.1)) })
+        await reader.assign(offsets.map { (partition: $0.0, start: .offset($0.1)) })
         var found: [TopicPartition: Timestamp] = [:]
         // Stop at the first empty poll, because offsets at the log end and leaderless partitions return nothing.
-        while found.count < places.count {
+        while found.count < offsets.count {
             let records: [ConsumerRecord]
             do { records = try await reader.poll(timeout: .seconds(2)) } catch { break }
             guard !records.isEmpty else { break }

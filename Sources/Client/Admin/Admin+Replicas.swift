@@ -5,7 +5,7 @@ internal import Wire
 internal import WireMessages
 
 /// The result of fetching from one replica.
-public struct ReplicaSlice: Sendable {
+public struct ReplicaFetchResult: Sendable {
     /// The complete batches, with verified checksums.
     public let batches: [RecordBatchView]
     /// The high watermark as this replica knows it.
@@ -39,9 +39,9 @@ extension Admin {
         var request = ListOffsetsRequest()
         request.replicaID = Self.debuggingReplicaID
         request.topics = [topic]
-        let answer = try await ask(request, of: .node(broker), within: limit).message
-        guard let found = answer.topics.first?.partitions.first else {
-            throw .refused(.unknownServerError, message: "The response contains no partition.")
+        let response = try await send(request, to: .node(broker), within: limit).message
+        guard let found = response.topics.first?.partitions.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no partition.")
         }
         try found.errorCode.check()
         return Offset(found.offset)
@@ -49,11 +49,11 @@ extension Admin {
 
     /// Fetches committed batches from one replica, starting at `offset`.
     ///
-    /// - Throws: `damagedBatch` if a batch is malformed or fails its checksum.
+    /// - Throws: `corruptBatch` if a batch is malformed or fails its checksum.
     public func read(
         _ partition: TopicPartition, at broker: BrokerID, from offset: Offset, atMost bytes: Int,
         within limit: Duration
-    ) async throws(ClientError) -> ReplicaSlice {
+    ) async throws(ClientError) -> ReplicaFetchResult {
         var entry = FetchRequest.FetchPartition()
         entry.partition = partition.partition
         entry.currentLeaderEpoch = -1
@@ -68,12 +68,12 @@ extension Admin {
         request.topics = [topic]
         request.sessionEpoch = -1
         // Version 12 is the last one that identifies topics by name.
-        let answer = try await ask(
-            request, of: .node(broker), versions: 4...12, within: limit
+        let response = try await send(
+            request, to: .node(broker), versions: 4...12, within: limit
         ).message
-        try answer.errorCode.check()
-        guard let found = answer.responses.first?.partitions.first else {
-            throw .refused(.unknownServerError, message: "The response contains no partition.")
+        try response.errorCode.check()
+        guard let found = response.responses.first?.partitions.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no partition.")
         }
         try found.errorCode.check()
         var batches: [RecordBatchView] = []
@@ -85,8 +85,8 @@ extension Admin {
             }
         } catch {
             let place = batches.last?.nextOffset ?? offset
-            throw .damagedBatch(partition, offset: place, reason: "\(error)")
+            throw .corruptBatch(partition, offset: place, reason: "\(error)")
         }
-        return ReplicaSlice(batches: batches, highWatermark: Offset(found.highWatermark))
+        return ReplicaFetchResult(batches: batches, highWatermark: Offset(found.highWatermark))
     }
 }

@@ -24,12 +24,12 @@ extension Admin {
     ) async throws(ClientError) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
         var request = DescribeUserScramCredentialsRequest()
         request.users = users?.map { .init(name: $0) }
-        let asked = request
-        return try await retrying("describing SCRAM credentials") { left throws(ClientError) in
-            let answer = try await ask(asked, within: left).message
-            try answer.errorCode.check(answer.errorMessage)
+        let preparedRequest = request
+        return try await retrying("describing SCRAM credentials") { remaining throws(ClientError) in
+            let response = try await send(preparedRequest, within: remaining).message
+            try response.errorCode.check(response.errorMessage)
             var found: [(user: Identifier, credentials: [ScramCredentialInfo])] = []
-            for result in answer.results where result.errorCode != .resourceNotFound {
+            for result in response.results where result.errorCode != .resourceNotFound {
                 try result.errorCode.check(result.errorMessage)
                 found.append(
                     (
@@ -58,7 +58,7 @@ extension Admin {
                     salted = try mechanism.saltedPassword(
                         password, salt: salt, iterations: iterations)
                 } catch {
-                    throw .refused(.unacceptableCredential, message: error.description)
+                    throw .rejected(.unacceptableCredential, message: error.description)
                 }
                 request.upsertions.append(
                     .init(
@@ -66,10 +66,10 @@ extension Admin {
                         salt: salt, saltedPassword: salted))
             }
         }
-        let asked = request
-        try await retrying("changing SCRAM credentials") { left throws(ClientError) -> Void in
-            let answer = try await ask(asked, of: .controller, within: left).message
-            for result in answer.results { try result.errorCode.check(result.errorMessage) }
+        let preparedRequest = request
+        try await retrying("changing SCRAM credentials") { remaining throws(ClientError) -> Void in
+            let response = try await send(preparedRequest, to: .controller, within: remaining).message
+            for result in response.results { try result.errorCode.check(result.errorMessage) }
         }
     }
 }

@@ -22,16 +22,16 @@ public struct ShareOffset: Hashable, Sendable {
 extension Admin {
     /// Describes a share group.
     ///
-    /// - Throws: `refused(groupIdNotFound)` if the group does not exist.
+    /// - Throws: `rejected(groupIdNotFound)` if the group does not exist.
     public func describeShareGroup(_ id: Identifier) async throws(ClientError) -> GroupDescription {
         var request = ShareGroupDescribeRequest()
         request.groupIDs = [id]
-        let asked = request
-        return try await atShareCoordinator(of: id, "describing share group \(id)") {
-            node, left throws(ClientError) -> GroupDescription in
-            let answer = try await ask(asked, of: .node(node.id), within: left).message
-            guard let group = answer.groups.first else {
-                throw .refused(.unknownServerError, message: "The response contains no group.")
+        let preparedRequest = request
+        return try await withShareGroupCoordinator(of: id, "describing share group \(id)") {
+            node, remaining throws(ClientError) -> GroupDescription in
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            guard let group = response.groups.first else {
+                throw .rejected(.unknownServerError, message: "The response contains no group.")
             }
             try group.errorCode.check(group.errorMessage)
             let members = group.members.map { member in
@@ -54,17 +54,17 @@ extension Admin {
     public func listShareGroupOffsets(
         _ id: Identifier
     ) async throws(ClientError) -> [TopicPartition: ShareOffset] {
-        var wanted = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
-        wanted.groupID = id
-        wanted.topics = nil
+        var requested = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
+        requested.groupID = id
+        requested.topics = nil
         var request = DescribeShareGroupOffsetsRequest()
-        request.groups = [wanted]
-        let asked = request
-        return try await atShareCoordinator(of: id, "reading offsets of share group \(id)") {
-            node, left throws(ClientError) -> [TopicPartition: ShareOffset] in
-            let answer = try await ask(asked, of: .node(node.id), within: left).message
-            guard let group = answer.groups.first else {
-                throw .refused(.unknownServerError, message: "The response contains no group.")
+        request.groups = [requested]
+        let preparedRequest = request
+        return try await withShareGroupCoordinator(of: id, "reading offsets of share group \(id)") {
+            node, remaining throws(ClientError) -> [TopicPartition: ShareOffset] in
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            guard let group = response.groups.first else {
+                throw .rejected(.unknownServerError, message: "The response contains no group.")
             }
             try group.errorCode.check(group.errorMessage)
             var found: [TopicPartition: ShareOffset] = [:]
@@ -100,18 +100,18 @@ extension Admin {
             }
             return entry
         }
-        let asked = request
-        let answer = try await atShareCoordinator(of: id, "setting offsets of share group \(id)") {
-            node, left throws(ClientError) -> AlterShareGroupOffsetsResponse in
-            let answer = try await ask(asked, of: .node(node.id), within: left).message
-            try answer.errorCode.check(answer.errorMessage)
-            return answer
+        let preparedRequest = request
+        let response = try await withShareGroupCoordinator(of: id, "setting offsets of share group \(id)") {
+            node, remaining throws(ClientError) -> AlterShareGroupOffsetsResponse in
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            try response.errorCode.check(response.errorMessage)
+            return response
         }
-        return answer.responses.flatMap { topic in
+        return response.responses.flatMap { topic in
             topic.partitions.map {
                 (
                     TopicPartition(topic.topicName, $0.partitionIndex),
-                    Self.refusal($0.errorCode, $0.errorMessage)
+                    Self.rejection($0.errorCode, $0.errorMessage)
                 )
             }
         }.sorted { $0.partition < $1.partition }
@@ -128,29 +128,29 @@ extension Admin {
             topic.topicName = name
             return topic
         }
-        let asked = request
-        let answer = try await atShareCoordinator(of: id, "deleting offsets of share group \(id)") {
-            node, left throws(ClientError) -> DeleteShareGroupOffsetsResponse in
-            let answer = try await ask(asked, of: .node(node.id), within: left).message
-            try answer.errorCode.check(answer.errorMessage)
-            return answer
+        let preparedRequest = request
+        let response = try await withShareGroupCoordinator(of: id, "deleting offsets of share group \(id)") {
+            node, remaining throws(ClientError) -> DeleteShareGroupOffsetsResponse in
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            try response.errorCode.check(response.errorMessage)
+            return response
         }
-        return answer.responses.map { ($0.topicName, Self.refusal($0.errorCode, $0.errorMessage)) }
+        return response.responses.map { ($0.topicName, Self.rejection($0.errorCode, $0.errorMessage)) }
             .sorted { $0.topic < $1.topic }
     }
 
     /// Runs `body` against the group coordinator of a share group. An unsupported version is reported as share groups
     /// being disabled.
-    private func atShareCoordinator<R: Sendable>(
+    private func withShareGroupCoordinator<R: Sendable>(
         of id: Identifier, _ operation: String,
-        _ body: (_ node: NodeDescription, _ left: Duration) async throws(ClientError) -> R
+        _ body: (_ node: NodeDescription, _ remaining: Duration) async throws(ClientError) -> R
     ) async throws(ClientError) -> R {
-        do { return try await atCoordinator(of: id, operation, body) } catch {
-            throw error.ofShareGroups
+        do { return try await withCoordinator(of: id, operation, body) } catch {
+            throw error.explainingDisabledShareGroups
         }
     }
 
-    private static func refusal(_ code: ErrorCode, _ message: String?) -> ClientError? {
-        code == .none ? nil : .refused(code, message: message)
+    private static func rejection(_ code: ErrorCode, _ message: String?) -> ClientError? {
+        code == .none ? nil : .rejected(code, message: message)
     }
 }

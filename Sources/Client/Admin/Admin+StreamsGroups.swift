@@ -5,25 +5,25 @@ internal import WireMessages
 extension Admin {
     /// Describes a streams group.
     ///
-    /// - Throws: `refused(groupIdNotFound)` if the group does not exist.
+    /// - Throws: `rejected(groupIdNotFound)` if the group does not exist.
     public func describeStreamsGroup(
         _ id: Identifier
     ) async throws(ClientError) -> StreamsGroupDescription {
         var request = StreamsGroupDescribeRequest()
         request.groupIDs = [id]
-        let asked = request
+        let preparedRequest = request
         do {
-            return try await atCoordinator(of: id, "describing streams group \(id)") {
-                node, left throws(ClientError) -> StreamsGroupDescription in
-                let answer = try await ask(asked, of: .node(node.id), within: left).message
-                guard let group = answer.groups.first else {
-                    throw .refused(.unknownServerError, message: "The response contains no group.")
+            return try await withCoordinator(of: id, "describing streams group \(id)") {
+                node, remaining throws(ClientError) -> StreamsGroupDescription in
+                let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+                guard let group = response.groups.first else {
+                    throw .rejected(.unknownServerError, message: "The response contains no group.")
                 }
                 try group.errorCode.check(group.errorMessage)
                 return StreamsGroupDescription(group, coordinator: node)
             }
         } catch {
-            throw error.ofStreamsGroups
+            throw error.explainingDisabledStreamsGroups
         }
     }
 }
@@ -54,7 +54,7 @@ extension StreamsGroupDescription {
 }
 
 extension StreamsGroupDescription.Assignment {
-    fileprivate init(_ told: StreamsGroupDescribeResponse.Assignment) {
+    fileprivate init(_ reported: StreamsGroupDescribeResponse.Assignment) {
         func tasks(
             _ list: [StreamsGroupDescribeResponse.TaskIds]
         ) -> [StreamsGroupDescription.Tasks] {
@@ -64,7 +64,7 @@ extension StreamsGroupDescription.Assignment {
             }.sorted { $0.subtopology < $1.subtopology }
         }
         self.init(
-            active: tasks(told.activeTasks), standby: tasks(told.standbyTasks),
-            warmup: tasks(told.warmupTasks))
+            active: tasks(reported.activeTasks), standby: tasks(reported.standbyTasks),
+            warmup: tasks(reported.warmupTasks))
     }
 }

@@ -18,14 +18,14 @@ public struct DelegationToken: Hashable, Sendable {
     /// The time at which the token expires unless it is renewed.
     public let expiry: Timestamp
     /// The time beyond which the token cannot be renewed.
-    public let end: Timestamp
+    public let maxTimestamp: Timestamp
 }
 
 /// Delegation token operations (KIP-48, KIP-373). Brokers accept them only from clients that authenticated by a means
 /// other than a token.
 extension Admin {
     /// Creates a token for `owner`, or for the caller if nil. Error responses are not retried, because a retry could
-    /// create a second token. `ask` does resend the request after a broken connection.
+    /// create a second token. `send` does resend the request after a broken connection.
     public func createDelegationToken(
         for owner: Identifier? = nil, renewers: [Identifier] = [], lifetime: Duration? = nil
     ) async throws(ClientError) -> DelegationToken {
@@ -39,15 +39,15 @@ extension Admin {
         request.maxLifetimeMs = lifetime?.inMilliseconds ?? -1
         // Before version 3, a caller can create tokens only for itself.
         let versions: ClosedRange<Int16> = owner == nil ? 1...3 : 3...3
-        let answer = try await ask(request, versions: versions).message
-        try answer.errorCode.check()
+        let response = try await send(request, versions: versions).message
+        try response.errorCode.check()
         return DelegationToken(
-            id: answer.tokenID, hmac: answer.hmac,
-            owner: "\(answer.principalType):\(answer.principalName)",
+            id: response.tokenID, hmac: response.hmac,
+            owner: "\(response.principalType):\(response.principalName)",
             requester: Self.text(
-                answer.tokenRequesterPrincipalType, answer.tokenRequesterPrincipalName),
-            renewers: renewers, issued: Timestamp(answer.issueTimestampMs),
-            expiry: Timestamp(answer.expiryTimestampMs), end: Timestamp(answer.maxTimestampMs))
+                response.tokenRequesterPrincipalType, response.tokenRequesterPrincipalName),
+            renewers: renewers, issued: Timestamp(response.issueTimestampMs),
+            expiry: Timestamp(response.expiryTimestampMs), maxTimestamp: Timestamp(response.maxTimestampMs))
     }
 
     /// Renews a token for `period`, or for the longest period the server allows if nil. Returns the new expiry time.
@@ -56,10 +56,10 @@ extension Admin {
     ) async throws(ClientError) -> Timestamp {
         let request = RenewDelegationTokenRequest(
             hmac: hmac, renewPeriodMs: period?.inMilliseconds ?? -1)
-        return try await retrying("renewing a delegation token") { left throws(ClientError) in
-            let answer = try await ask(request, within: left).message
-            try answer.errorCode.check()
-            return Timestamp(answer.expiryTimestampMs)
+        return try await retrying("renewing a delegation token") { remaining throws(ClientError) in
+            let response = try await send(request, within: remaining).message
+            try response.errorCode.check()
+            return Timestamp(response.expiryTimestampMs)
         }
     }
 
@@ -69,10 +69,10 @@ extension Admin {
     ) async throws(ClientError) -> Timestamp {
         let request = ExpireDelegationTokenRequest(
             hmac: hmac, expiryTimePeriodMs: period?.inMilliseconds ?? -1)
-        return try await retrying("expiring a delegation token") { left throws(ClientError) in
-            let answer = try await ask(request, within: left).message
-            try answer.errorCode.check()
-            return Timestamp(answer.expiryTimestampMs)
+        return try await retrying("expiring a delegation token") { remaining throws(ClientError) in
+            let response = try await send(request, within: remaining).message
+            try response.errorCode.check()
+            return Timestamp(response.expiryTimestampMs)
         }
     }
 
@@ -86,10 +86,10 @@ extension Admin {
                 .init(principalType: $0.type, principalName: $0.name)
             })
         return try await retrying("listing delegation tokens") {
-            left throws(ClientError) -> [DelegationToken] in
-            let answer = try await ask(request, within: left).message
-            try answer.errorCode.check()
-            return answer.tokens.map { token in
+            remaining throws(ClientError) -> [DelegationToken] in
+            let response = try await send(request, within: remaining).message
+            try response.errorCode.check()
+            return response.tokens.map { token in
                 DelegationToken(
                     id: token.tokenID, hmac: token.hmac,
                     owner: "\(token.principalType):\(token.principalName)",
@@ -97,7 +97,7 @@ extension Admin {
                         token.tokenRequesterPrincipalType, token.tokenRequesterPrincipalName),
                     renewers: token.renewers.map { "\($0.principalType):\($0.principalName)" },
                     issued: Timestamp(token.issueTimestamp),
-                    expiry: Timestamp(token.expiryTimestamp), end: Timestamp(token.maxTimestamp))
+                    expiry: Timestamp(token.expiryTimestamp), maxTimestamp: Timestamp(token.maxTimestamp))
             }
         }
     }

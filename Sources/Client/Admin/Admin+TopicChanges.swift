@@ -34,21 +34,21 @@ extension Admin {
         let usesDefaults = topics.contains {
             $0.assignment.isEmpty && ($0.partitionCount == nil || $0.replicationFactor == nil)
         }
-        let lowest: Int16 = usesDefaults ? 4 : 2
-        let asked = request
+        let minimumVersion: Int16 = usesDefaults ? 4 : 2
+        let preparedRequest = request
         var attempts = 0
-        try await retrying("creating topics") { left throws(ClientError) -> Void in
+        try await retrying("creating topics") { remaining throws(ClientError) -> Void in
             attempts += 1
-            var request = asked
-            request.timeoutMs = Self.serverTimeout(left)
-            let answer = try await ask(
-                request, of: .controller,
-                versions: lowest...CreateTopicsRequest.validVersions.upperBound, within: left)
-            let mayBeOurs = !validateOnly && (attempts > 1 || answer.isRepeated)
-            for topic in answer.message.topics {
-                if topic.errorCode == .topicAlreadyExists, mayBeOurs,
-                    let wanted = topics.first(where: { $0.name == topic.name }),
-                    try await isThere(wanted)
+            var request = preparedRequest
+            request.timeoutMs = Self.serverTimeout(remaining)
+            let response = try await send(
+                request, to: .controller,
+                versions: minimumVersion...CreateTopicsRequest.validVersions.upperBound, within: remaining)
+            let mayExistFromEarlierAttempt = !validateOnly && (attempts > 1 || response.isRetry)
+            for topic in response.message.topics {
+                if topic.errorCode == .topicAlreadyExists, mayExistFromEarlierAttempt,
+                    let requested = topics.first(where: { $0.name == topic.name }),
+                    try await topicMatches(requested)
                 {
                     continue
                 }
@@ -57,18 +57,18 @@ extension Admin {
         }
     }
 
-    /// Returns true if the topic exists with the partitions and replicas in `wanted`. Throws a retriable error if the
+    /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if the
     /// queried broker does not know the topic yet.
-    private func isThere(_ wanted: NewTopic) async throws(ClientError) -> Bool {
+    private func topicMatches(_ requested: NewTopic) async throws(ClientError) -> Bool {
         let replicas: [[BrokerID]]
-        switch try await describeTopics([wanted.name]).first?.result {
+        switch try await describeTopics([requested.name]).first?.result {
         case .success(let found): replicas = found.partitions.map(\.replicas)
         case .failure(let error) where error.isRetriable: throw error
         case .failure, nil: return false
         }
-        if !wanted.assignment.isEmpty { return replicas == wanted.assignment }
-        return wanted.partitionCount.map { $0 < 0 || Int($0) == replicas.count } ?? true
-            && wanted.replicationFactor.map { $0 < 0 || Int($0) == replicas.first?.count } ?? true
+        if !requested.assignment.isEmpty { return replicas == requested.assignment }
+        return requested.partitionCount.map { $0 < 0 || Int($0) == replicas.count } ?? true
+            && requested.replicationFactor.map { $0 < 0 || Int($0) == replicas.first?.count } ?? true
     }
 
     /// Deletes topics and throws the first error.
@@ -94,18 +94,18 @@ extension Admin {
         _ request: DeleteTopicsRequest, versions: ClosedRange<Int16>, _ operation: String
     ) async throws(ClientError) {
         var attempts = 0
-        let missing = try await retrying(operation) { left throws(ClientError) -> ClientError? in
+        let missing = try await retrying(operation) { remaining throws(ClientError) -> ClientError? in
             attempts += 1
             var request = request
-            request.timeoutMs = Self.serverTimeout(left)
-            let answer = try await ask(
-                request, of: .controller, versions: versions, within: left)
+            request.timeoutMs = Self.serverTimeout(remaining)
+            let response = try await send(
+                request, to: .controller, versions: versions, within: remaining)
             var missing: ClientError?
-            for topic in answer.message.responses {
+            for topic in response.message.responses {
                 switch topic.errorCode {
                 case .unknownTopicOrPartition, .unknownTopicId:
-                    if attempts == 1, !answer.isRepeated {
-                        missing = .refused(topic.errorCode, message: topic.errorMessage)
+                    if attempts == 1, !response.isRetry {
+                        missing = .rejected(topic.errorCode, message: topic.errorMessage)
                     }
                 default: try topic.errorCode.check(topic.errorMessage)
                 }
@@ -119,7 +119,7 @@ extension Admin {
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
-        try await retrying("adding partitions to \(topic)") { left throws(ClientError) -> Void in
+        try await retrying("adding partitions to \(topic)") { remaining throws(ClientError) -> Void in
             var entry = CreatePartitionsRequest.CreatePartitionsTopic()
             entry.name = topic
             entry.count = count
@@ -129,10 +129,10 @@ extension Admin {
                 return assignment
             }
             var request = CreatePartitionsRequest()
-            request.timeoutMs = Self.serverTimeout(left)
+            request.timeoutMs = Self.serverTimeout(remaining)
             request.topics = [entry]
-            let answer = try await ask(request, of: .controller, within: left).message
-            for result in answer.results { try result.errorCode.check(result.errorMessage) }
+            let response = try await send(request, to: .controller, within: remaining).message
+            for result in response.results { try result.errorCode.check(result.errorMessage) }
         }
     }
 
@@ -142,23 +142,23 @@ extension Admin {
         _ type: ElectionType, of partitions: [TopicPartition]?
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
         try await retrying("electing leaders") {
-            left throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
+            remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
             var request = ElectLeadersRequest()
             request.electionType = type.rawValue
-            request.timeoutMs = Self.serverTimeout(left)
+            request.timeoutMs = Self.serverTimeout(remaining)
             request.topicPartitions = partitions.map(Self.grouped)
-            let lowest: Int16 = type == .unclean ? 1 : 0
-            let answer = try await ask(
-                request, of: .controller,
-                versions: lowest...ElectLeadersRequest.validVersions.upperBound, within: left
+            let minimumVersion: Int16 = type == .unclean ? 1 : 0
+            let response = try await send(
+                request, to: .controller,
+                versions: minimumVersion...ElectLeadersRequest.validVersions.upperBound, within: remaining
             ).message
-            try answer.errorCode.check()
-            return answer.replicaElectionResults.flatMap { topic in
+            try response.errorCode.check()
+            return response.replicaElectionResults.flatMap { topic in
                 topic.partitionResult.map { result in
                     let partition = TopicPartition(topic.topic, result.partitionID)
                     guard result.errorCode != .none else { return (partition, nil) }
                     return (
-                        partition, .refused(result.errorCode, message: result.errorMessage)
+                        partition, .rejected(result.errorCode, message: result.errorMessage)
                     )
                 }
             }.sorted { $0.partition < $1.partition }
@@ -184,7 +184,7 @@ extension Admin {
 
     /// Returns the timeout in milliseconds to put in a request: the remaining time, capped at the default request
     /// timeout of 30 seconds.
-    static func serverTimeout(_ left: Duration) -> Int32 {
-        Int32(clamping: min(left, .seconds(30)).inMilliseconds)
+    static func serverTimeout(_ remaining: Duration) -> Int32 {
+        Int32(clamping: min(remaining, .seconds(30)).inMilliseconds)
     }
 }

@@ -6,15 +6,15 @@ extension Admin {
     /// Lists all topics, sorted by name. The partition descriptions do not include eligible leader replicas.
     public func listTopics() async throws(ClientError) -> [TopicDescription] {
         try await retrying("listing topics") {
-            left throws(ClientError) -> [TopicDescription] in
+            remaining throws(ClientError) -> [TopicDescription] in
             var request = MetadataRequest()
             request.topics = nil
             request.allowAutoTopicCreation = false
-            let answer = try await ask(
-                request, versions: 4...MetadataRequest.validVersions.upperBound, within: left
+            let response = try await send(
+                request, versions: 4...MetadataRequest.validVersions.upperBound, within: remaining
             ).message
-            try answer.errorCode.check()
-            return answer.topics.compactMap { topic in
+            try response.errorCode.check()
+            return response.topics.compactMap { topic in
                 topic.errorCode == .none ? Self.description(of: topic) : nil
             }.sorted { $0.name < $1.name }
         }
@@ -22,13 +22,13 @@ extension Admin {
 
     /// Describes topics by name. Returns a description or an error for each topic, in input order.
     public func describeTopics(
-        _ names: [Identifier], partitionsPerAnswer: Int32 = 2_000
+        _ names: [Identifier], partitionsPerResponse: Int32 = 2_000
     ) async throws(ClientError) -> [(
         name: Identifier, result: Result<TopicDescription, ClientError>
     )] {
         guard !names.isEmpty else { return [] }
         do {
-            return try await describePaged(names, partitionsPerAnswer: partitionsPerAnswer)
+            return try await describePaged(names, partitionsPerResponse: partitionsPerResponse)
         } catch {
             guard case .unsupportedVersion = error else { throw error }
             return try await describeByMetadata(names)
@@ -38,7 +38,7 @@ extension Admin {
     /// Describes topics with the paginated DescribeTopicPartitions API, which includes eligible leader replicas
     /// (KIP-966).
     private func describePaged(
-        _ names: [Identifier], partitionsPerAnswer: Int32
+        _ names: [Identifier], partitionsPerResponse: Int32
     ) async throws(ClientError) -> [(
         name: Identifier, result: Result<TopicDescription, ClientError>
     )] {
@@ -54,18 +54,18 @@ extension Admin {
                     topic.name = name
                     return topic
                 }
-            request.responsePartitionLimit = partitionsPerAnswer
+            request.responsePartitionLimit = partitionsPerResponse
             request.cursor = cursor
             let page = request
-            let answer = try await retrying("describing topics") {
-                left throws(ClientError) -> DescribeTopicPartitionsResponse in
-                try await ask(page, within: left).message
+            let response = try await retrying("describing topics") {
+                remaining throws(ClientError) -> DescribeTopicPartitionsResponse in
+                try await send(page, within: remaining).message
             }
-            for topic in answer.topics {
+            for topic in response.topics {
                 guard let name = topic.name else { continue }
                 Self.merge(topic, named: name, into: &found)
             }
-            guard let next = answer.nextCursor else { break }
+            guard let next = response.nextCursor else { break }
             var following = DescribeTopicPartitionsRequest.Cursor()
             following.topicName = next.topicName
             following.partitionIndex = next.partitionIndex
@@ -73,7 +73,7 @@ extension Admin {
             cursor = following
         } while true
         return names.map { name in
-            (name, found[name] ?? .failure(.refused(.unknownTopicOrPartition, message: nil)))
+            (name, found[name] ?? .failure(.rejected(.unknownTopicOrPartition, message: nil)))
         }
     }
 
@@ -83,7 +83,7 @@ extension Admin {
         into found: inout [Identifier: Result<TopicDescription, ClientError>]
     ) {
         guard topic.errorCode == .none else {
-            found[name] = .failure(.refused(topic.errorCode, message: nil))
+            found[name] = .failure(.rejected(topic.errorCode, message: nil))
             return
         }
         let partitions = topic.partitions.map { entry in
@@ -109,27 +109,27 @@ extension Admin {
     ) async throws(ClientError) -> [(
         name: Identifier, result: Result<TopicDescription, ClientError>
     )] {
-        let answer = try await metadata(of: names)
+        let response = try await metadata(of: names)
         return names.map { name in
-            guard let topic = answer.topics.first(where: { $0.name == name }) else {
-                return (name, .failure(.refused(.unknownTopicOrPartition, message: nil)))
+            guard let topic = response.topics.first(where: { $0.name == name }) else {
+                return (name, .failure(.rejected(.unknownTopicOrPartition, message: nil)))
             }
             guard topic.errorCode == .none, let description = Self.description(of: topic) else {
-                return (name, .failure(.refused(topic.errorCode, message: nil)))
+                return (name, .failure(.rejected(topic.errorCode, message: nil)))
             }
             return (name, .success(description))
         }
     }
 
     /// The retry limit for an auto-created topic. Kafka's brokers create the topic asynchronously after responding.
-    private static let demandLimit = (attempts: 60, pause: Duration.milliseconds(50))
+    private static let autoCreationRetries = (attempts: 60, pause: Duration.milliseconds(50))
 
     /// Requests a topic's metadata as a consumer does, which creates a missing topic if the brokers allow automatic
     /// creation. Returns the topic's partitions.
-    public func demandTopic(_ name: Identifier) async throws(ClientError) -> [TopicPartition] {
+    public func autoCreateTopic(_ name: Identifier) async throws(ClientError) -> [TopicPartition] {
         var code = ErrorCode.unknownTopicOrPartition
-        for _ in 0..<Self.demandLimit.attempts {
-            guard let topic = try await metadata(of: [name], makesMissing: true).topics.first else {
+        for _ in 0..<Self.autoCreationRetries.attempts {
+            guard let topic = try await metadata(of: [name], createsMissingTopics: true).topics.first else {
                 break
             }
             code = topic.errorCode
@@ -138,30 +138,30 @@ extension Admin {
                     TopicPartition(name, $0)
                 }
             }
-            guard code.advice != .fail else { break }
-            await sleep(for: Self.demandLimit.pause)
+            guard code.retryPolicy != .fail else { break }
+            await sleep(for: Self.autoCreationRetries.pause)
         }
-        throw .refused(code, message: nil)
+        throw .rejected(code, message: nil)
     }
 
     /// Sends a Metadata request for these topics, with retries.
     func metadata(
-        of names: [Identifier], makesMissing: Bool = false
+        of names: [Identifier], createsMissingTopics: Bool = false
     ) async throws(ClientError) -> MetadataResponse {
         try await retrying("fetching topic metadata") {
-            left throws(ClientError) -> MetadataResponse in
+            remaining throws(ClientError) -> MetadataResponse in
             var request = MetadataRequest()
             request.topics = names.map { name in
                 var topic = MetadataRequest.MetadataRequestTopic()
                 topic.name = name
                 return topic
             }
-            request.allowAutoTopicCreation = makesMissing
-            let answer = try await ask(
-                request, versions: 4...MetadataRequest.validVersions.upperBound, within: left
+            request.allowAutoTopicCreation = createsMissingTopics
+            let response = try await send(
+                request, versions: 4...MetadataRequest.validVersions.upperBound, within: remaining
             ).message
-            try answer.errorCode.check()
-            return answer
+            try response.errorCode.check()
+            return response
         }
     }
 

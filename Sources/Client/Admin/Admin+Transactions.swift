@@ -10,20 +10,20 @@ extension Admin {
         matching pattern: String? = nil
     ) async throws(ClientError) -> [TransactionListing] {
         var found: [TransactionListing] = []
-        let lowest: Int16 = pattern != nil ? 2 : duration != nil ? 1 : 0
+        let minimumVersion: Int16 = pattern != nil ? 2 : duration != nil ? 1 : 0
         for node in try await describeCluster().nodes where !node.isFenced {
             found += try await retrying("listing transactions") {
-                left throws(ClientError) -> [TransactionListing] in
+                remaining throws(ClientError) -> [TransactionListing] in
                 var request = ListTransactionsRequest()
                 request.producerIDFilters = producers.map(\.rawValue)
                 request.durationFilter = duration?.inMilliseconds ?? -1
                 request.transactionalIDPattern = pattern
-                let answer = try await ask(
-                    request, of: .node(node.id), versions: lowest...2,
-                    within: left
+                let response = try await send(
+                    request, to: .node(node.id), versions: minimumVersion...2,
+                    within: remaining
                 ).message
-                try answer.errorCode.check()
-                return answer.transactionStates.map {
+                try response.errorCode.check()
+                return response.transactionStates.map {
                     TransactionListing(
                         id: $0.transactionalID, coordinator: node.id,
                         producerID: ProducerID($0.producerID), state: $0.transactionState)
@@ -35,26 +35,26 @@ extension Admin {
 
     /// Describes the state of a transactional ID.
     ///
-    /// - Throws: `refused(transactionalIdNotFound)` if the ID does not exist.
+    /// - Throws: `rejected(transactionalIdNotFound)` if the ID does not exist.
     public func describeTransaction(
         _ id: Identifier
     ) async throws(ClientError) -> TransactionDescription {
-        try await atCoordinator(of: id, kind: .transaction, "describing transaction \(id)") {
-            node, left throws(ClientError) -> TransactionDescription in
+        try await withCoordinator(of: id, kind: .transaction, "describing transaction \(id)") {
+            node, remaining throws(ClientError) -> TransactionDescription in
             var request = DescribeTransactionsRequest()
             request.transactionalIDs = [id]
-            let answer = try await ask(request, of: .node(node.id), within: left).message
-            guard let told = answer.transactionStates.first else {
-                throw .refused(.unknownServerError, message: "The response contains no transaction.")
+            let response = try await send(request, to: .node(node.id), within: remaining).message
+            guard let reported = response.transactionStates.first else {
+                throw .rejected(.unknownServerError, message: "The response contains no transaction.")
             }
-            try told.errorCode.check()
+            try reported.errorCode.check()
             return TransactionDescription(
-                id: id, coordinator: node.id, producerID: ProducerID(told.producerID),
-                producerEpoch: told.producerEpoch, state: told.transactionState,
-                timeout: .milliseconds(told.transactionTimeoutMs),
-                startedAt: told.transactionStartTimeMs < 0
-                    ? nil : Timestamp(told.transactionStartTimeMs),
-                partitions: told.topics.flatMap { topic in
+                id: id, coordinator: node.id, producerID: ProducerID(reported.producerID),
+                producerEpoch: reported.producerEpoch, state: reported.transactionState,
+                timeout: .milliseconds(reported.transactionTimeoutMs),
+                startedAt: reported.transactionStartTimeMs < 0
+                    ? nil : Timestamp(reported.transactionStartTimeMs),
+                partitions: reported.topics.flatMap { topic in
                     topic.partitions.map { TopicPartition(topic.topic, $0) }
                 }.sorted())
         }
@@ -62,27 +62,27 @@ extension Admin {
 
     /// Terminates the transaction of a transactional ID by fencing its producer.
     ///
-    /// - Throws: `refused(transactionalIdNotFound)` if the ID does not exist.
+    /// - Throws: `rejected(transactionalIdNotFound)` if the ID does not exist.
     public func forceTerminateTransaction(of id: Identifier) async throws(ClientError) {
         // Describe the ID first, because InitProducerId would create it if it did not exist.
         let timeout = try await describeTransaction(id).timeout
-        _ = try await beginProducer(of: id, timeout: timeout)
+        _ = try await initProducerID(of: id, timeout: timeout)
     }
 
     /// Sends InitProducerId for a transactional ID and returns the new producer ID and epoch. The coordinator fences
     /// the previous producer and aborts its open transaction.
-    public func beginProducer(
+    public func initProducerID(
         of id: Identifier, timeout: Duration
     ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
         var request = InitProducerIdRequest()
         request.transactionalID = id
         request.transactionTimeoutMs = Int32(clamping: timeout.inMilliseconds)
-        let asked = request
-        return try await atCoordinator(of: id, kind: .transaction, "initializing producer \(id)") {
-            node, left throws(ClientError) -> (id: ProducerID, epoch: Int16) in
-            let answer = try await ask(asked, of: .node(node.id), within: left).message
-            try answer.errorCode.check()
-            return (ProducerID(answer.producerID), answer.producerEpoch)
+        let preparedRequest = request
+        return try await withCoordinator(of: id, kind: .transaction, "initializing producer \(id)") {
+            node, remaining throws(ClientError) -> (id: ProducerID, epoch: Int16) in
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            try response.errorCode.check()
+            return (ProducerID(response.producerID), response.producerEpoch)
         }
     }
 
@@ -95,14 +95,14 @@ extension Admin {
         request.producerID = producer.id.rawValue
         request.producerEpoch = producer.epoch
         request.committed = true
-        let asked = request
-        return try await atCoordinator(of: id, kind: .transaction, "committing transaction \(id)") {
-            node, left throws(ClientError) -> (id: ProducerID, epoch: Int16) in
-            let answer = try await ask(
-                asked, of: .node(node.id), versions: 5...5, within: left
+        let preparedRequest = request
+        return try await withCoordinator(of: id, kind: .transaction, "committing transaction \(id)") {
+            node, remaining throws(ClientError) -> (id: ProducerID, epoch: Int16) in
+            let response = try await send(
+                preparedRequest, to: .node(node.id), versions: 5...5, within: remaining
             ).message
-            try answer.errorCode.check()
-            return (ProducerID(answer.producerID), answer.producerEpoch)
+            try response.errorCode.check()
+            return (ProducerID(response.producerID), response.producerEpoch)
         }
     }
 
@@ -111,15 +111,15 @@ extension Admin {
         of partition: TopicPartition, at replica: BrokerID? = nil
     ) async throws(ClientError) -> [ProducerDescription] {
         guard let replica else {
-            let found = try await atLeaders(of: [partition]) { node, _ in
+            let found = try await withLeaders(of: [partition]) { node, _ in
                 do throws(ClientError) {
                     return [partition: .success(try await producers(of: partition, at: node))]
                 } catch {
                     return [partition: .failure(error)]
                 }
             }
-            let answer = found[partition] ?? .failure(.refused(.leaderNotAvailable, message: nil))
-            return try answer.get()
+            let response = found[partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))
+            return try response.get()
         }
         return try await producers(of: partition, at: replica)
     }
@@ -132,14 +132,14 @@ extension Admin {
         topic.partitionIndexes = [partition.partition]
         var request = DescribeProducersRequest()
         request.topics = [topic]
-        let answer = try await ask(
-            request, of: .node(node), within: configuration.operationTimeout
+        let response = try await send(
+            request, to: .node(node), within: configuration.operationTimeout
         ).message
-        guard let told = answer.topics.first?.partitions.first else {
-            throw .refused(.unknownServerError, message: "The response contains no partition.")
+        guard let reported = response.topics.first?.partitions.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no partition.")
         }
-        try told.errorCode.check(told.errorMessage)
-        return told.activeProducers.map { producer in
+        try reported.errorCode.check(reported.errorMessage)
+        return reported.activeProducers.map { producer in
             ProducerDescription(
                 id: ProducerID(producer.producerID),
                 epoch: Int16(truncatingIfNeeded: producer.producerEpoch),
@@ -164,19 +164,19 @@ extension Admin {
         marker.topics = [topic]
         var request = WriteTxnMarkersRequest()
         request.markers = [marker]
-        let asked = request
-        let found = try await atLeaders(of: [partition]) { node, _ in
+        let preparedRequest = request
+        let found = try await withLeaders(of: [partition]) { node, _ in
             do throws(ClientError) {
-                let answer = try await ask(
-                    asked, of: .node(node), within: configuration.operationTimeout
+                let response = try await send(
+                    preparedRequest, to: .node(node), within: configuration.operationTimeout
                 ).message
-                let told = answer.markers.first?.topics.first?.partitions.first
-                try (told?.errorCode ?? .unknownServerError).check()
+                let reported = response.markers.first?.topics.first?.partitions.first
+                try (reported?.errorCode ?? .unknownServerError).check()
                 return [partition: .success(true)]
             } catch {
                 return [partition: .failure(error)]
             }
         }
-        _ = try (found[partition] ?? .failure(.refused(.leaderNotAvailable, message: nil))).get()
+        _ = try (found[partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))).get()
     }
 }

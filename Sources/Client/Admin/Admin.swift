@@ -21,8 +21,8 @@ public final class Admin: Sendable {
     }
 
     /// Waits until any server responds. If none responds within `limit`, throws an error that lists the servers.
-    public func reach(within limit: Duration) async throws(ClientError) {
-        _ = try await ask(ApiVersionsQuestion.request, within: limit)
+    public func waitUntilReachable(within limit: Duration) async throws(ClientError) {
+        _ = try await send(ApiVersionsExchange.request, within: limit)
     }
 
     /// Closes all connections and fails the pending operations.
@@ -38,21 +38,21 @@ public final class Admin: Sendable {
 
 extension Admin {
     /// A decoded response and the node that sent it.
-    public struct Answer<Message: Sendable>: Sendable {
+    public struct Response<Message: Sendable>: Sendable {
         public let message: Message
         /// The node that responded, or `.none` if its ID is unknown.
         public let node: BrokerID
         public let version: Int16
         /// True if an earlier attempt received no response. The server may have processed that attempt.
-        public let isRepeated: Bool
+        public let isRetry: Bool
     }
 
     /// Sends a request and decodes its response. Connection failures are retried within `limit`. The caller must check
     /// the response's error codes.
-    public func ask<Request: RequestMessage>(
-        _ request: Request, of destination: Destination = .any,
+    public func send<Request: RequestMessage>(
+        _ request: Request, to destination: RequestDestination = .any,
         versions: ClosedRange<Int16> = Request.validVersions, within limit: Duration? = nil
-    ) async throws(ClientError) -> Answer<Request.Response> {
+    ) async throws(ClientError) -> Response<Request.Response> {
         let outgoing = OutgoingRequest(request, versions: versions)
         let result = await withCheckedContinuation { continuation in
             driver.post { driver in
@@ -61,15 +61,15 @@ extension Admin {
                 }
             }
         }
-        let answer = try result.get()
+        let response = try result.get()
         do {
-            var reader = ByteReader(answer.body)
-            let message = try Request.Response(from: &reader, version: answer.version)
-            return Answer(
-                message: message, node: answer.node, version: answer.version,
-                isRepeated: answer.isRepeated)
+            var reader = ByteReader(response.body)
+            let message = try Request.Response(from: &reader, version: response.version)
+            return Response(
+                message: message, node: response.node, version: response.version,
+                isRetry: response.isRetry)
         } catch {
-            throw .malformedAnswer(api: "\(Request.apiKey)", error)
+            throw .malformedResponse(api: "\(Request.apiKey)", error)
         }
     }
 
@@ -77,31 +77,31 @@ extension Admin {
     /// backoff.
     func retrying<R: Sendable>(
         _ operation: String, within limit: Duration? = nil,
-        _ attempt: (_ left: Duration) async throws(ClientError) -> R
+        _ attempt: (_ remaining: Duration) async throws(ClientError) -> R
     ) async throws(ClientError) -> R {
         let limit = limit ?? configuration.operationTimeout
         let start = await now()
-        let backoff = Backoff(
-            first: configuration.retryBackoff, most: configuration.retryBackoffMax)
+        let backoff = ExponentialBackoff(
+            initial: configuration.retryBackoff, maximum: configuration.retryBackoffMax)
         var random = PRNG(seed: runtime.entropy.next())
         var failures = 0
         var cause: String?
         while true {
-            let left = limit - (await now() - start)
-            guard left > .zero else {
+            let remaining = limit - (await now() - start)
+            guard remaining > .zero else {
                 throw .timedOut(operation: operation, limit: limit, cause: cause)
             }
             do {
-                return try await attempt(left)
+                return try await attempt(remaining)
             } catch .timedOut(_, _, let inner) {
                 throw .timedOut(operation: operation, limit: limit, cause: inner ?? cause)
             } catch {
-                guard error.isRetriable, error.isWorthPausing, !configuration.isDirect else {
+                guard error.isRetriable, error.shouldRetryAfterBackoff, !configuration.isDirect else {
                     throw error
                 }
                 cause = error.description
                 failures += 1
-                await sleep(for: min(backoff.pause(after: failures, using: &random), left))
+                await sleep(for: min(backoff.delay(after: failures, using: &random), remaining))
             }
         }
     }
@@ -124,15 +124,15 @@ extension Admin {
         await withCheckedContinuation { continuation in
             driver.post { driver in
                 let loop = driver.runtime.loop
-                loop.arm(at: loop.now + length) { continuation.resume() }
+                loop.scheduleTimer(at: loop.now + length) { continuation.resume() }
             }
         }
     }
 }
 
 extension ErrorCode {
-    /// Throws `refused` unless the code is `none`.
+    /// Throws `rejected` unless the code is `none`.
     func check(_ message: String? = nil) throws(ClientError) {
-        guard self == .none else { throw .refused(self, message: message) }
+        guard self == .none else { throw .rejected(self, message: message) }
     }
 }

@@ -48,8 +48,8 @@ public struct GroupDescription: Hashable, Sendable {
 
 /// A completed rebalance of a group, with its cause and duration.
 public struct GroupRebalance: Hashable, Sendable {
-    public let began: Timestamp
-    public let took: Duration
+    public let startTime: Timestamp
+    public let duration: Duration
     /// A human-readable description of the cause.
     public let cause: String
     /// The member that triggered the rebalance, or empty if no member did.
@@ -65,7 +65,7 @@ public struct GroupRebalance: Hashable, Sendable {
 }
 
 /// The identifier of a member to remove from a classic group.
-public enum GroupMemberName: Hashable, Sendable {
+public enum MemberToRemove: Hashable, Sendable {
     case memberID(Identifier)
     /// A static member, identified by its instance ID.
     case instanceID(Identifier)

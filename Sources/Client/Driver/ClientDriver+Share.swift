@@ -4,27 +4,27 @@ public import Model
 
 extension ClientDriver {
     /// Joins the share group with a subscription to these topics, or replaces the current subscription.
-    public func subscribeShared(_ topics: [Identifier]) throws(ClientError) {
-        try core.subscribeShared(topics, now: now)
-        advanceLater()
+    public func subscribeShareGroup(_ topics: [Identifier]) throws(ClientError) {
+        try core.subscribeShareGroup(topics, now: now)
+        scheduleAdvance()
     }
 
     /// Records that the application has started a poll.
-    public func sharedPollBegan() throws(ClientError) {
-        try core.sharedPollBegan(now: now)
-        advanceLater()
+    public func sharePollStarted() throws(ClientError) {
+        try core.sharePollStarted(now: now)
+        scheduleAdvance()
     }
 
     /// Records that the poll has returned and the application is processing records.
-    public func sharedPollEnded() {
-        core.sharedPollEnded(now: now)
-        advanceLater()
+    public func sharePollEnded() {
+        core.sharePollEnded(now: now)
+        scheduleAdvance()
     }
 
     /// Removes and returns up to `max.poll.records` acquired records.
-    public func takeShared() throws(ClientError) -> [ShareRecord] {
-        advanceLater()
-        return try core.takeShared()
+    public func takeShareRecords() throws(ClientError) -> [ShareRecord] {
+        scheduleAdvance()
+        return try core.takeShareRecords()
     }
 
     /// Records an acknowledgement, which the next poll or commit sends.
@@ -35,19 +35,19 @@ extension ClientDriver {
     }
 
     /// Sends the pending acknowledgements and passes their results to `then`.
-    public func commitShared(
+    public func commitAcknowledgements(
         within limit: Duration, then: @escaping ([AcknowledgementOutcome]) -> Void
     ) {
-        wishCount += 1
-        shareCommits[wishCount] = then
-        core.commitShared(wish: wishCount, within: limit, now: now)
-        advanceLater()
+        operationCount += 1
+        shareCommits[operationCount] = then
+        core.commitAcknowledgements(operationID: operationCount, within: limit, now: now)
+        scheduleAdvance()
     }
 
     /// Releases the acquired records and leaves the share group.
-    public func leaveShared(then: @escaping () -> Void) {
-        goodbyes.append(then)
-        core.leaveShared(now: now)
-        advanceLater()
+    public func leaveShareGroup(then: @escaping () -> Void) {
+        leaveCompletions.append(then)
+        core.leaveShareGroup(now: now)
+        scheduleAdvance()
     }
 }

@@ -2,26 +2,26 @@ internal import Bytes
 public import Model
 internal import Ports
 
-/// The I/O driver of a `ClientCore`. It runs on one event loop, performs the core's effects and feeds socket and timer
+/// The I/O driver of a `ClientStateMachine`. It runs on one event loop, performs the core's effects and feeds socket and timer
 /// events back to the core.
 ///
 /// The driver advances the core once per loop iteration, regardless of the number of events. Data sent in one iteration
 /// therefore goes out in one write, and individually appended records share a request.
 public final class ClientDriver {
-    var core: ClientCore
+    var core: ClientStateMachine
     public let runtime: ClientRuntime
     private let socketOptions: SocketOptions
     /// The error from creating the TLS context, if any. Every connection attempt fails with this error.
-    private let tlsFault: TLSError?
-    private var connections: [ConnectionID: Line] = [:]
-    private var answers: [CallID: (Result<CallAnswer, ClientError>) -> Void] = [:]
+    private let tlsError: TLSError?
+    private var connections: [ConnectionID: ConnectionEventForwarder] = [:]
+    private var callCompletions: [CallID: (Result<CallResponse, ClientError>) -> Void] = [:]
     private var timer: (id: TimerID, deadline: Instant)?
     private var isAdvanceDue = false
 
     /// Called with the result of each produced batch.
-    public var onDelivery: (Delivery) -> Void = { _ in }
+    public var onDelivery: (DeliveryReport) -> Void = { _ in }
     /// Called when the producer's buffer has free space again.
-    public var onRoom: () -> Void = {}
+    public var onBufferAvailable: () -> Void = {}
     /// Called when all records appended before `flush` are acknowledged or have failed.
     public var onFlushed: () -> Void = {}
     /// Called when the consumer has records or an error to return.
@@ -31,10 +31,10 @@ public final class ClientDriver {
     /// Called with the result of a share consumer's acknowledgements.
     public var onAcknowledged: (AcknowledgementOutcome) -> Void = { _ in }
     private var commits: [UInt64: (ClientError?) -> Void] = [:]
-    private var offsetQuestions: [UInt64: (CommittedOffsets) -> Void] = [:]
+    private var offsetFetches: [UInt64: (CommittedOffsets) -> Void] = [:]
     var shareCommits: [UInt64: ([AcknowledgementOutcome]) -> Void] = [:]
-    var goodbyes: [() -> Void] = []
-    var wishCount: UInt64 = 0
+    var leaveCompletions: [() -> Void] = []
+    var operationCount: UInt64 = 0
 
     /// The limit for the first response on a connection. It detects a server that speaks a text protocol, whose first
     /// four bytes read as a larger length.
@@ -47,12 +47,12 @@ public final class ClientDriver {
         runtime: ClientRuntime
     ) {
         self.runtime = runtime
-        core = ClientCore(
+        core = ClientStateMachine(
             configuration, producer: producer, consumer: consumer, share: share,
             seed: runtime.entropy.next())
         var options = SocketOptions(
             framing: .lengthPrefixed(
-                limit: min(configuration.answerBytesMax, Self.firstResponseBytesMax)),
+                limit: min(configuration.responseBytesMax, Self.firstResponseBytesMax)),
             connectTimeout: configuration.connectTimeout)
         var fault: TLSError?
         if let settings = configuration.tls {
@@ -63,7 +63,7 @@ public final class ClientDriver {
             }
         }
         socketOptions = options
-        tlsFault = fault
+        tlsError = fault
     }
 
     var now: Instant { runtime.loop.now }
@@ -74,12 +74,12 @@ public final class ClientDriver {
 extension ClientDriver {
     /// Sends a single request and passes the response or error to `then`.
     public func call(
-        _ request: OutgoingRequest, to destination: Destination, within limit: Duration? = nil,
-        then: @escaping (Result<CallAnswer, ClientError>) -> Void
+        _ request: OutgoingRequest, to destination: RequestDestination, within limit: Duration? = nil,
+        then: @escaping (Result<CallResponse, ClientError>) -> Void
     ) {
         let id = core.call(request, to: destination, within: limit, now: now)
-        answers[id] = then
-        advanceLater()
+        callCompletions[id] = then
+        scheduleAdvance()
     }
 
     /// Appends a record to the producer's buffer.
@@ -88,50 +88,50 @@ extension ClientDriver {
     ) throws(ClientError) -> AppendOutcome {
         let outcome = try core.send(
             record, token: token, now: now, wallTime: runtime.loop.wallTime)
-        advanceLater()
+        scheduleAdvance()
         return outcome
     }
 
     /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
     /// completed.
     public func beginTransaction(as id: ProducerID, epoch: Int16) {
-        core.producer?.beginTransaction(as: ProducerIdentity(id: id, epoch: epoch))
-        advanceLater()
+        core.producer?.beginTransaction(as: ProducerIDAndEpoch(id: id, epoch: epoch))
+        scheduleAdvance()
     }
 
     /// Sends all buffered records without lingering. `onFlushed` is called when they have completed.
     public func flush() {
         core.flush()
-        advanceLater()
+        scheduleAdvance()
     }
 
     /// Replaces the consumer's assignment with these partitions.
     public func assign(_ assignment: [(partition: TopicPartition, start: StartPosition)]) {
         core.assign(assignment)
-        advanceLater()
+        scheduleAdvance()
     }
 
     /// Reads all current and future partitions of the subscribed topics without joining a group.
-    public func follow(_ subscription: Subscription) throws(ClientError) {
-        try core.follow(subscription)
-        advanceLater()
+    public func subscribeWithoutGroup(_ subscription: Subscription) throws(ClientError) {
+        try core.subscribeWithoutGroup(subscription)
+        scheduleAdvance()
     }
 
     /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
     public func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
-        advanceLater()
+        scheduleAdvance()
         return core.seek(partition, to: start)
     }
 
     /// Rewinds each partition to the given offset, the first one that the application has not processed.
-    public func giveBack(from places: [TopicPartition: Offset]) {
-        core.giveBack(from: places)
-        advanceLater()
+    public func rewind(from offsets: [TopicPartition: Offset]) {
+        core.rewind(from: offsets)
+        scheduleAdvance()
     }
 
     /// Pauses or resumes fetching from a partition. Returns false if the partition is not assigned.
     public func setPaused(_ partition: TopicPartition, _ isPaused: Bool) -> Bool {
-        advanceLater()
+        scheduleAdvance()
         return core.setPaused(partition, isPaused)
     }
 
@@ -142,7 +142,7 @@ extension ClientDriver {
 
     /// Removes and returns about `limit` bytes of fetched data.
     public func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {
-        advanceLater()
+        scheduleAdvance()
         return try core.take(atMost: limit)
     }
 
@@ -150,7 +150,7 @@ extension ClientDriver {
     public func close() {
         core.close(now: now)
         perform()
-        if let timer { runtime.loop.disarm(timer.id) }
+        if let timer { runtime.loop.cancelTimer(timer.id) }
         timer = nil
     }
 }
@@ -164,14 +164,14 @@ extension ClientDriver {
     /// Joins the group with this subscription, or replaces the current subscription.
     public func subscribe(_ subscription: Subscription) throws(ClientError) {
         try core.subscribe(subscription, now: now)
-        advanceLater()
+        scheduleAdvance()
     }
 
     /// Commits offsets, revokes all partitions and leaves the group.
     public func leave(then: @escaping () -> Void) {
-        goodbyes.append(then)
+        leaveCompletions.append(then)
         core.leave(now: now)
-        advanceLater()
+        scheduleAdvance()
     }
 
     /// Commits `offsets`. If `offsets` is nil, commits the current positions, excluding the records from `unread`
@@ -181,14 +181,14 @@ extension ClientDriver {
         before unread: [TopicPartition: Offset] = [:],
         within limit: Duration, then: ((ClientError?) -> Void)?
     ) {
-        var wish: UInt64?
+        var operationID: UInt64?
         if let then {
-            wishCount += 1
-            commits[wishCount] = then
-            wish = wishCount
+            operationCount += 1
+            commits[operationCount] = then
+            operationID = operationCount
         }
-        core.commit(offsets, before: unread, wish: wish, within: limit, now: now)
-        advanceLater()
+        core.commit(offsets, before: unread, operationID: operationID, within: limit, now: now)
+        scheduleAdvance()
     }
 
     /// Fetches the committed offsets of these partitions.
@@ -196,31 +196,31 @@ extension ClientDriver {
         _ partitions: [TopicPartition], within limit: Duration,
         then: @escaping (CommittedOffsets) -> Void
     ) {
-        wishCount += 1
-        offsetQuestions[wishCount] = then
-        core.committed(partitions, wish: wishCount, within: limit, now: now)
-        advanceLater()
+        operationCount += 1
+        offsetFetches[operationCount] = then
+        core.committed(partitions, operationID: operationCount, within: limit, now: now)
+        scheduleAdvance()
     }
 
     /// Records that the application has started a poll, which marks the previously returned records as processed.
-    public func pollBegan() {
-        core.pollBegan(now: now)
-        advanceLater()
+    public func pollStarted() {
+        core.pollStarted(now: now)
+        scheduleAdvance()
     }
 
     /// Records that the poll has returned and the application is processing records.
     public func pollEnded() {
         core.pollEnded(now: now)
-        advanceLater()
+        scheduleAdvance()
     }
 
-    /// Sets whether partition revocation waits for `listenerIsDone`.
+    /// Sets whether partition revocation waits for `rebalanceListenerFinished`.
     public func setListening(_ isListening: Bool) { core.setListening(isListening) }
 
     /// Records that the rebalance listener has handled the last event.
-    public func listenerIsDone() {
-        core.listenerIsDone()
-        advanceLater()
+    public func rebalanceListenerFinished() {
+        core.rebalanceListenerFinished()
+        scheduleAdvance()
     }
 
     /// The assigned partitions, in ascending order.
@@ -233,7 +233,7 @@ extension ClientDriver {
 // MARK: - Event loop iterations
 
 extension ClientDriver {
-    func advanceLater() {
+    func scheduleAdvance() {
         guard !isAdvanceDue else { return }
         isAdvanceDue = true
         runtime.loop.atEndOfTurn { [self] in
@@ -253,25 +253,25 @@ extension ClientDriver {
                 connections[id]?.connection?.send([.bytes(frame)])
             case .close(let id):
                 connections.removeValue(forKey: id)?.connection?.close(discarding: true)
-            case .answered(let id, let answer):
-                answers.removeValue(forKey: id)?(.success(answer))
+            case .responded(let id, let response):
+                callCompletions.removeValue(forKey: id)?(.success(response))
             case .failed(let id, let error):
-                answers.removeValue(forKey: id)?(.failure(error))
+                callCompletions.removeValue(forKey: id)?(.failure(error))
             case .delivered(let delivery): onDelivery(delivery)
-            case .bufferHasRoom: onRoom()
+            case .bufferAvailable: onBufferAvailable()
             case .flushed: onFlushed()
             case .recordsReady: onRecords()
             case .rebalanced(let event): onRebalance(event)
-            case .committed(let wish, let error): commits.removeValue(forKey: wish)?(error)
-            case .committedOffsets(let wish, let result):
-                offsetQuestions.removeValue(forKey: wish)?(result)
+            case .committed(let operationID, let error): commits.removeValue(forKey: operationID)?(error)
+            case .committedOffsets(let operationID, let result):
+                offsetFetches.removeValue(forKey: operationID)?(result)
             case .acknowledged(let outcome): onAcknowledged(outcome)
-            case .shareCommitted(let wish, let outcomes):
-                shareCommits.removeValue(forKey: wish)?(outcomes)
+            case .shareCommitted(let operationID, let outcomes):
+                shareCommits.removeValue(forKey: operationID)?(outcomes)
             case .left:
-                let waiting = goodbyes
-                goodbyes = []
-                for goodbye in waiting { goodbye() }
+                let waiting = leaveCompletions
+                leaveCompletions = []
+                for completion in waiting { completion() }
             }
         }
     }
@@ -280,29 +280,29 @@ extension ClientDriver {
         let deadline = core.nextDeadline(now: now)
         if let timer {
             guard timer.deadline != deadline else { return }
-            runtime.loop.disarm(timer.id)
+            runtime.loop.cancelTimer(timer.id)
             self.timer = nil
         }
         guard deadline != .distantFuture else { return }
-        let id = runtime.loop.arm(at: deadline) { [weak self] in
+        let id = runtime.loop.scheduleTimer(at: deadline) { [weak self] in
             self?.timer = nil
-            self?.advanceLater()
+            self?.scheduleAdvance()
         }
         timer = (id, deadline)
     }
 
     private func connect(_ id: ConnectionID, _ address: ServerAddress) {
-        if let tlsFault {
-            runtime.loop.arm(at: now) { [weak self] in
-                self?.closed(id, because: tlsFault.description)
+        if let tlsError {
+            runtime.loop.scheduleTimer(at: now) { [weak self] in
+                self?.closed(id, because: tlsError.description)
             }
             return
         }
-        let line = Line(id, driver: self)
-        connections[id] = line
-        line.connection = runtime.transport.connect(
+        let forwarder = ConnectionEventForwarder(id, driver: self)
+        connections[id] = forwarder
+        forwarder.connection = runtime.transport.connect(
             host: address.host, port: address.port, options: socketOptions, on: runtime.loop,
-            handler: line)
+            handler: forwarder)
     }
 }
 
@@ -310,7 +310,7 @@ extension ClientDriver {
 
 extension ClientDriver {
     /// The handler of one connection. It forwards the connection's events to the driver with the core's `ConnectionID`.
-    private final class Line: ConnectionHandler {
+    private final class ConnectionEventForwarder: ConnectionHandler {
         let id: ConnectionID
         weak var driver: ClientDriver?
         var connection: (any Connection)?
@@ -326,7 +326,7 @@ extension ClientDriver {
         func received(_ frames: [SharedBytes], on connection: any Connection) {
             if !hasReceived, let driver {
                 hasReceived = true
-                connection.setFrameLimit(driver.core.network.configuration.answerBytesMax)
+                connection.setFrameLimit(driver.core.network.configuration.responseBytesMax)
             }
             driver?.received(frames, on: id)
         }
@@ -334,30 +334,30 @@ extension ClientDriver {
         func drained(_ connection: any Connection) {}
 
         func closed(_ connection: any Connection, _ reason: CloseReason) {
-            driver?.closed(id, because: reason.words)
+            driver?.closed(id, because: reason.message)
         }
     }
 
     fileprivate func connected(_ id: ConnectionID) {
         core.connected(id, now: now)
-        advanceLater()
+        scheduleAdvance()
     }
 
     fileprivate func received(_ frames: [SharedBytes], on id: ConnectionID) {
         core.received(frames, on: id, now: now)
-        advanceLater()
+        scheduleAdvance()
     }
 
     fileprivate func closed(_ id: ConnectionID, because reason: String) {
         connections[id] = nil
         core.closed(id, because: reason, now: now)
-        advanceLater()
+        scheduleAdvance()
     }
 }
 
 extension CloseReason {
     /// The close reason as text for error messages.
-    fileprivate var words: String {
+    fileprivate var message: String {
         switch self {
         case .closedByPeer: "the server closed the connection"
         case .failed(let error): error.reason

@@ -1,18 +1,18 @@
 public import Bytes
 public import Model
 
-/// An action that the driver must perform for `ClientCore`. The driver performs effects in order.
+/// An action that the driver must perform for `ClientStateMachine`. The driver performs effects in order.
 public enum ClientEffect: Sendable {
     // Network I/O.
     case connect(ConnectionID, ServerAddress)
     case send(ConnectionID, SharedBytes)
     case close(ConnectionID)
     // Notifications to the application.
-    case answered(CallID, CallAnswer)
+    case responded(CallID, CallResponse)
     case failed(CallID, ClientError)
-    case delivered(Delivery)
+    case delivered(DeliveryReport)
     /// The producer's buffer was full and now has free space.
-    case bufferHasRoom
+    case bufferAvailable
     /// Everything given to the producer before a flush has been delivered or has failed.
     case flushed
     /// The consumer has records or an error for the next poll.
@@ -32,11 +32,11 @@ public enum ClientEffect: Sendable {
 }
 
 /// The response to a call.
-public struct CallAnswer: Sendable {
+public struct CallResponse: Sendable {
     public let version: Int16
     public let body: SharedBytes
     /// The node that responded, or `.none` if its ID is unknown.
     public let node: BrokerID
     /// True if an earlier attempt received no response. The server may have processed that attempt.
-    public let isRepeated: Bool
+    public let isRetry: Bool
 }

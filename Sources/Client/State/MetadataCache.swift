@@ -3,7 +3,7 @@ internal import Wire
 internal import WireMessages
 
 /// The client's cached metadata for one partition.
-public struct PartitionView: Hashable, Sendable {
+public struct CachedPartitionMetadata: Hashable, Sendable {
     public let partition: Int32
     /// `.none` while there is no leader.
     public var leader: BrokerID
@@ -14,13 +14,13 @@ public struct PartitionView: Hashable, Sendable {
 }
 
 /// The client's cached metadata for one topic.
-public struct TopicView: Hashable, Sendable {
+public struct CachedTopicMetadata: Hashable, Sendable {
     public let name: Identifier
     /// The topic ID, or `.zero` if the server did not report it.
     public let id: TopicID
     public let isInternal: Bool
     /// The partitions, indexed by partition number.
-    public var partitions: [PartitionView]
+    public var partitions: [CachedPartitionMetadata]
 
     /// Partitions with a leader.
     public var available: [Int32] {
@@ -41,58 +41,58 @@ struct MetadataCache: Sendable {
     private(set) var nodes: [(id: BrokerID, address: ServerAddress)] = []
     /// The rack of each node that reports one.
     private(set) var racks: [BrokerID: Identifier] = [:]
-    private(set) var topics: [Identifier: TopicView] = [:]
+    private(set) var topics: [Identifier: CachedTopicMetadata] = [:]
     private(set) var names: [TopicID: Identifier] = [:]
     /// The error code of each requested topic that the last response could not describe.
     private(set) var topicErrors: [Identifier: ErrorCode] = [:]
     /// The first topic in use that has a non-retriable error, such as an authorization failure.
-    private(set) var refusedTopic: Identifier?
+    private(set) var rejectedTopic: Identifier?
     /// The error with which the last metadata request was rejected, if any.
-    private(set) var refusal: ClientError?
+    private(set) var rejection: ClientError?
     /// Topics this client uses.
-    private var wanted: Set<Identifier> = []
+    private var topicsInUse: Set<Identifier> = []
     private let endpointType: ClientConfiguration.EndpointType
     private let maxAge: Duration
-    private let patience: Duration
-    private let backoff: Backoff
-    var createsTopics = false
+    private let slowResponseThreshold: Duration
+    private let backoff: ExponentialBackoff
+    var allowsAutoTopicCreation = false
     /// True if the client requests metadata for all topics.
-    var wantsAll = false {
+    var needsAllTopics = false {
         didSet {
-            if wantsAll, !oldValue {
-                isAllKnown = false
+            if needsAllTopics, !oldValue {
+                hasAllTopics = false
                 requestUpdate()
             }
         }
     }
     /// True once a response to a request for all topics has arrived.
-    private(set) var isAllKnown = false
-    private var isAllAsked = false
+    private(set) var hasAllTopics = false
+    private var hasRequestedAllTopics = false
 
     private enum Refresh: Hashable, Sendable {
         /// The metadata is fresh until the given time.
         case idle(until: Instant)
         case due(notBefore: Instant)
-        /// A request has been in flight since the given time. After `patience`, it is resent to another server.
-        case underWay(isStale: Bool, since: Instant)
+        /// A request has been in flight since the given time. After `slowResponseThreshold`, it is resent to another server.
+        case inFlight(isStale: Bool, since: Instant)
     }
     private var refresh: Refresh = .due(notBefore: .zero)
-    private var fruitless = 0
+    private var failedRefreshCount = 0
 
     init(_ configuration: ClientConfiguration) {
         endpointType = configuration.endpointType
         maxAge = configuration.metadataMaxAge
-        patience = configuration.patience
+        slowResponseThreshold = configuration.slowResponseThreshold
         // Cap the backoff below `retryBackoffMax`. The most urgent refresh finds the new leader after a failure, and an
         // election takes well under a second.
         let longest = min(configuration.retryBackoff * 2, configuration.retryBackoffMax)
-        backoff = Backoff(first: configuration.retryBackoff, most: longest)
+        backoff = ExponentialBackoff(initial: configuration.retryBackoff, maximum: longest)
     }
 
     /// True once a metadata response has arrived.
     var isKnown: Bool { clusterID != nil || !nodes.isEmpty }
 
-    func partition(_ partition: TopicPartition) -> PartitionView? {
+    func partition(_ partition: TopicPartition) -> CachedPartitionMetadata? {
         guard let topic = topics[partition.topic] else { return nil }
         return topic.view(of: partition.partition)
     }
@@ -100,46 +100,46 @@ struct MetadataCache: Sendable {
     // MARK: Refresh scheduling
 
     /// Adds a topic to the set in use, and requests a refresh if its metadata is missing.
-    mutating func want(_ topic: Identifier) {
-        guard wanted.insert(topic).inserted, topics[topic] == nil else { return }
+    mutating func addTopic(_ topic: Identifier) {
+        guard topicsInUse.insert(topic).inserted, topics[topic] == nil else { return }
         requestUpdate()
     }
 
     /// Removes a topic from the set in use.
-    mutating func forget(_ topic: Identifier) {
-        wanted.remove(topic)
-        if refusedTopic == topic { findRefused() }
+    mutating func removeTopic(_ topic: Identifier) {
+        topicsInUse.remove(topic)
+        if rejectedTopic == topic { updateRejectedTopic() }
     }
 
     /// Returns the topic's error code if it is not retriable. `UNKNOWN_SERVER_ERROR` counts as transient here.
-    func refusal(of topic: Identifier) -> ErrorCode? {
-        guard let code = topicErrors[topic], Self.isFinal(code) else { return nil }
+    func rejection(of topic: Identifier) -> ErrorCode? {
+        guard let code = topicErrors[topic], Self.isNonRetriable(code) else { return nil }
         return code
     }
 
-    private static func isFinal(_ code: ErrorCode) -> Bool {
-        code.advice == .fail && code != .unknownServerError
+    private static func isNonRetriable(_ code: ErrorCode) -> Bool {
+        code.retryPolicy == .fail && code != .unknownServerError
     }
 
-    private mutating func findRefused() {
-        refusedTopic = topicErrors.keys.filter { wanted.contains($0) && refusal(of: $0) != nil }
+    private mutating func updateRejectedTopic() {
+        rejectedTopic = topicErrors.keys.filter { topicsInUse.contains($0) && rejection(of: $0) != nil }
             .min()
     }
 
     /// Marks the metadata as stale and schedules a refresh.
     mutating func requestUpdate() {
         switch refresh {
-        case .idle: refresh = .due(notBefore: fruitless == 0 ? .zero : lastFailurePause)
+        case .idle: refresh = .due(notBefore: failedRefreshCount == 0 ? .zero : backoffEnd)
         case .due: break
-        case .underWay(_, let since): refresh = .underWay(isStale: true, since: since)
+        case .inFlight(_, let since): refresh = .inFlight(isStale: true, since: since)
         }
     }
-    private var lastFailurePause: Instant = .zero
+    private var backoffEnd: Instant = .zero
 
     /// Schedules a refresh because a needed node or topic is missing. The refresh backs off if a response has just
     /// arrived, because the node or topic may stay missing for a long time.
-    mutating func requestMissing() {
-        if case .idle = refresh { refresh = .due(notBefore: lastFailurePause) }
+    mutating func requestUpdateWithBackoff() {
+        if case .idle = refresh { refresh = .due(notBefore: backoffEnd) }
     }
 
     /// Returns true if a metadata request should be sent now.
@@ -150,13 +150,13 @@ struct MetadataCache: Sendable {
         switch refresh {
         case .idle(let until): until
         case .due(let notBefore): notBefore
-        case .underWay(_, let since): since + patience
+        case .inFlight(_, let since): since + slowResponseThreshold
         }
     }
 
     /// Builds the next metadata request and marks it as in flight.
-    mutating func ask(now: Instant) -> OutgoingRequest {
-        refresh = .underWay(isStale: false, since: now)
+    mutating func makeRequest(now: Instant) -> OutgoingRequest {
+        refresh = .inFlight(isStale: false, since: now)
         switch endpointType {
         case .controllers:
             var request = DescribeClusterRequest()
@@ -164,32 +164,32 @@ struct MetadataCache: Sendable {
             return OutgoingRequest(request, versions: 1...2)
         case .brokers:
             var request = MetadataRequest()
-            isAllAsked = wantsAll
-            if wantsAll {
+            hasRequestedAllTopics = needsAllTopics
+            if needsAllTopics {
                 request.topics = nil
                 request.allowAutoTopicCreation = false
                 return OutgoingRequest(
                     request, versions: 4...MetadataRequest.validVersions.upperBound)
             }
-            request.topics = wanted.sorted().map { name in
+            request.topics = topicsInUse.sorted().map { name in
                 var topic = MetadataRequest.MetadataRequestTopic()
                 topic.name = name
                 return topic
             }
-            request.allowAutoTopicCreation = createsTopics
+            request.allowAutoTopicCreation = allowsAutoTopicCreation
             // Version 4 is the first in which a client can disable automatic topic creation.
             return OutgoingRequest(request, versions: 4...MetadataRequest.validVersions.upperBound)
         }
     }
 
     /// Records an error that every server would return, such as an authentication failure.
-    mutating func refused(_ error: ClientError) { refusal = error }
+    mutating func recordRejection(_ error: ClientError) { rejection = error }
 
     /// Schedules a retry with backoff after a failed metadata request.
-    mutating func askFailed(now: Instant, random: inout PRNG) {
-        fruitless += 1
-        let next = now + backoff.pause(after: fruitless, using: &random)
-        lastFailurePause = next
+    mutating func handleRequestFailure(now: Instant, random: inout PRNG) {
+        failedRefreshCount += 1
+        let next = now + backoff.delay(after: failedRefreshCount, using: &random)
+        backoffEnd = next
         refresh = .due(notBefore: next)
     }
 }
@@ -199,53 +199,53 @@ struct MetadataCache: Sendable {
 extension MetadataCache {
     /// Applies a Metadata response. Returns false if the server requires the client to rebootstrap.
     mutating func received(
-        _ answer: MetadataResponse, now: Instant, random: inout PRNG
+        _ response: MetadataResponse, now: Instant, random: inout PRNG
     ) -> Bool {
-        if answer.errorCode == .rebootstrapRequired {
-            askFailed(now: now, random: &random)
+        if response.errorCode == .rebootstrapRequired {
+            handleRequestFailure(now: now, random: &random)
             return false
         }
-        refusal = nil
-        clusterID = answer.clusterID ?? clusterID
-        controllerID = BrokerID(answer.controllerID)
-        replaceNodes(answer.brokers.map { ($0.nodeID, $0.host, $0.port) })
+        rejection = nil
+        clusterID = response.clusterID ?? clusterID
+        controllerID = BrokerID(response.controllerID)
+        replaceNodes(response.brokers.map { ($0.nodeID, $0.host, $0.port) })
         racks = [:]
-        for broker in answer.brokers { racks[BrokerID(broker.nodeID)] = broker.rack }
+        for broker in response.brokers { racks[BrokerID(broker.nodeID)] = broker.rack }
         var isComplete = true
-        if isAllAsked { forgetAbsent(answer) }
-        for topic in answer.topics {
+        if hasRequestedAllTopics { removeAbsentTopics(response) }
+        for topic in response.topics {
             guard let name = topic.name else { continue }
-            isComplete = take(topic, named: name) && isComplete
+            isComplete = applyTopicMetadata(topic, named: name) && isComplete
         }
-        findRefused()
-        settle(isComplete: isComplete, now: now, random: &random)
+        updateRejectedTopic()
+        scheduleNextRefresh(isComplete: isComplete, now: now, random: &random)
         return true
     }
 
     /// Removes the topics that are missing from a response for all topics.
-    private mutating func forgetAbsent(_ answer: MetadataResponse) {
-        isAllKnown = true
-        let present = Set(answer.topics.compactMap(\.name))
+    private mutating func removeAbsentTopics(_ response: MetadataResponse) {
+        hasAllTopics = true
+        let present = Set(response.topics.compactMap(\.name))
         for name in topics.keys.filter({ !present.contains($0) }).sorted() { drop(name) }
-        for name in wanted.sorted() where !present.contains(name) {
+        for name in topicsInUse.sorted() where !present.contains(name) {
             topicErrors[name] = .unknownTopicOrPartition
         }
     }
 
     /// Applies a DescribeCluster response, which replaces Metadata when the client is bootstrapped from controllers.
     mutating func received(
-        _ answer: DescribeClusterResponse, now: Instant, random: inout PRNG
+        _ response: DescribeClusterResponse, now: Instant, random: inout PRNG
     ) {
-        guard answer.errorCode == .none else {
-            refusal = .refused(answer.errorCode, message: answer.errorMessage)
-            askFailed(now: now, random: &random)
+        guard response.errorCode == .none else {
+            rejection = .rejected(response.errorCode, message: response.errorMessage)
+            handleRequestFailure(now: now, random: &random)
             return
         }
-        refusal = nil
-        clusterID = answer.clusterID
-        controllerID = BrokerID(answer.controllerID)
-        replaceNodes(answer.brokers.map { ($0.brokerID, $0.host, $0.port) })
-        settle(isComplete: controllerID != .none, now: now, random: &random)
+        rejection = nil
+        clusterID = response.clusterID
+        controllerID = BrokerID(response.controllerID)
+        replaceNodes(response.brokers.map { ($0.brokerID, $0.host, $0.port) })
+        scheduleNextRefresh(isComplete: controllerID != .none, now: now, random: &random)
     }
 
     private mutating func replaceNodes(_ list: [(Int32, String, Int32)]) {
@@ -257,23 +257,23 @@ extension MetadataCache {
     }
 
     /// Applies one topic's metadata. Returns false if the topic needs another refresh.
-    private mutating func take(
-        _ answer: MetadataResponse.MetadataResponseTopic, named name: Identifier
+    private mutating func applyTopicMetadata(
+        _ response: MetadataResponse.MetadataResponseTopic, named name: Identifier
     ) -> Bool {
-        guard answer.errorCode == .none else {
-            topicErrors[name] = answer.errorCode
-            if answer.errorCode == .unknownTopicOrPartition { drop(name) }
-            return Self.isFinal(answer.errorCode)
+        guard response.errorCode == .none else {
+            topicErrors[name] = response.errorCode
+            if response.errorCode == .unknownTopicOrPartition { drop(name) }
+            return Self.isNonRetriable(response.errorCode)
         }
         topicErrors[name] = nil
-        let id = TopicID(answer.topicID)
-        var partitions: [PartitionView] = []
-        for entry in answer.partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex }) {
+        let id = TopicID(response.topicID)
+        var partitions: [CachedPartitionMetadata] = []
+        for entry in response.partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex }) {
             // The array is indexed by partition number, so reject a list with gaps. No server sends one.
             guard entry.partitionIndex == Int32(partitions.count) else { return false }
             let hasLeader = entry.errorCode == .none && entry.leaderID >= 0
             partitions.append(
-                PartitionView(
+                CachedPartitionMetadata(
                     partition: entry.partitionIndex,
                     leader: hasLeader ? BrokerID(entry.leaderID) : .none,
                     leaderEpoch: LeaderEpoch(entry.leaderEpoch),
@@ -282,14 +282,14 @@ extension MetadataCache {
         }
         if let known = topics[name], known.id == id { keepNewer(&partitions, than: known) }
         drop(name)
-        topics[name] = TopicView(
-            name: name, id: id, isInternal: answer.isInternal, partitions: partitions)
+        topics[name] = CachedTopicMetadata(
+            name: name, id: id, isInternal: response.isInternal, partitions: partitions)
         if id != .zero { names[id] = name }
         return partitions.allSatisfy { $0.leader != .none }
     }
 
     /// Keeps cached leaders with a newer epoch, so that a response from a lagging server cannot revert them (KIP-320).
-    private func keepNewer(_ partitions: inout [PartitionView], than known: TopicView) {
+    private func keepNewer(_ partitions: inout [CachedPartitionMetadata], than known: CachedTopicMetadata) {
         for index in partitions.indices where index < known.partitions.count {
             let before = known.partitions[index]
             guard before.leaderEpoch > partitions[index].leaderEpoch else { continue }
@@ -304,18 +304,18 @@ extension MetadataCache {
         if names[old.id] == name { names[old.id] = nil }
     }
 
-    private mutating func settle(isComplete: Bool, now: Instant, random: inout PRNG) {
+    private mutating func scheduleNextRefresh(isComplete: Bool, now: Instant, random: inout PRNG) {
         var isStale = false
-        if case .underWay(isStale: true, _) = refresh { isStale = true }
+        if case .inFlight(isStale: true, _) = refresh { isStale = true }
         guard isComplete, !isStale else {
-            fruitless += 1
-            let next = now + backoff.pause(after: fruitless, using: &random)
-            lastFailurePause = next
+            failedRefreshCount += 1
+            let next = now + backoff.delay(after: failedRefreshCount, using: &random)
+            backoffEnd = next
             refresh = .due(notBefore: next)
             return
         }
-        fruitless = 0
-        lastFailurePause = now + backoff.first
+        failedRefreshCount = 0
+        backoffEnd = now + backoff.initial
         refresh = .idle(until: now + maxAge)
     }
 
@@ -333,7 +333,7 @@ extension MetadataCache {
     }
 
     /// Adds or updates a node endpoint that a response included with a leader change (KIP-951).
-    mutating func learned(_ id: BrokerID, at address: ServerAddress) {
+    mutating func updateNode(_ id: BrokerID, at address: ServerAddress) {
         if let index = nodes.firstIndex(where: { $0.id == id }) {
             nodes[index].address = address
         } else {
@@ -343,9 +343,9 @@ extension MetadataCache {
     }
 }
 
-extension TopicView {
+extension CachedTopicMetadata {
     /// Returns the metadata of partition `number`, or nil if the topic has no such partition.
-    func view(of number: Int32) -> PartitionView? {
+    func view(of number: Int32) -> CachedPartitionMetadata? {
         guard number >= 0, Int(number) < partitions.count else { return nil }
         return partitions[Int(number)]
     }

@@ -19,7 +19,7 @@ struct AssignableTopic: Equatable, Sendable {
     /// The racks that host a replica, indexed by partition. Empty if no broker has a rack.
     let racks: [Set<Identifier>]
 
-    func isIn(_ rack: Identifier?, _ partition: Int32) -> Bool {
+    func hasReplica(_ rack: Identifier?, _ partition: Int32) -> Bool {
         guard let rack, racks.indices.contains(Int(partition)) else { return false }
         return racks[Int(partition)].contains(rack)
     }
@@ -37,7 +37,7 @@ enum ConsumerAssignor: String, Sendable {
         _ members: [AssignableMember], _ topics: [AssignableTopic]
     ) -> [Identifier: PartitionSet] {
         switch self {
-        case .uniform: UniformAssignment(members, topics).result()
+        case .uniform: UniformAssignor(members, topics).result()
         case .range: Self.range(members, topics)
         }
     }
@@ -48,25 +48,25 @@ enum ConsumerAssignor: String, Sendable {
         var result: [Identifier: PartitionSet] = [:]
         for member in members { result[member.id] = PartitionSet() }
         // Sort by instance ID so that static members keep their position when their member IDs change.
-        let row = members.sorted {
+        let orderedMembers = members.sorted {
             ($0.instanceID ?? $0.id, $0.id) < ($1.instanceID ?? $1.id, $1.id)
         }
-        var audiences: [Audience: [AssignableTopic]] = [:]
+        var subscriberGroups: [SubscriberGroup: [AssignableTopic]] = [:]
         for topic in topics {
-            let takers = row.indices.filter { row[$0].topics.contains(topic.id) }
-            guard !takers.isEmpty else { continue }
-            audiences[Audience(takers: takers, count: topic.partitionCount), default: []]
+            let subscribers = orderedMembers.indices.filter { orderedMembers[$0].topics.contains(topic.id) }
+            guard !subscribers.isEmpty else { continue }
+            subscriberGroups[SubscriberGroup(subscribers: subscribers, count: topic.partitionCount), default: []]
                 .append(topic)
         }
-        for (audience, topics) in audiences {
-            let shares = RangeShare.split(
-                audience.count, among: audience.takers.count
-            ) { taker, partition in
-                let rack = row[audience.takers[taker]].rack
-                return topics.allSatisfy { $0.isIn(rack, partition) }
+        for (subscriberGroup, topics) in subscriberGroups {
+            let shares = RangeAssignment.split(
+                subscriberGroup.count, among: subscriberGroup.subscribers.count
+            ) { subscriber, partition in
+                let rack = orderedMembers[subscriberGroup.subscribers[subscriber]].rack
+                return topics.allSatisfy { $0.hasReplica(rack, partition) }
             }
-            for (taker, share) in zip(audience.takers, shares) {
-                for topic in topics { result[row[taker].id]?.replace(topic.id, by: share) }
+            for (subscriber, share) in zip(subscriberGroup.subscribers, shares) {
+                for topic in topics { result[orderedMembers[subscriber].id]?.replace(topic.id, by: share) }
             }
         }
         return result
@@ -74,9 +74,9 @@ enum ConsumerAssignor: String, Sendable {
 
     /// A set of subscribers and a partition count. Topics that agree on both are split identically, which takes
     /// priority over rack locality.
-    private struct Audience: Hashable {
+    private struct SubscriberGroup: Hashable {
         /// The subscribers' indices in the sorted member list.
-        let takers: [Int]
+        let subscribers: [Int]
         let count: Int32
     }
 }

@@ -5,77 +5,77 @@ internal import Model
 extension ClassicGroup {
     /// The maximum time that a new member may wait for the join phase to end. A new member cannot send heartbeats, so
     /// without this limit a client that has given up would never be removed.
-    static let newMemberMax = Duration.minutes(5)
+    static let newMemberJoinTimeout = Duration.minutes(5)
 
     /// Handles a JoinGroup request from a new, pending or existing member.
-    mutating func join(_ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn) {
+    mutating func join(_ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
         defer { assertInvariants() }
-        guard hasRoom(for: request.memberID, limit: turn.settings.sizeMax) else {
-            remove(request.memberID, &turn)
-            turn.reply(ticket, .joined(.failure(.groupMaxSizeReached, "")))
+        guard hasCapacity(for: request.memberID, limit: context.settings.maxSize) else {
+            remove(request.memberID, &context)
+            context.reply(ticket, .joined(.failure(.groupMaxSizeReached, "")))
             return
         }
         guard supports(request.protocolType, request.protocols) else {
-            turn.reply(ticket, .joined(.failure(.inconsistentGroupProtocol, request.memberID)))
+            context.reply(ticket, .joined(.failure(.inconsistentGroupProtocol, request.memberID)))
             return
         }
         if request.memberID.isEmpty {
-            joinUnknown(request, ticket, &turn)
+            joinUnknown(request, ticket, &context)
         } else if pendingJoins[request.memberID] != nil, request.instanceID == nil {
-            admit(request.memberID, request, ticket, &turn)
-        } else if let fault = fault(
-            of: MemberClaim(request.memberID, instanceID: request.instanceID))
+            addNewMember(request.memberID, request, ticket, &context)
+        } else if let validationError = validationError(
+            of: MemberIdentity(request.memberID, instanceID: request.instanceID))
         {
-            turn.reply(ticket, .joined(.failure(fault, request.memberID)))
+            context.reply(ticket, .joined(.failure(validationError, request.memberID)))
         } else {
-            joinAgain(request, ticket, &turn)
+            rejoin(request, ticket, &context)
         }
     }
 
     private mutating func joinUnknown(
-        _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
+        _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) {
         if let instance = request.instanceID {
-            let fresh = turn.memberID(after: instance)
+            let newMemberID = context.generateMemberID(prefix: instance)
             if let known = staticMembers[instance] {
-                replace(known, by: fresh, request, ticket, &turn)
+                replace(known, by: newMemberID, request, ticket, &context)
             } else {
-                admit(fresh, request, ticket, &turn)
+                addNewMember(newMemberID, request, ticket, &context)
             }
             return
         }
-        let fresh = turn.memberID(after: request.client.id)
-        guard request.takesMemberID else {
-            admit(fresh, request, ticket, &turn)
+        let newMemberID = context.generateMemberID(prefix: request.client.id)
+        guard request.requiresKnownMemberID else {
+            addNewMember(newMemberID, request, ticket, &context)
             return
         }
         // KIP-394: the client only becomes a member if it rejoins with this ID, so abandoned joins leave no member.
-        let due = turn.now + request.session
-        pendingJoins[fresh] = due
-        turn.wake(.pending(group: id, member: fresh), at: due)
-        turn.reply(ticket, .joined(.failure(.memberIdRequired, fresh)))
+        let due = context.now + request.sessionTimeout
+        pendingJoins[newMemberID] = due
+        context.setTimer(.pending(group: id, member: newMemberID), at: due)
+        context.reply(ticket, .joined(.failure(.memberIdRequired, newMemberID)))
     }
 
     /// Adds a new member and triggers a rebalance.
-    private mutating func admit(
-        _ memberID: Identifier, _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
+    private mutating func addNewMember(
+        _ memberID: Identifier, _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) {
         if members.isEmpty { protocolType = request.protocolType }
         var member = ClassicMember(
             id: memberID, instanceID: request.instanceID, client: request.client,
-            number: nextNumber, session: request.session, rebalance: request.rebalance,
-            protocols: request.protocols, deadline: turn.now)
+            joinOrder: nextNumber, sessionTimeout: request.sessionTimeout, rebalanceTimeout: request.rebalanceTimeout,
+            protocols: request.protocols, deadline: context.now)
         nextNumber += 1
         member.wait = .join(ticket)
         member.isNew = true
-        add(member, &turn)
+        add(member, &context)
         if case .preparing(isInitial: true) = phase { hasNewMember = true }
-        heard(from: memberID, lasting: Self.newMemberMax, &turn)
-        rebalance(because: .memberJoined, memberID, &turn)
+        renewSession(of: memberID, timeout: Self.newMemberJoinTimeout, &context)
+        rebalance(because: .memberJoined, memberID, &context)
     }
 
-    private mutating func joinAgain(
-        _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
+    private mutating func rejoin(
+        _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) {
         guard let member = members[request.memberID] else {
             preconditionFailure("the member ID must have been validated")
@@ -84,38 +84,38 @@ extension ClassicGroup {
         switch phase {
         case .empty: preconditionFailure("an empty group has no members")
         case .preparing:
-            update(request, ticket, &turn)
-            rebalance(because: .memberRejoined, member.id, &turn)
+            update(request, ticket, &context)
+            rebalance(because: .memberRejoined, member.id, &context)
         case .completing where isSame:
             // The member probably missed the JoinGroup response, so send it again.
-            turn.reply(ticket, .joined(answer(to: member)))
+            context.reply(ticket, .joined(joinResponse(for: member)))
         case .stable where isSame && leader != member.id:
-            turn.reply(ticket, .joined(answer(to: member, isStable: true)))
+            context.reply(ticket, .joined(joinResponse(for: member, isStable: true)))
         case .completing, .stable:
-            update(request, ticket, &turn)
+            update(request, ticket, &context)
             rebalance(
-                because: isSame ? .leaderRejoined : .subscriptionChanged, member.id, &turn)
+                because: isSame ? .leaderRejoined : .subscriptionChanged, member.id, &context)
         }
     }
 
     /// Updates a rejoining member's protocols and timeouts, and holds its request until the join phase ends.
     private mutating func update(
-        _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
+        _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) {
         guard let member = members[request.memberID] else { return }
         // A new request supersedes any request of this member that is still waiting.
-        answer(member, .rebalanceInProgress, &turn)
-        count(member.protocols, by: -1)
-        count(request.protocols, by: 1)
+        failWaitingRequest(member, .rebalanceInProgress, &context)
+        updateProtocolSupport(member.protocols, by: -1)
+        updateProtocolSupport(request.protocols, by: 1)
         members[member.id]?.protocols = request.protocols
-        members[member.id]?.session = request.session
-        members[member.id]?.rebalance = request.rebalance
+        members[member.id]?.sessionTimeout = request.sessionTimeout
+        members[member.id]?.rebalanceTimeout = request.rebalanceTimeout
         members[member.id]?.wait = .join(ticket)
         awaitingJoin += 1
     }
 
     /// Builds the member's JoinGroup response for the current generation.
-    func answer(to member: ClassicMember, isStable: Bool = false) -> JoinReply {
+    func joinResponse(for member: ClassicMember, isStable: Bool = false) -> JoinReply {
         var reply = JoinReply()
         reply.generation = generation
         reply.protocolType = protocolType
@@ -127,7 +127,7 @@ extension ClassicGroup {
     }
 
     var membersForLeader: [JoinReply.Member] {
-        membersInOrder.map {
+        sortedMembers.map {
             JoinReply.Member(
                 id: $0.id, instanceID: $0.instanceID,
                 metadata: $0.metadata(for: protocolName ?? ""))
@@ -138,8 +138,8 @@ extension ClassicGroup {
 
     /// Replaces a restarted static member. It gets a new member ID and keeps its assignment (KIP-345).
     private mutating func replace(
-        _ known: Identifier, by fresh: Identifier, _ request: JoinRequest, _ ticket: Ticket,
-        _ turn: inout Turn
+        _ known: Identifier, by newMemberID: Identifier, _ request: JoinRequest, _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) {
         guard let before = members[known] else {
             preconditionFailure("an instance ID must map to an existing member")
@@ -147,29 +147,29 @@ extension ClassicGroup {
         let wasLeader = leader == known
         let oldLeader = leader ?? ""
         var member = ClassicMember(
-            id: fresh, instanceID: before.instanceID, client: request.client,
-            number: before.number, session: request.session, rebalance: request.rebalance,
-            protocols: request.protocols, deadline: turn.now)
+            id: newMemberID, instanceID: before.instanceID, client: request.client,
+            joinOrder: before.joinOrder, sessionTimeout: request.sessionTimeout, rebalanceTimeout: request.rebalanceTimeout,
+            protocols: request.protocols, deadline: context.now)
         member.assignment = before.assignment
         let wasPendingSync = pendingSyncs.contains(known)
-        remove(known, &turn, telling: .fencedInstanceId)
-        if wasLeader { leader = fresh }
+        remove(known, &context, failingWith: .fencedInstanceId)
+        if wasLeader { leader = newMemberID }
         let keepsPlace = phase == .stable
         if !keepsPlace { member.wait = .join(ticket) }
-        add(member, &turn)
-        if wasPendingSync { pendingSyncs.insert(fresh) }
-        heard(from: fresh, &turn)
-        guard keepsPlace, elected() == protocolName else {
-            members[fresh]?.isSuccessor = true
+        add(member, &context)
+        if wasPendingSync { pendingSyncs.insert(newMemberID) }
+        renewSession(of: newMemberID, &context)
+        guard keepsPlace, selectProtocol() == protocolName else {
+            members[newMemberID]?.hasUnstoredMemberID = true
             if keepsPlace {
-                members[fresh]?.wait = .join(ticket)
+                members[newMemberID]?.wait = .join(ticket)
                 awaitingJoin += 1
             }
-            rebalance(because: .memberReplaced, fresh, &turn)
+            rebalance(because: .memberReplaced, newMemberID, &context)
             return
         }
-        subscribedTopics = topicsOfMembers()
-        var reply = answer(to: member, isStable: true)
+        subscribedTopics = computeSubscribedTopics()
+        var reply = joinResponse(for: member, isStable: true)
         if wasLeader {
             if request.skipsAssignment {
                 reply.members = membersForLeader
@@ -180,6 +180,6 @@ extension ClassicGroup {
                 reply.leader = oldLeader
             }
         }
-        turn.write([record(turn)], then: .reply(ticket, .joined(reply)))
+        context.write([record(context)], then: .reply(ticket, .joined(reply)))
     }
 }

@@ -11,103 +11,103 @@ extension ClassicGroup {
 
     /// Starts a rebalance. If a join phase is already in progress, completes it when all members have now joined.
     mutating func rebalance(
-        because cause: Rebalance.Cause, _ memberID: Identifier, _ turn: inout Turn
+        because cause: RebalanceSummary.Cause, _ memberID: Identifier, _ context: inout GroupEventContext
     ) {
         switch phase {
-        case .empty, .completing, .stable: prepare(because: cause, memberID, &turn)
+        case .empty, .completing, .stable: prepare(because: cause, memberID, &context)
         case .preparing(let isInitial):
             // The initial rebalance always waits for its delay, even if all known members have joined.
             guard !isInitial, allHaveJoined else { return }
             rebalance?.waitedFor = memberID
-            completeJoin(&turn)
+            completeJoin(&context)
         }
     }
 
     private mutating func prepare(
-        because cause: Rebalance.Cause, _ memberID: Identifier, _ turn: inout Turn
+        because cause: RebalanceSummary.Cause, _ memberID: Identifier, _ context: inout GroupEventContext
     ) {
         let wasEmpty = phase == .empty
-        if phase == .completing { dropAssignment(telling: .rebalanceInProgress, &turn) }
+        if phase == .completing { dropAssignment(failingWith: .rebalanceInProgress, &context) }
         pendingSyncs = []
         syncDeadline = nil
-        if rebalance == nil { rebalance = OpenRebalance(cause, memberID, turn) }
-        enter(.preparing(isInitial: wasEmpty), turn)
+        if rebalance == nil { rebalance = OngoingRebalance(cause, memberID, context) }
+        enter(.preparing(isInitial: wasEmpty), context)
         if wasEmpty {
             // Members of a new application start one by one. The delay lets one rebalance cover them all (KIP-134).
-            let delay = turn.settings.initialDelay
-            initialRemaining = max(rebalanceTime - delay, .zero)
+            let delay = context.settings.initialDelay
+            initialRemaining = max(maxRebalanceTimeout - delay, .zero)
             hasNewMember = false
-            waitForJoins(delay, &turn)
+            waitForJoins(delay, &context)
         } else if allHaveJoined {
-            completeJoin(&turn)
+            completeJoin(&context)
         } else {
-            waitForJoins(rebalanceTime, &turn)
+            waitForJoins(maxRebalanceTimeout, &context)
         }
     }
 
-    private mutating func waitForJoins(_ length: Duration, _ turn: inout Turn) {
-        let due = turn.now + length
+    private mutating func waitForJoins(_ length: Duration, _ context: inout GroupEventContext) {
+        let due = context.now + length
         joinDeadline = due
-        turn.wake(.join(group: id), at: due)
+        context.setTimer(.join(group: id), at: due)
     }
 
     /// Handles the join timeout. Completes the join phase, or extends the initial delay if new members have joined.
-    mutating func joinTimedOut(_ turn: inout Turn) {
+    mutating func joinTimedOut(_ context: inout GroupEventContext) {
         defer { assertInvariants() }
-        guard case .preparing(let isInitial) = phase, let due = joinDeadline, due <= turn.now else {
+        guard case .preparing(let isInitial) = phase, let due = joinDeadline, due <= context.now else {
             return
         }
         guard isInitial, hasNewMember, initialRemaining > .zero else {
-            completeJoin(&turn)
+            completeJoin(&context)
             return
         }
         hasNewMember = false
-        let delay = min(turn.settings.initialDelay, initialRemaining)
+        let delay = min(context.settings.initialDelay, initialRemaining)
         initialRemaining = max(initialRemaining - delay, .zero)
-        waitForJoins(delay, &turn)
+        waitForJoins(delay, &context)
     }
 
     /// Ends the join phase. Removes dynamic members that did not rejoin, and starts the next generation.
-    mutating func completeJoin(_ turn: inout Turn) {
+    mutating func completeJoin(_ context: inout GroupEventContext) {
         joinDeadline = nil
-        for member in membersInOrder where !member.isAwaitingJoin && member.instanceID == nil {
+        for member in sortedMembers where !member.isAwaitingJoin && member.instanceID == nil {
             rebalance?.waitedFor = member.id
             rebalance?.hasTimedOut = true
-            remove(member.id, &turn)
+            remove(member.id, &context)
         }
         guard members.isEmpty || electLeader() else {
             // Only static members that have not rejoined remain. Wait until they rejoin or their sessions expire.
-            enter(.preparing(isInitial: false), turn)
-            waitForJoins(max(rebalanceTime, Self.joinRetryMin), &turn)
+            enter(.preparing(isInitial: false), context)
+            waitForJoins(max(maxRebalanceTimeout, Self.joinRetryMin), &context)
             return
         }
-        beginGeneration(&turn)
+        beginGeneration(&context)
     }
 
     /// Ensures that the leader is a member that has rejoined. Returns false if no member has.
     private mutating func electLeader() -> Bool {
         if let leader, members[leader]?.isAwaitingJoin == true { return true }
-        guard let joined = membersInOrder.first(where: \.isAwaitingJoin) else { return false }
+        guard let joined = sortedMembers.first(where: \.isAwaitingJoin) else { return false }
         leader = joined.id
         return true
     }
 
-    private mutating func beginGeneration(_ turn: inout Turn) {
+    private mutating func beginGeneration(_ context: inout GroupEventContext) {
         generation = generation == .max ? 1 : generation + 1
         pendingSyncs = []
         guard !members.isEmpty else {
             protocolName = nil
             subscribedTopics = nil
-            enter(.empty, turn)
-            ended(&turn)
-            turn.write([record(turn)])
+            enter(.empty, context)
+            finishRebalance(&context)
+            context.write([record(context)])
             return
         }
-        protocolName = elected()
-        subscribedTopics = topicsOfMembers()
-        enter(.completing, turn)
-        var afterRecord: [GroupAnswer] = []
-        for member in membersInOrder {
+        protocolName = selectProtocol()
+        subscribedTopics = computeSubscribedTopics()
+        enter(.completing, context)
+        var afterRecord: [PendingGroupReply] = []
+        for member in sortedMembers {
             guard case .join(let ticket) = member.wait else {
                 // A static member that did not rejoin stays in the group, but it must still send SyncGroup.
                 pendingSyncs.insert(member.id)
@@ -116,42 +116,42 @@ extension ClassicGroup {
             members[member.id]?.wait = .nothing
             members[member.id]?.isNew = false
             awaitingJoin -= 1
-            let reply = GroupReply.joined(answer(to: member))
-            if member.isSuccessor {
-                members[member.id]?.isSuccessor = false
-                afterRecord.append(GroupAnswer(ticket: ticket, reply: reply))
+            let reply = GroupReply.joined(joinResponse(for: member))
+            if member.hasUnstoredMemberID {
+                members[member.id]?.hasUnstoredMemberID = false
+                afterRecord.append(PendingGroupReply(ticket: ticket, reply: reply))
             } else {
-                turn.reply(ticket, reply)
+                context.reply(ticket, reply)
             }
-            heard(from: member.id, &turn)
+            renewSession(of: member.id, &context)
             pendingSyncs.insert(member.id)
         }
         if !afterRecord.isEmpty {
             // Store new member IDs of static members before responding. Otherwise, after a failover, the new
             // coordinator would not know the ID and would fence the instance permanently.
-            turn.write([recordOfMeeting(turn)], then: .replies(afterRecord))
+            context.write([recordWithoutAssignment(context)], then: .replies(afterRecord))
         }
-        let due = turn.now + rebalanceTime
+        let due = context.now + maxRebalanceTimeout
         syncDeadline = due
-        turn.wake(.sync(group: id), at: due)
+        context.setTimer(.sync(group: id), at: due)
     }
 
     // MARK: Assignments
 
     /// Handles a SyncGroup request. The leader's request carries the assignments of all members.
-    mutating func sync(_ request: SyncRequest, _ ticket: Ticket, _ turn: inout Turn) {
+    mutating func sync(_ request: SyncRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
         defer { assertInvariants() }
         let memberID = request.member.memberID
-        if let fault = faultOfCurrent(request.member) ?? inconsistency(of: request) {
-            fail(ticket, fault, &turn)
+        if let validationError = validateMemberAndGeneration(request.member) ?? inconsistency(of: request) {
+            fail(ticket, validationError, &context)
             return
         }
         switch phase {
-        case .empty: fail(ticket, .unknownMemberId, &turn)
-        case .preparing: fail(ticket, .rebalanceInProgress, &turn)
+        case .empty: fail(ticket, .unknownMemberId, &context)
+        case .preparing: fail(ticket, .rebalanceInProgress, &context)
         case .completing:
-            synced(memberID)
-            if let member = members[memberID] { answer(member, .rebalanceInProgress, &turn) }
+            markSynced(memberID)
+            if let member = members[memberID] { failWaitingRequest(member, .rebalanceInProgress, &context) }
             members[memberID]?.wait = .sync(ticket)
             guard memberID == leader else { return }
             var assignments: [Identifier: SharedBytes] = [:]
@@ -159,11 +159,11 @@ extension ClassicGroup {
             for member in members.keys {
                 members[member]?.assignment = assignments[member] ?? .empty
             }
-            turn.write([record(turn)], then: .assignment(group: id, generation: generation))
+            context.write([record(context)], then: .assignment(group: id, generation: generation))
         case .stable:
-            synced(memberID)
-            turn.reply(ticket, .synced(assignment(of: memberID)))
-            heard(from: memberID, &turn)
+            markSynced(memberID)
+            context.reply(ticket, .synced(assignment(of: memberID)))
+            renewSession(of: memberID, &context)
         }
     }
 
@@ -176,13 +176,13 @@ extension ClassicGroup {
         return isSame ? nil : .inconsistentGroupProtocol
     }
 
-    private func fail(_ ticket: Ticket, _ error: ErrorCode, _ turn: inout Turn) {
+    private func fail(_ ticket: RequestTicket, _ error: ErrorCode, _ context: inout GroupEventContext) {
         var reply = SyncReply()
         reply.error = error
-        turn.reply(ticket, .synced(reply))
+        context.reply(ticket, .synced(reply))
     }
 
-    private mutating func synced(_ memberID: Identifier) {
+    private mutating func markSynced(_ memberID: Identifier) {
         pendingSyncs.remove(memberID)
         if pendingSyncs.isEmpty { syncDeadline = nil }
     }
@@ -196,56 +196,56 @@ extension ClassicGroup {
     }
 
     /// Makes the group stable once the leader's assignment is committed, and responds to waiting SyncGroup requests.
-    mutating func assignmentStored(generation stored: Int32, _ turn: inout Turn) {
+    mutating func assignmentStored(generation stored: Int32, _ context: inout GroupEventContext) {
         defer { assertInvariants() }
         guard phase == .completing, stored == generation else { return }
-        enter(.stable, turn)
-        for member in membersInOrder {
+        enter(.stable, context)
+        for member in sortedMembers {
             guard case .sync(let ticket) = member.wait else { continue }
             members[member.id]?.wait = .nothing
-            turn.reply(ticket, .synced(assignment(of: member.id)))
-            heard(from: member.id, &turn)
+            context.reply(ticket, .synced(assignment(of: member.id)))
+            renewSession(of: member.id, &context)
         }
-        ended(&turn)
+        finishRebalance(&context)
     }
 
     /// Fails the waiting SyncGroup requests and starts a new rebalance when the assignment could not be written.
     mutating func assignmentFailed(
-        generation failed: Int32, _ error: ErrorCode, _ turn: inout Turn
+        generation failed: Int32, _ error: ErrorCode, _ context: inout GroupEventContext
     ) {
         defer { assertInvariants() }
         guard phase == .completing, failed == generation else { return }
-        dropAssignment(telling: error, &turn)
-        rebalance(because: .assignmentNotStored, leader ?? "", &turn)
+        dropAssignment(failingWith: error, &context)
+        rebalance(because: .assignmentNotStored, leader ?? "", &context)
     }
 
     /// Fails all waiting JoinGroup and SyncGroup requests with `error`, before the classic group is removed.
-    mutating func answerAll(_ error: ErrorCode, _ turn: inout Turn) {
-        for member in membersInOrder { answer(member, error, &turn) }
+    mutating func failAllWaitingRequests(_ error: ErrorCode, _ context: inout GroupEventContext) {
+        for member in sortedMembers { failWaitingRequest(member, error, &context) }
     }
 
-    private mutating func dropAssignment(telling error: ErrorCode, _ turn: inout Turn) {
-        for member in membersInOrder {
+    private mutating func dropAssignment(failingWith error: ErrorCode, _ context: inout GroupEventContext) {
+        for member in sortedMembers {
             members[member.id]?.assignment = .empty
-            if case .sync = member.wait { answer(member, error, &turn) }
+            if case .sync = member.wait { failWaitingRequest(member, error, &context) }
         }
     }
 
     /// Members that did not fetch their assignment in time are removed.
-    mutating func syncTimedOut(_ turn: inout Turn) {
+    mutating func syncTimedOut(_ context: inout GroupEventContext) {
         defer { assertInvariants() }
-        guard let due = syncDeadline, due <= turn.now else { return }
+        guard let due = syncDeadline, due <= context.now else { return }
         syncDeadline = nil
         guard phase == .completing || phase == .stable, !pendingSyncs.isEmpty else { return }
-        let late = membersInOrder.filter { pendingSyncs.contains($0.id) }
-        for member in late { remove(member.id, &turn) }
-        rebalance(because: .assignmentNotFetched, late.first?.id ?? "", &turn)
+        let late = sortedMembers.filter { pendingSyncs.contains($0.id) }
+        for member in late { remove(member.id, &context) }
+        rebalance(because: .assignmentNotFetched, late.first?.id ?? "", &context)
     }
 
-    private mutating func ended(_ turn: inout Turn) {
+    private mutating func finishRebalance(_ context: inout GroupEventContext) {
         guard let open = rebalance else { return }
         rebalance = nil
-        turn.report(
-            id, open.ended(at: turn.now, generation: generation, members: members.count))
+        context.report(
+            id, open.ended(at: context.now, generation: generation, members: members.count))
     }
 }

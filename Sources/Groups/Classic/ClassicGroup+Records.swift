@@ -5,33 +5,33 @@ internal import Model
 /// Conversion of a classic group to and from its `__consumer_offsets` record.
 extension ClassicGroup {
     /// Returns the group metadata record for the current generation and its assignment.
-    func record(_ turn: Turn) -> GroupRecord {
-        .classicGroup(GroupMetadataKey(group: id), value(turn))
+    func record(_ context: GroupEventContext) -> GroupRecord {
+        .classicGroup(GroupMetadataKey(group: id), value(context))
     }
 
     /// Returns the group metadata record for a generation that has no assignment yet. The record has no leader, which
     /// makes a coordinator that loads it start a rebalance.
-    func recordOfMeeting(_ turn: Turn) -> GroupRecord {
-        var value = value(turn)
+    func recordWithoutAssignment(_ context: GroupEventContext) -> GroupRecord {
+        var value = value(context)
         value.leader = nil
         return .classicGroup(GroupMetadataKey(group: id), value)
     }
 
-    private func value(_ turn: Turn) -> GroupMetadataValue {
+    private func value(_ context: GroupEventContext) -> GroupMetadataValue {
         var value = GroupMetadataValue()
         value.protocolType = protocolType ?? ""
         value.generation = generation
         value.protocol = members.isEmpty ? nil : protocolName
         value.leader = members.isEmpty ? nil : leader
-        value.currentStateTimestamp = (stateTime ?? turn.time).rawValue
-        value.members = membersInOrder.map { member in
+        value.currentStateTimestamp = (stateTime ?? context.time).rawValue
+        value.members = sortedMembers.map { member in
             var stored = GroupMetadataValue.MemberMetadata()
             stored.memberID = member.id
             stored.groupInstanceID = member.instanceID
             stored.clientID = member.client.id
             stored.clientHost = member.client.host
-            stored.rebalanceTimeout = member.rebalance.int32Milliseconds
-            stored.sessionTimeout = member.session.int32Milliseconds
+            stored.rebalanceTimeout = member.rebalanceTimeout.int32Milliseconds
+            stored.sessionTimeout = member.sessionTimeout.int32Milliseconds
             stored.subscription = member.metadata(for: protocolName ?? "")
             stored.assignment = member.assignment
             return stored
@@ -56,40 +56,40 @@ extension ClassicGroup {
                 ? session : Duration.milliseconds(stored.rebalanceTimeout)
             var member = ClassicMember(
                 id: stored.memberID, instanceID: stored.groupInstanceID,
-                client: GroupClient(id: stored.clientID, host: stored.clientHost),
-                number: nextNumber, session: session, rebalance: rebalance,
+                client: GroupClientInfo(id: stored.clientID, host: stored.clientHost),
+                joinOrder: nextNumber, sessionTimeout: session, rebalanceTimeout: rebalance,
                 protocols: [ClassicProtocol(value.protocol ?? "", stored.subscription)],
                 deadline: .zero)
             nextNumber += 1
             member.assignment = stored.assignment
             if let instance = member.instanceID { staticMembers[instance] = member.id }
-            count(member.protocols, by: 1)
+            updateProtocolSupport(member.protocols, by: 1)
             members[member.id] = member
         }
         leader =
             value.leader.flatMap { members[$0] == nil ? nil : $0 }
-            ?? members.values.min { $0.number < $1.number }?.id
-        mustMeet = value.leader == nil && !members.isEmpty
+            ?? members.values.min { $0.joinOrder < $1.joinOrder }?.id
+        needsRebalanceAfterLoad = value.leader == nil && !members.isEmpty
         phase = members.isEmpty ? .empty : .stable
-        subscribedTopics = topicsOfMembers()
+        subscribedTopics = computeSubscribedTopics()
     }
 
     /// Starts member sessions after the group is loaded. Triggers a rebalance if the group exceeds the maximum size or
     /// its record has no leader.
-    mutating func loaded(_ turn: inout Turn) {
-        for member in membersInOrder { heard(from: member.id, &turn) }
-        if members.count > turn.settings.sizeMax {
-            rebalance(because: .groupTooLarge, "", &turn)
-        } else if mustMeet {
-            rebalance(because: .protocolChanged, "", &turn)
+    mutating func loaded(_ context: inout GroupEventContext) {
+        for member in sortedMembers { renewSession(of: member.id, &context) }
+        if members.count > context.settings.maxSize {
+            rebalance(because: .groupTooLarge, "", &context)
+        } else if needsRebalanceAfterLoad {
+            rebalance(because: .protocolChanged, "", &context)
         }
-        mustMeet = false
+        needsRebalanceAfterLoad = false
         assertInvariants()
     }
 
     /// Returns the topics that the members subscribe to. Returns nil if the group is empty, its protocol type is not
     /// `consumer`, a subscription cannot be decoded, or all subscriptions together exceed `subscriptionEntriesMax`.
-    func topicsOfMembers() -> Set<Identifier>? {
+    func computeSubscribedTopics() -> Set<Identifier>? {
         guard protocolType == Self.consumerType, let name = protocolName, !members.isEmpty else {
             return nil
         }

@@ -58,7 +58,7 @@ struct ClassicGroup: Sendable {
     /// The members of this generation that have not sent SyncGroup yet.
     var pendingSyncs: Set<Identifier> = []
     /// The number of members that support each protocol.
-    var support: [Identifier: Int] = [:]
+    var protocolSupportCounts: [Identifier: Int] = [:]
     /// How many members wait for the join phase to end.
     var awaitingJoin = 0
     /// Topics of the members' subscriptions; nil if they cannot be known.
@@ -75,39 +75,39 @@ struct ClassicGroup: Sendable {
     var syncDeadline: Instant?
     var nextNumber: UInt64 = 0
 
-    var rebalance: OpenRebalance?
+    var rebalance: OngoingRebalance?
     /// True if the group must rebalance once loaded because its record has no leader, as after a downgrade.
-    var mustMeet = false
+    var needsRebalanceAfterLoad = false
 
     init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
     /// The members in the order in which they joined.
-    var membersInOrder: [ClassicMember] { members.values.sorted { $0.number < $1.number } }
+    var sortedMembers: [ClassicMember] { members.values.sorted { $0.joinOrder < $1.joinOrder } }
 
     var allHaveJoined: Bool { members.count == awaitingJoin && pendingJoins.isEmpty }
 
     /// The group's rebalance timeout: the largest rebalance timeout of any member.
-    var rebalanceTime: Duration { members.values.map(\.rebalance).max() ?? .zero }
+    var maxRebalanceTimeout: Duration { members.values.map(\.rebalanceTimeout).max() ?? .zero }
 
     /// Returns true if a joining member's protocol type and protocols are compatible with the group.
     func supports(_ type: Identifier, _ protocols: [ClassicProtocol]) -> Bool {
         if phase == .empty { return !type.isEmpty && !protocols.isEmpty }
         return type == protocolType
-            && protocols.contains { (support[$0.name] ?? 0) == members.count }
+            && protocols.contains { (protocolSupportCounts[$0.name] ?? 0) == members.count }
     }
 
     /// The protocols that all members support.
     private var candidates: Set<Identifier> {
-        Set(support.lazy.filter { $0.value == members.count }.map(\.key))
+        Set(protocolSupportCounts.lazy.filter { $0.value == members.count }.map(\.key))
     }
 
     /// Selects the protocol that most members prefer among those that all support. The earliest member breaks a tie.
-    func elected() -> Identifier? {
+    func selectProtocol() -> Identifier? {
         let candidates = candidates
         var votes: [(name: Identifier, count: Int)] = []
-        for member in membersInOrder {
+        for member in sortedMembers {
             guard let vote = member.vote(among: candidates) else { continue }
             if let index = votes.firstIndex(where: { $0.name == vote }) {
                 votes[index].count += 1
@@ -121,22 +121,22 @@ struct ClassicGroup: Sendable {
     }
 
     /// Validates a request's member ID and instance ID. Returns the error, or nil if they are valid.
-    func fault(of claim: MemberClaim) -> ErrorCode? {
-        if let instance = claim.instanceID {
+    func validationError(of identity: MemberIdentity) -> ErrorCode? {
+        if let instance = identity.instanceID {
             guard let known = staticMembers[instance] else { return .unknownMemberId }
-            guard known == claim.memberID else { return .fencedInstanceId }
+            guard known == identity.memberID else { return .fencedInstanceId }
         }
-        return members[claim.memberID] == nil ? .unknownMemberId : nil
+        return members[identity.memberID] == nil ? .unknownMemberId : nil
     }
 
     /// Validates a request's member ID, instance ID and generation. Returns the error, or nil if they are valid.
-    func faultOfCurrent(_ claim: MemberClaim) -> ErrorCode? {
-        if let fault = fault(of: claim) { return fault }
-        return claim.generation == generation ? nil : .illegalGeneration
+    func validateMemberAndGeneration(_ identity: MemberIdentity) -> ErrorCode? {
+        if let validationError = validationError(of: identity) { return validationError }
+        return identity.generation == generation ? nil : .illegalGeneration
     }
 
     /// Returns true if the group's size limit allows this new or existing member to join.
-    func hasRoom(for memberID: Identifier, limit: Int) -> Bool {
+    func hasCapacity(for memberID: Identifier, limit: Int) -> Bool {
         switch phase {
         case .empty: true
         case .preparing: members[memberID]?.isAwaitingJoin == true || awaitingJoin < limit
@@ -146,71 +146,71 @@ struct ClassicGroup: Sendable {
 
     // MARK: Members
 
-    mutating func add(_ member: ClassicMember, _ turn: inout Turn) {
+    mutating func add(_ member: ClassicMember, _ context: inout GroupEventContext) {
         precondition(members[member.id] == nil, "the member must not already be in the group")
         if let instance = member.instanceID { staticMembers[instance] = member.id }
         if leader == nil { leader = member.id }
         if member.isAwaitingJoin { awaitingJoin += 1 }
-        count(member.protocols, by: 1)
+        updateProtocolSupport(member.protocols, by: 1)
         pendingJoins[member.id] = nil
         members[member.id] = member
     }
 
     /// Removes a member and fails its waiting request, if any, with `error`.
     mutating func remove(
-        _ memberID: Identifier, _ turn: inout Turn, telling error: ErrorCode = .unknownMemberId
+        _ memberID: Identifier, _ context: inout GroupEventContext, failingWith error: ErrorCode = .unknownMemberId
     ) {
         guard let member = members.removeValue(forKey: memberID) else { return }
-        count(member.protocols, by: -1)
+        updateProtocolSupport(member.protocols, by: -1)
         if let instance = member.instanceID, staticMembers[instance] == memberID {
             staticMembers[instance] = nil
         }
-        answer(member, error, &turn)
+        failWaitingRequest(member, error, &context)
         pendingSyncs.remove(memberID)
         if leader == memberID {
-            leader = members.values.min { $0.number < $1.number }?.id
+            leader = members.values.min { $0.joinOrder < $1.joinOrder }?.id
         }
     }
 
     /// Fails the member's waiting JoinGroup or SyncGroup request, if any, with `error`.
-    mutating func answer(_ member: ClassicMember, _ error: ErrorCode, _ turn: inout Turn) {
+    mutating func failWaitingRequest(_ member: ClassicMember, _ error: ErrorCode, _ context: inout GroupEventContext) {
         switch member.wait {
         case .nothing: break
         case .join(let ticket):
             awaitingJoin -= 1
-            turn.reply(ticket, .joined(.failure(error, member.id)))
+            context.reply(ticket, .joined(.failure(error, member.id)))
         case .sync(let ticket):
             var reply = SyncReply()
             reply.error = error
-            turn.reply(ticket, .synced(reply))
+            context.reply(ticket, .synced(reply))
             // Restart the session, because its timeout was not enforced while the member waited.
-            heard(from: member.id, &turn)
+            renewSession(of: member.id, &context)
         }
         members[member.id]?.wait = .nothing
     }
 
-    mutating func count(_ protocols: [ClassicProtocol], by difference: Int) {
+    mutating func updateProtocolSupport(_ protocols: [ClassicProtocol], by difference: Int) {
         for name in Set(protocols.map(\.name)) {
-            let count = (support[name] ?? 0) + difference
-            support[name] = count == 0 ? nil : count
+            let count = (protocolSupportCounts[name] ?? 0) + difference
+            protocolSupportCounts[name] = count == 0 ? nil : count
         }
     }
 
     /// Renews the member's session.
-    mutating func heard(from memberID: Identifier, _ turn: inout Turn) {
-        guard let session = members[memberID]?.session else { return }
-        heard(from: memberID, lasting: session, &turn)
+    mutating func renewSession(of memberID: Identifier, _ context: inout GroupEventContext) {
+        guard let session = members[memberID]?.sessionTimeout else { return }
+        renewSession(of: memberID, timeout: session, &context)
     }
 
-    mutating func heard(from memberID: Identifier, lasting length: Duration, _ turn: inout Turn) {
-        if let due = members[memberID]?.heard(at: turn.now, lasting: length) {
-            turn.wake(.session(group: id, member: memberID), at: due)
+    mutating func renewSession(of memberID: Identifier, timeout length: Duration, _ context: inout GroupEventContext) {
+        if let due = members[memberID]?.renewSession(at: context.now, timeout: length) {
+            context.setTimer(.session(group: id, member: memberID), at: due)
         }
     }
 
-    mutating func enter(_ phase: Phase, _ turn: Turn) {
+    mutating func enter(_ phase: Phase, _ context: GroupEventContext) {
         self.phase = phase
-        stateTime = turn.time
+        stateTime = context.time
     }
 
     func assertInvariants() {

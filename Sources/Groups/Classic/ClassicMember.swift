@@ -5,31 +5,31 @@ internal import Model
 /// A member of a classic group.
 struct ClassicMember: Equatable, Sendable {
     /// The member's request that is waiting for a response.
-    enum Wait: Equatable, Sendable {
+    enum AwaitedResponse: Equatable, Sendable {
         case nothing
-        case join(Ticket)
-        case sync(Ticket)
+        case join(RequestTicket)
+        case sync(RequestTicket)
     }
 
     let id: Identifier
     let instanceID: Identifier?
-    let client: GroupClient
+    let client: GroupClientInfo
     /// The member's position in join order. Members are listed and receive responses in this order.
-    let number: UInt64
-    var session: Duration
-    var rebalance: Duration
+    let joinOrder: UInt64
+    var sessionTimeout: Duration
+    var rebalanceTimeout: Duration
     /// The supported protocols, most preferred first.
     var protocols: [ClassicProtocol]
     var assignment = SharedBytes.empty
-    var wait = Wait.nothing
+    var wait = AwaitedResponse.nothing
     /// True until the member receives its first successful JoinGroup response. It cannot send heartbeats before.
     var isNew = false
     /// True for a restarted static member whose new member ID is not in the log yet.
-    var isSuccessor = false
+    var hasUnstoredMemberID = false
     /// The time at which the session expires unless it is renewed.
     var deadline: Instant
     /// The due time of the shard timer that will check `deadline`.
-    var queuedAt = Instant.distantFuture
+    var timerDueAt = Instant.distantFuture
 
     var isAwaitingJoin: Bool { if case .join = wait { true } else { false } }
 
@@ -44,10 +44,10 @@ struct ClassicMember: Equatable, Sendable {
 
     /// Renews the session. Returns the due time for a new timer if the existing timer would fire too late. An existing
     /// timer that fires too early reschedules itself.
-    mutating func heard(at now: Instant, lasting length: Duration) -> Instant? {
+    mutating func renewSession(at now: Instant, timeout length: Duration) -> Instant? {
         deadline = now + length
-        guard deadline < queuedAt else { return nil }
-        queuedAt = deadline
+        guard deadline < timerDueAt else { return nil }
+        timerDueAt = deadline
         return deadline
     }
 }

@@ -7,15 +7,15 @@ extension ConsumerGroup {
     /// or nil if unchanged.
     ///
     /// Partitions of topics that the member no longer subscribes to are revoked even if an outdated target has them.
-    func next(
-        for member: ConsumerMember, owned: PartitionSet?, _ image: MetadataImage
+    func reconcile(
+        _ member: ConsumerMember, owned: PartitionSet?, _ image: MetadataImage
     ) -> ConsumerMember {
         let isSubscribed = subscription(of: member, image)
         switch member.state {
         case .stable:
-            let isThere =
+            let isReconciled =
                 member.epoch == targetEpoch && member.assigned.topics.allSatisfy(isSubscribed)
-            return isThere ? member : step(member, owned, isSubscribed)
+            return isReconciled ? member : reconcileStep(member, owned, isSubscribed)
         case .unrevoked:
             // Until the member confirms the revocation, the only possible change is to revoke more partitions.
             guard let owned, owned.intersection(member.revoking).isEmpty else {
@@ -29,9 +29,9 @@ extension ConsumerGroup {
                 free.previousEpoch = member.epoch
                 free.epoch += 1
             }
-            return step(free, owned, isSubscribed)
+            return reconcileStep(free, owned, isSubscribed)
         case .unreleased:
-            return step(member, owned, isSubscribed)
+            return reconcileStep(member, owned, isSubscribed)
         }
     }
 
@@ -48,31 +48,31 @@ extension ConsumerGroup {
         }
     }
 
-    private func step(
+    private func reconcileStep(
         _ member: ConsumerMember, _ owned: PartitionSet?, _ isSubscribed: (TopicID) -> Bool
     ) -> ConsumerMember {
-        let goal = (target[member.id] ?? PartitionSet()).inTopics(where: isSubscribed)
-        let kept = member.assigned.intersection(goal)
-        let surplus = member.assigned.subtracting(goal)
+        let targetAssignment = (target[member.id] ?? PartitionSet()).inTopics(where: isSubscribed)
+        let retained = member.assigned.intersection(targetAssignment)
+        let surplus = member.assigned.subtracting(targetAssignment)
         var next = member
         let stillHasSurplus = owned.map { !$0.intersection(surplus).isEmpty } ?? true
         if !surplus.isEmpty, stillHasSurplus {
-            next.assigned = kept
+            next.assigned = retained
             next.revoking = surplus
             next.state = .unrevoked
             return next
         }
-        let wanted = goal.subtracting(kept)
+        let wanted = targetAssignment.subtracting(retained)
         let free = wanted.filter { isFree($0, for: member) }
-        next.assigned = kept.union(free)
+        next.assigned = retained.union(free)
         next.revoking = PartitionSet()
         next.state = free.count == wanted.count ? .stable : .unreleased
         if next.epoch != targetEpoch {
             next.previousEpoch = member.epoch
             next.epoch = targetEpoch
         }
-        next.since = member.since.filter { kept.contains($0.key) }
-        for key in free.keys { next.since[key] = next.epoch }
+        next.assignmentEpochs = member.assignmentEpochs.filter { retained.contains($0.key) }
+        for key in free.keys { next.assignmentEpochs[key] = next.epoch }
         return next
     }
 
@@ -84,9 +84,9 @@ extension ConsumerGroup {
 
     /// Returns true if the member's target includes a partition that has not been released yet.
     func isWaiting(_ member: ConsumerMember, _ image: MetadataImage) -> Bool {
-        let goal = (target[member.id] ?? PartitionSet())
+        let targetAssignment = (target[member.id] ?? PartitionSet())
             .inTopics(where: subscription(of: member, image))
-        let missing = goal.subtracting(member.assigned)
+        let missing = targetAssignment.subtracting(member.assigned)
         return missing.keys.contains { !isFree($0, for: member) }
     }
 }

@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// The topics that a regex subscription matched when it was last resolved.
-struct ResolvedPattern: Equatable, Sendable {
+struct ResolvedRegularExpression: Equatable, Sendable {
     let topics: Set<Identifier>
     /// The metadata offset at which the pattern was resolved.
     let version: Int64
@@ -24,7 +24,7 @@ struct ResolvedPattern: Equatable, Sendable {
 ///
 /// Invariant: a partition has at most one owner. A member remains the owner until it confirms the revocation.
 ///
-/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ConsumerDraft`).
+/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ConsumerGroupDraft`).
 struct ConsumerGroup: Sendable {
     let id: Identifier
     var epoch: Int32 = 0
@@ -36,7 +36,7 @@ struct ConsumerGroup: Sendable {
     /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, PartitionSet>()
-    var patterns: [Identifier: ResolvedPattern] = [:]
+    var patterns: [Identifier: ResolvedRegularExpression] = [:]
     /// The member that owns each partition, including partitions pending revocation.
     private(set) var owners = PersistentMap<PartitionKey, Identifier>()
     /// The number of members that subscribe to each topic by name.
@@ -49,7 +49,7 @@ struct ConsumerGroup: Sendable {
     // MARK: Queries
 
     /// Members in the order of their ids.
-    var membersInOrder: [ConsumerMember] { members.values }
+    var sortedMembers: [ConsumerMember] { members.values }
 
     /// Kafka's name of the state.
     var state: String {
@@ -60,17 +60,17 @@ struct ConsumerGroup: Sendable {
 
     /// Returns true if the member has reached its target assignment or is a static member that left temporarily.
     func isReconciled(_ member: ConsumerMember) -> Bool {
-        member.isAway || (member.state == .stable && member.epoch == targetEpoch)
+        member.hasLeftTemporarily || (member.state == .stable && member.epoch == targetEpoch)
     }
 
     /// Returns true if the sender of a keep-alive heartbeat is stable at the current group epoch. The method is
     /// `mutating` only to inspect the group and the member in place, without copying them.
-    mutating func isQuiet(_ request: ConsumerHeartbeat) -> Bool {
+    mutating func canUseFastPath(_ request: ConsumerHeartbeat) -> Bool {
         guard epoch == targetEpoch, epoch == request.epoch else { return false }
         // Capture only the compared fields, because a closure copies everything that it refers to.
         let (epoch, client, instance) = (request.epoch, request.client, request.instanceID)
         return members.modify(request.memberID) {
-            $0.isSettled(at: epoch, as: client, instance)
+            $0.isStable(at: epoch, as: client, instance)
         } ?? false
     }
 
@@ -128,14 +128,14 @@ struct ConsumerGroup: Sendable {
         var member = before ?? ConsumerMember(id: memberID)
         member.instanceID = value.instanceID
         member.rackID = value.rackID
-        member.client = GroupClient(id: value.clientID, host: value.clientHost)
+        member.client = GroupClientInfo(id: value.clientID, host: value.clientHost)
         member.topics = value.subscribedTopicNames
         member.pattern = value.subscribedTopicRegex
-        member.rebalance = .milliseconds(max(value.rebalanceTimeoutMs, 0))
+        member.rebalanceTimeout = .milliseconds(max(value.rebalanceTimeoutMs, 0))
         member.assignor = value.serverAssignor
         member.classic = value.classicMemberMetadata.map { stored in
-            ClassicSide(
-                session: .milliseconds(max(stored.sessionTimeoutMs, 0)),
+            ClassicProtocolMetadata(
+                sessionTimeout: .milliseconds(max(stored.sessionTimeoutMs, 0)),
                 protocols: stored.supportedProtocols.map { ClassicProtocol($0.name, $0.metadata) })
         }
         if member.classic != nil { classicCount += 1 }
@@ -154,10 +154,10 @@ struct ConsumerGroup: Sendable {
         release(member.assigned, member.revoking, of: memberID)
         member.epoch = value?.memberEpoch ?? ConsumerMember.leaveEpoch
         member.previousEpoch = value?.previousMemberEpoch ?? 0
-        member.state = value.flatMap { MemberState(rawValue: $0.state) } ?? .stable
+        member.state = value.flatMap { MemberReconciliationState(rawValue: $0.state) } ?? .stable
         member.assigned = PartitionSet(stored: value?.assignedPartitions ?? [])
         member.revoking = PartitionSet(stored: value?.partitionsPendingRevocation ?? [])
-        member.since = value?.assignmentEpochs ?? [:]
+        member.assignmentEpochs = value?.assignmentEpochs ?? [:]
         for key in member.assigned.keys + member.revoking.keys { owners[key] = memberID }
         members[memberID] = member
     }
@@ -183,10 +183,10 @@ extension ConsumerGroupCurrentMemberAssignmentValue {
     fileprivate var assignmentEpochs: [PartitionKey: Int32] {
         var epochs: [PartitionKey: Int32] = [:]
         for topic in assignedPartitions + partitionsPendingRevocation {
-            let told = topic.assignmentEpochs ?? []
-            for (place, partition) in topic.partitions.enumerated() {
+            let storedEpochs = topic.assignmentEpochs ?? []
+            for (index, partition) in topic.partitions.enumerated() {
                 epochs[PartitionKey(TopicID(topic.topicID), partition)] =
-                    told.count == topic.partitions.count ? told[place] : max(memberEpoch, 0)
+                    storedEpochs.count == topic.partitions.count ? storedEpochs[index] : max(memberEpoch, 0)
             }
         }
         return epochs

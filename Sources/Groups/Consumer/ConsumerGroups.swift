@@ -5,11 +5,11 @@ internal import Model
 /// The consumer groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct ConsumerGroups: Sendable {
     var groups: [Identifier: ConsumerGroup] = [:]
-    var sessions = ConsumerSessions()
-    private var open = OpenRebalances()
+    var sessions = MemberSessionTracker()
+    private var open = OngoingRebalances()
     /// Groups with a pattern resolution in flight. The value is true if another resolution must follow.
     private var resolving: [Identifier: Bool] = [:]
-    var making = TargetsUnderway()
+    var inFlightTargets = InFlightTargetAssignments()
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
 
@@ -24,30 +24,30 @@ struct ConsumerGroups: Sendable {
     }
 
     /// Starts tracking a rebalance, or records a member timeout in the rebalance in progress.
-    mutating func opened(
-        _ group: Identifier, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
+    mutating func rebalanceStarted(
+        _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: GroupEventContext
     ) {
-        open.opened(group, cause, member, turn)
+        open.rebalanceStarted(group, cause, member, context)
     }
 
     /// Ends the group's rebalance and returns its summary if the group is stable or empty. `last` is the last member to
     /// reach its target assignment.
-    mutating func closed(
-        _ group: ConsumerGroup, _ last: Identifier, _ turn: Turn
-    ) -> Rebalance? {
+    mutating func completeRebalance(
+        _ group: ConsumerGroup, _ last: Identifier, _ context: GroupEventContext
+    ) -> RebalanceSummary? {
         guard open.isOpen(group.id), ["Stable", "Empty"].contains(group.state) else { return nil }
-        return open.closed(
-            group.id, generation: group.epoch, members: group.members.count, last, turn)
+        return open.completeRebalance(
+            group.id, generation: group.epoch, members: group.members.count, last, context)
     }
 
     /// Marks the group stale, so that the next heartbeat bumps its epoch.
-    mutating func refresh(_ group: Identifier) { stale.insert(group) }
+    mutating func markStale(_ group: Identifier) { stale.insert(group) }
 
     /// Marks a pattern resolution as in flight. If one already is, queues another and returns false.
     mutating func beginResolving(_ group: Identifier) -> Bool {
-        let goesOn = resolving[group] != nil
-        resolving[group] = goesOn
-        return !goesOn
+        let isInFlight = resolving[group] != nil
+        resolving[group] = isInFlight
+        return !isInFlight
     }
 
     /// Marks a pattern resolution as complete. Returns true if another was requested in the meantime.
@@ -56,24 +56,24 @@ struct ConsumerGroups: Sendable {
     }
 
     /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
-    mutating func beginTarget(
+    mutating func beginTargetTask(
         of id: Identifier, _ image: MetadataImage, _ settings: GroupSettings
-    ) -> TargetTask? {
+    ) -> TargetAssignmentTask? {
         guard let group = groups[id], group.epoch > group.targetEpoch,
-            let number = making.begin(id)
+            let number = inFlightTargets.begin(id)
         else { return nil }
-        return TargetTask(group, image, settings, number: number)
+        return TargetAssignmentTask(group, image, settings, number: number)
     }
 
-    func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
+    func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// Returns true if the heartbeat is only a keep-alive and the group has no pending work or update for the member.
-    mutating func isQuiet(_ request: ConsumerHeartbeat) -> Bool {
+    mutating func canUseFastPath(_ request: ConsumerHeartbeat) -> Bool {
         let id = request.groupID
-        guard request.isBare, !open.isOpen(id), !stale.contains(id) else { return false }
+        guard request.isKeepAlive, !open.isOpen(id), !stale.contains(id) else { return false }
         // `groups[id]?` would move the group out and in again.
         guard let place = groups.index(forKey: id) else { return false }
-        return groups.values[place].isQuiet(request)
+        return groups.values[place].canUseFastPath(request)
     }
 
     var listing: [GroupListing] {
@@ -92,31 +92,31 @@ struct ConsumerGroups: Sendable {
     /// Validates the committer's member ID and epoch. Returns the error, or nil if the commit is allowed. The response
     /// with a member's new epoch may still be in flight, so an older epoch is accepted for partitions that the member
     /// has owned since that epoch (KIP-1251).
-    func fault(of commit: OffsetCommit) -> ErrorCode? {
-        let claim = commit.claim
+    func validationError(of commit: OffsetCommit) -> ErrorCode? {
+        let identity = commit.memberIdentity
         guard let group = groups[commit.groupID] else { return .groupIdNotFound }
-        if claim.generation < 0, group.members.isEmpty { return nil }
-        guard let member = group.members[claim.memberID] else { return .unknownMemberId }
-        if member.classic == nil, !commit.knowsEpochs { return .unsupportedVersion }
-        if member.epoch == claim.generation { return nil }
-        if claim.generation < member.epoch,
+        if identity.generation < 0, group.members.isEmpty { return nil }
+        guard let member = group.members[identity.memberID] else { return .unknownMemberId }
+        if member.classic == nil, !commit.supportsMemberEpoch { return .unsupportedVersion }
+        if member.epoch == identity.generation { return nil }
+        if identity.generation < member.epoch,
             commit.entries.allSatisfy({
                 $0.error != .none
-                    || member.hasHad(
-                        PartitionKey($0.topicID, $0.partition), since: claim.generation)
+                    || member.hasOwned(
+                        PartitionKey($0.topicID, $0.partition), sinceEpoch: identity.generation)
             })
         {
             return nil
         }
-        return member.staleness
+        return member.staleEpochError
     }
 
     /// Validates the member ID and epoch of an OffsetFetch. Returns nil if valid or if this is not a consumer group.
-    func fault(ofFetch claim: MemberClaim, in id: Identifier) -> ErrorCode? {
+    func validationError(ofFetch identity: MemberIdentity, in id: Identifier) -> ErrorCode? {
         guard let group = groups[id] else { return nil }
-        guard let member = group.members[claim.memberID] else { return .unknownMemberId }
-        if member.epoch == claim.generation { return nil }
-        return member.staleness
+        guard let member = group.members[identity.memberID] else { return .unknownMemberId }
+        if member.epoch == identity.generation { return nil }
+        return member.staleEpochError
     }
 
     // MARK: Replay
@@ -126,20 +126,20 @@ struct ConsumerGroups: Sendable {
         switch record {
         case .consumerGroup(_, nil):
             groups[id] = nil
-            open.forget(id)
-            making.forget(id)
+            open.remove(id)
+            inFlightTargets.remove(id)
             stale.remove(id)
             return
         case .consumerGroup: stale.remove(id)
         case .consumerMember(let key, nil):
-            sessions.forget(ConsumerMemberKey(group: id, member: key.memberID))
+            sessions.remove(GroupMemberKey(group: id, member: key.memberID))
         default: break
         }
-        if record.makesGroup { make(id) }
+        if record.impliesGroupExists { createIfAbsent(id) }
         groups[id]?.replay(record)
     }
 
-    private mutating func make(_ group: Identifier) {
+    private mutating func createIfAbsent(_ group: Identifier) {
         if groups[group] == nil { groups[group] = ConsumerGroup(id: group) }
     }
 
@@ -147,8 +147,8 @@ struct ConsumerGroups: Sendable {
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         var records: [GroupRecord] = []
-        for member in group.membersInOrder {
-            records += ConsumerRecords.removal(id, member.id)
+        for member in group.sortedMembers {
+            records += ConsumerGroupRecordFactory.removal(id, member.id)
         }
         records += group.patterns.keys.sorted().map {
             .consumerPattern(.init(groupID: id, regularExpression: $0), nil)
@@ -161,7 +161,7 @@ struct ConsumerGroups: Sendable {
 
 extension GroupRecord {
     /// True if the record implies that its group exists. After compaction it may precede the group metadata record.
-    fileprivate var makesGroup: Bool {
+    fileprivate var impliesGroupExists: Bool {
         switch self {
         case .consumerGroup(_, let value): value != nil
         case .consumerMember(_, let value): value != nil

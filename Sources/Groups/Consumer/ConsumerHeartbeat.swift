@@ -7,9 +7,9 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     public var epoch: Int32 = 0
     public var instanceID: Identifier?
     public var rackID: Identifier?
-    public var client = GroupClient(id: "", host: "")
+    public var client = GroupClientInfo(id: "", host: "")
     /// The rebalance timeout. This field and the optional fields below are nil if unchanged since the last heartbeat.
-    public var rebalance: Duration?
+    public var rebalanceTimeout: Duration?
     public var topics: [Identifier]?
     /// The regex subscription. An empty string removes it.
     public var pattern: Identifier?
@@ -17,7 +17,7 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     /// The partitions that the member currently owns.
     public var owned: PartitionSet?
     /// True if the request version requires the client to generate its own member ID (KIP-1082).
-    public var makesOwnID = true
+    public var generatesMemberID = true
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 
@@ -25,28 +25,28 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
 
     /// True for a full request, to which the response always includes the assignment.
     var isFull: Bool {
-        isJoining || (rebalance != nil && (topics != nil || pattern != nil) && owned != nil)
+        isJoining || (rebalanceTimeout != nil && (topics != nil || pattern != nil) && owned != nil)
     }
 
     /// True if the heartbeat is only a keep-alive that carries the member's identity and epoch.
-    var isBare: Bool {
-        !isJoining && rackID == nil && rebalance == nil && topics == nil && pattern == nil
+    var isKeepAlive: Bool {
+        !isJoining && rackID == nil && rebalanceTimeout == nil && topics == nil && pattern == nil
             && assignor == nil && owned == nil
     }
 
     /// Validates the request independently of group state. Returns the error response, or nil if it is valid.
-    func fault(assignors: [String]) -> ConsumerHeartbeatReply? {
+    func validationError(assignors: [String]) -> ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
-        if memberID.isEmpty, !isJoining || makesOwnID { return invalid("MemberId can't be empty.") }
+        if memberID.isEmpty, !isJoining || generatesMemberID { return invalid("MemberId can't be empty.") }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }
         if rackID?.isEmpty == true { return invalid("RackId can't be empty.") }
-        if epoch < ConsumerMember.awayEpoch { return invalid("MemberEpoch is invalid.") }
-        if epoch == ConsumerMember.awayEpoch, instanceID == nil {
+        if epoch < ConsumerMember.temporaryLeaveEpoch { return invalid("MemberEpoch is invalid.") }
+        if epoch == ConsumerMember.temporaryLeaveEpoch, instanceID == nil {
             return invalid("InstanceId can't be null.")
         }
         if isJoining {
-            if rebalance == nil {
+            if rebalanceTimeout == nil {
                 return invalid("RebalanceTimeoutMs must be provided in first request.")
             }
             if owned?.isEmpty != true {

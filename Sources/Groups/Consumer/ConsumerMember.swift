@@ -1,7 +1,7 @@
 internal import Model
 
 /// The reconciliation state of a member.
-enum MemberState: Int8, Sendable {
+enum MemberReconciliationState: Int8, Sendable {
     /// The member is fully reconciled at its epoch.
     case stable = 1
     /// The member must revoke partitions before it can advance to the next epoch.
@@ -11,8 +11,8 @@ enum MemberState: Int8, Sendable {
 }
 
 /// The session timeout and protocols of a classic protocol member in a consumer group (KIP-848 online migration).
-struct ClassicSide: Equatable, Sendable {
-    var session: Duration
+struct ClassicProtocolMetadata: Equatable, Sendable {
+    var sessionTimeout: Duration
     var protocols: [ClassicProtocol]
 }
 
@@ -21,41 +21,41 @@ struct ConsumerMember: Equatable, Sendable {
     let id: Identifier
     var instanceID: Identifier?
     var rackID: Identifier?
-    var client = GroupClient(id: "", host: "")
+    var client = GroupClientInfo(id: "", host: "")
     /// The rebalance timeout: how long the member may take to revoke partitions.
-    var rebalance = Duration.seconds(300)
+    var rebalanceTimeout = Duration.seconds(300)
     /// The subscribed topic names, sorted.
     var topics: [Identifier] = []
     var pattern: Identifier?
     var assignor: String?
     /// Set if the member uses the classic protocol.
-    var classic: ClassicSide?
+    var classic: ClassicProtocolMetadata?
 
     /// The member epoch: the target epoch that it has reached, or -2 for a static member that left temporarily.
     var epoch: Int32 = 0
     var previousEpoch: Int32 = 0
-    var state = MemberState.stable
+    var state = MemberReconciliationState.stable
     var assigned = PartitionSet()
     /// The partitions that the member still owns and must revoke.
     var revoking = PartitionSet()
     /// The epoch at which each partition in `assigned` or `revoking` was assigned to the member (KIP-1251).
-    var since: [PartitionKey: Int32] = [:]
+    var assignmentEpochs: [PartitionKey: Int32] = [:]
 
     /// The epoch with which a static member leaves temporarily and keeps its assignment (KIP-345).
-    static let awayEpoch: Int32 = -2
+    static let temporaryLeaveEpoch: Int32 = -2
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
 
     init(id: Identifier) { self.id = id }
 
-    var isAway: Bool { epoch == Self.awayEpoch }
+    var hasLeftTemporarily: Bool { epoch == Self.temporaryLeaveEpoch }
 
     /// The error code, in the member's protocol, for a request with the wrong epoch.
-    var staleness: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }
+    var staleEpochError: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }
 
     /// Returns true if the member has owned the partition continuously since epoch `old`. It may then commit offsets
     /// for the partition with that older epoch.
-    func hasHad(_ key: PartitionKey, since old: Int32) -> Bool {
-        since[key].map { $0 <= old } ?? false
+    func hasOwned(_ key: PartitionKey, sinceEpoch old: Int32) -> Bool {
+        assignmentEpochs[key].map { $0 <= old } ?? false
     }
 }

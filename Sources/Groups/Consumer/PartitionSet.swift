@@ -18,14 +18,14 @@ public struct PartitionSet: Equatable, Sendable {
     public var count: Int { byTopic.values.reduce(0) { $0 + $1.count } }
 
     /// The topics sorted by ID, which is the order used in records and responses.
-    public var inOrder: [(id: TopicID, partitions: [Int32])] {
+    public var sortedByTopic: [(id: TopicID, partitions: [Int32])] {
         byTopic.sorted { ($0.key.uuid.high, $0.key.uuid.low) < ($1.key.uuid.high, $1.key.uuid.low) }
             .map { ($0.key, $0.value) }
     }
 
     /// All partitions, sorted by topic ID and partition number.
     public var keys: [PartitionKey] {
-        inOrder.flatMap { topic in topic.partitions.map { PartitionKey(topic.id, $0) } }
+        sortedByTopic.flatMap { topic in topic.partitions.map { PartitionKey(topic.id, $0) } }
     }
 
     public func contains(_ key: PartitionKey) -> Bool {
@@ -47,9 +47,9 @@ public struct PartitionSet: Equatable, Sendable {
 
     var topics: Dictionary<TopicID, [Int32]>.Keys { byTopic.keys }
 
-    func inTopics(where isKept: (TopicID) -> Bool) -> PartitionSet {
+    func inTopics(where isIncluded: (TopicID) -> Bool) -> PartitionSet {
         var result = PartitionSet()
-        result.byTopic = byTopic.filter { isKept($0.key) }
+        result.byTopic = byTopic.filter { isIncluded($0.key) }
         return result
     }
 
@@ -65,11 +65,11 @@ public struct PartitionSet: Equatable, Sendable {
         return result
     }
 
-    func filter(_ isKept: (PartitionKey) -> Bool) -> PartitionSet {
+    func filter(_ isIncluded: (PartitionKey) -> Bool) -> PartitionSet {
         var result = PartitionSet()
         for (topic, partitions) in byTopic {
-            let kept = partitions.filter { isKept(PartitionKey(topic, $0)) }
-            if !kept.isEmpty { result.byTopic[topic] = kept }
+            let retained = partitions.filter { isIncluded(PartitionKey(topic, $0)) }
+            if !retained.isEmpty { result.byTopic[topic] = retained }
         }
         return result
     }

@@ -8,9 +8,9 @@ public struct CommittedOffset: Equatable, Sendable {
     public let leaderEpoch: LeaderEpoch
     /// Arbitrary metadata that the client stored with the offset.
     public let metadata: String
-    public let committed: Timestamp
+    public let commitTime: Timestamp
     /// An explicit expiry time. Only old clients set one.
-    let expires: Timestamp?
+    let expiryTime: Timestamp?
     /// The topic ID, or zero if it was unknown at commit time.
     public let topicID: TopicID
     /// The replay sequence number. A later commit has a larger number.
@@ -21,14 +21,14 @@ public struct CommittedOffset: Equatable, Sendable {
         offset = Offset(value.offset)
         leaderEpoch = LeaderEpoch(value.leaderEpoch)
         metadata = value.metadata
-        committed = Timestamp(value.commitTimestamp)
-        expires = value.expireTimestamp < 0 ? nil : Timestamp(value.expireTimestamp)
+        commitTime = Timestamp(value.commitTimestamp)
+        expiryTime = value.expireTimestamp < 0 ? nil : Timestamp(value.expireTimestamp)
         topicID = TopicID(value.topicID)
     }
 
     /// Returns true if the explicit expiry time has passed or, without one, if `retention` has elapsed from `since`.
     func isExpired(since: Timestamp, retention: Duration, at now: Timestamp) -> Bool {
-        if let expires { return now >= expires }
+        if let expiryTime { return now >= expiryTime }
         return now - since >= retention
     }
 }

@@ -1,7 +1,7 @@
 public import Model
 
 /// One offset that a client commits.
-public struct OffsetEntry: Equatable, Sendable {
+public struct OffsetCommitEntry: Equatable, Sendable {
     public let topic: Identifier
     public let topicID: TopicID
     public let partition: Int32
@@ -21,15 +21,15 @@ public struct OffsetEntry: Equatable, Sendable {
 /// An OffsetCommit or TxnOffsetCommit request.
 public struct OffsetCommit: Equatable, Sendable {
     public let groupID: Identifier
-    public let claim: MemberClaim
-    public var entries: [OffsetEntry] = []
+    public let memberIdentity: MemberIdentity
+    public var entries: [OffsetCommitEntry] = []
     /// The retention time that the client requested, or nil for the broker default.
     public var retention: Duration?
     /// True if the request version supports the member epochs and error codes of the consumer protocol.
-    public var knowsEpochs = true
+    public var supportsMemberEpoch = true
 
-    public init(_ groupID: Identifier, _ claim: MemberClaim) {
+    public init(_ groupID: Identifier, _ memberIdentity: MemberIdentity) {
         self.groupID = groupID
-        self.claim = claim
+        self.memberIdentity = memberIdentity
     }
 }

@@ -44,25 +44,25 @@ struct OffsetTable: Sendable {
 
     /// Returns tombstones for a group's committed and pending offsets in `topics`, or in all topics if nil.
     func tombstones(of group: Identifier, topics: Set<Identifier>? = nil) -> [GroupRecord] {
-        var places = Set(pending.places(of: group))
+        var topicPartitions = Set(pending.topicPartitions(of: group))
         for (topic, partitions) in groups[group] ?? [:] {
-            for partition in partitions.keys { places.insert(TopicPartition(topic, partition)) }
+            for partition in partitions.keys { topicPartitions.insert(TopicPartition(topic, partition)) }
         }
-        return places.filter { topics?.contains($0.topic) != false }.sorted().map {
+        return topicPartitions.filter { topics?.contains($0.topic) != false }.sorted().map {
             .offset(OffsetCommitKey(group: group, topic: $0.topic, partition: $0.partition), nil)
         }
     }
 
     /// Commits or discards a producer's pending offsets. Returns the sorted IDs of the affected groups.
-    mutating func ended(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
+    mutating func completeTransaction(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         let taken = pending.take(producer)
         if isCommit {
             for entry in taken {
-                let place = entry.place
+                let topicPartition = entry.topicPartition
                 // Keep an offset that was written to the log after this pending one.
-                let known = offset(of: entry.group, place.topic, place.partition)
+                let known = offset(of: entry.group, topicPartition.topic, topicPartition.partition)
                 if let known, known.order > entry.offset.order { continue }
-                set(entry.offset, of: entry.group, place)
+                set(entry.offset, of: entry.group, topicPartition)
             }
         }
         return Set(taken.map(\.group)).sorted()
@@ -74,26 +74,26 @@ struct OffsetTable: Sendable {
     mutating func replay(
         _ key: OffsetCommitKey, _ value: OffsetCommitValue?, in transaction: ProducerID? = nil
     ) {
-        let place = TopicPartition(key.topic, key.partition)
+        let topicPartition = TopicPartition(key.topic, key.partition)
         guard let value else {
             remove(key)
-            pending.forget(key.group, place)
+            pending.discard(key.group, topicPartition)
             return
         }
         replayed += 1
         let offset = CommittedOffset(value, order: replayed)
         if let transaction {
-            pending.add(offset, of: key.group, place, by: transaction)
+            pending.add(offset, of: key.group, topicPartition, by: transaction)
         } else {
-            set(offset, of: key.group, place)
+            set(offset, of: key.group, topicPartition)
         }
     }
 
     private mutating func set(
-        _ offset: CommittedOffset, of group: Identifier, _ place: TopicPartition
+        _ offset: CommittedOffset, of group: Identifier, _ topicPartition: TopicPartition
     ) {
-        let before = groups[group, default: [:]][place.topic, default: [:]]
-            .updateValue(offset, forKey: place.partition)
+        let before = groups[group, default: [:]][topicPartition.topic, default: [:]]
+            .updateValue(offset, forKey: topicPartition.partition)
         if before == nil { count += 1 }
     }
 

@@ -4,7 +4,7 @@ internal import Model
 struct PendingOffsets: Sendable {
     struct Entry {
         let group: Identifier
-        let place: TopicPartition
+        let topicPartition: TopicPartition
         let offset: CommittedOffset
     }
 
@@ -16,29 +16,29 @@ struct PendingOffsets: Sendable {
 
     func has(_ group: Identifier) -> Bool { producers[group] != nil }
 
-    func has(_ group: Identifier, _ place: TopicPartition) -> Bool {
-        producers[group]?[place] != nil
+    func has(_ group: Identifier, _ topicPartition: TopicPartition) -> Bool {
+        producers[group]?[topicPartition] != nil
     }
 
     /// Returns the partitions for which the group has pending offsets, in no particular order.
-    func places(of group: Identifier) -> [TopicPartition] {
+    func topicPartitions(of group: Identifier) -> [TopicPartition] {
         producers[group].map { Array($0.keys) } ?? []
     }
 
     mutating func add(
-        _ offset: CommittedOffset, of group: Identifier, _ place: TopicPartition,
+        _ offset: CommittedOffset, of group: Identifier, _ topicPartition: TopicPartition,
         by producer: ProducerID
     ) {
-        byProducer[producer, default: [:]][group, default: [:]][place] = offset
-        producers[group, default: [:]][place, default: []].insert(producer)
+        byProducer[producer, default: [:]][group, default: [:]][topicPartition] = offset
+        producers[group, default: [:]][topicPartition, default: []].insert(producer)
     }
 
     /// Discards the pending offsets of all producers for this group and partition.
-    mutating func forget(_ group: Identifier, _ place: TopicPartition) {
-        guard let those = producers[group]?.removeValue(forKey: place) else { return }
+    mutating func discard(_ group: Identifier, _ topicPartition: TopicPartition) {
+        guard let those = producers[group]?.removeValue(forKey: topicPartition) else { return }
         if producers[group]?.isEmpty == true { producers[group] = nil }
         for producer in those {
-            byProducer[producer]?[group]?[place] = nil
+            byProducer[producer]?[group]?[topicPartition] = nil
             if byProducer[producer]?[group]?.isEmpty == true { byProducer[producer]?[group] = nil }
             if byProducer[producer]?.isEmpty == true { byProducer[producer] = nil }
         }
@@ -48,11 +48,11 @@ struct PendingOffsets: Sendable {
     mutating func take(_ producer: ProducerID) -> [Entry] {
         guard let groups = byProducer.removeValue(forKey: producer) else { return [] }
         var taken: [Entry] = []
-        for (group, places) in groups.sorted(by: { $0.key < $1.key }) {
-            for (place, offset) in places.sorted(by: { $0.key < $1.key }) {
-                taken.append(Entry(group: group, place: place, offset: offset))
-                producers[group]?[place]?.remove(producer)
-                if producers[group]?[place]?.isEmpty == true { producers[group]?[place] = nil }
+        for (group, topicPartitions) in groups.sorted(by: { $0.key < $1.key }) {
+            for (topicPartition, offset) in topicPartitions.sorted(by: { $0.key < $1.key }) {
+                taken.append(Entry(group: group, topicPartition: topicPartition, offset: offset))
+                producers[group]?[topicPartition]?.remove(producer)
+                if producers[group]?[topicPartition]?.isEmpty == true { producers[group]?[topicPartition] = nil }
             }
             if producers[group]?.isEmpty == true { producers[group] = nil }
         }

@@ -5,9 +5,9 @@ internal import Model
 /// A share group (KIP-932). Several members may be assigned the same partition, and each record goes to one of them.
 ///
 /// No revocation is needed, so a member moves to its target assignment immediately. Share coordinators store the
-/// delivery state of records, and a partition is assigned only after that state is initialized (see `ShareStates`).
+/// delivery state of records, and a partition is assigned only after that state is initialized (see `ShareStatePartitionMetadata`).
 ///
-/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareDraft`).
+/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareGroupDraft`).
 struct ShareGroup: Sendable {
     let id: Identifier
     var epoch: Int32 = 0
@@ -18,14 +18,14 @@ struct ShareGroup: Sendable {
     /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, PartitionSet>()
-    var states = ShareStates()
+    var states = ShareStatePartitionMetadata()
 
     init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
     /// Members in the order of their ids.
-    var membersInOrder: [ShareMember] { members.values }
+    var sortedMembers: [ShareMember] { members.values }
 
     /// Kafka's name of the state.
     var state: String { members.isEmpty ? "Empty" : "Stable" }
@@ -34,7 +34,7 @@ struct ShareGroup: Sendable {
     var subscribedTopics: [Identifier] { Set(members.values.flatMap(\.topics)).sorted() }
 
     /// True if the target assigns no partitions, so a new target would disrupt no member.
-    var isIdle: Bool { target.allSatisfy { $0.value.isEmpty } }
+    var hasEmptyTarget: Bool { target.allSatisfy { $0.value.isEmpty } }
 
     /// Returns the subscribed partitions whose share state is initialized.
     func assignable(in image: MetadataImage) -> PartitionSet {
@@ -59,7 +59,7 @@ struct ShareGroup: Sendable {
     func hash(of assignable: PartitionSet) -> Int64 {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         func mix(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01b3 }
-        for topic in assignable.inOrder {
+        for topic in assignable.sortedByTopic {
             mix(topic.id.uuid.high)
             mix(topic.id.uuid.low)
             for partition in topic.partitions { mix(UInt64(UInt32(bitPattern: partition))) }
@@ -69,7 +69,7 @@ struct ShareGroup: Sendable {
 
     /// Returns the member moved to the target epoch and assignment. Topics that it no longer subscribes to are left
     /// out, because the target may predate the subscription change.
-    func settled(_ member: ShareMember, _ image: MetadataImage) -> ShareMember {
+    func reconciled(_ member: ShareMember, _ image: MetadataImage) -> ShareMember {
         var next = member
         let named = Set(member.topics)
         next.assigned = (target[member.id] ?? PartitionSet()).inTopics { id in
@@ -93,7 +93,7 @@ struct ShareGroup: Sendable {
             members[key.memberID] = value.map { stored in
                 var member = members[key.memberID] ?? ShareMember(id: key.memberID)
                 member.rackID = stored.rackID
-                member.client = GroupClient(id: stored.clientID, host: stored.clientHost)
+                member.client = GroupClientInfo(id: stored.clientID, host: stored.clientHost)
                 member.topics = stored.subscribedTopicNames
                 return member
             }
@@ -115,7 +115,7 @@ struct ShareGroup: Sendable {
             member.assigned = PartitionSet(
                 (value?.assignedPartitions ?? []).map { (TopicID($0.topicID), $0.partitions) })
             members[key.memberID] = member
-        case .states(_, let value): states = value.map(ShareStates.init) ?? ShareStates()
+        case .states(_, let value): states = value.map(ShareStatePartitionMetadata.init) ?? ShareStatePartitionMetadata()
         }
     }
 }

@@ -5,17 +5,17 @@ internal import Model
 /// The share groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct ShareGroups: Sendable {
     private(set) var groups: [Identifier: ShareGroup] = [:]
-    var sessions = ConsumerSessions()
+    var sessions = MemberSessionTracker()
     /// Groups whose assignable partitions changed and whose epoch bump has not been written yet.
     private var stale: Set<Identifier> = []
     /// The share coordinator requests in flight, by group.
-    private var underway: [Identifier: [Errand]] = [:]
+    private var inFlight: [Identifier: [InFlightRequest]] = [:]
     private var nextTask: UInt64 = 0
     private var deleted = DeletedShareGroups()
     /// The rebalances that wait for their target assignment. Kept in memory only.
-    private var open: [Identifier: OpenRebalance] = [:]
+    private var open: [Identifier: OngoingRebalance] = [:]
 
-    private struct Errand {
+    private struct InFlightRequest {
         let number: UInt64
         let partitions: PartitionSet
         let began: Instant
@@ -30,7 +30,7 @@ struct ShareGroups: Sendable {
     func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
 
     /// A new group. Its epochs start at 1, unless a deleted group had the same id (see `DeletedShareGroups`).
-    func begin(_ id: Identifier, at time: Timestamp) -> ShareGroup {
+    func makeGroup(_ id: Identifier, at time: Timestamp) -> ShareGroup {
         var group = ShareGroup(id: id)
         group.epoch = deleted.epochBeforeFirst(of: id, at: time)
         return group
@@ -52,59 +52,59 @@ struct ShareGroups: Sendable {
     // MARK: Pending work
 
     /// Marks the group stale, so that the next heartbeat checks its assignable partitions again.
-    mutating func refresh(_ group: Identifier) { stale.insert(group) }
+    mutating func markStale(_ group: Identifier) { stale.insert(group) }
 
-    func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
+    func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// Tracks a rebalance, which starts with an epoch bump and ends with the target assignment for that epoch. Returns
     /// its summary if `draft` completes it.
     mutating func rebalanced(
-        to draft: ShareGroup, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
-    ) -> Rebalance? {
+        to draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: GroupEventContext
+    ) -> RebalanceSummary? {
         if open[draft.id] == nil, draft.epoch != groups[draft.id]?.epoch {
-            open[draft.id] = OpenRebalance(cause, member, turn)
+            open[draft.id] = OngoingRebalance(cause, member, context)
         }
         guard draft.epoch == draft.targetEpoch else { return nil }
         return open.removeValue(forKey: draft.id)?.ended(
-            at: turn.now, generation: draft.epoch, members: draft.members.count)
+            at: context.now, generation: draft.epoch, members: draft.members.count)
     }
 
     /// Returns a unique number for a `ShareStateTask`.
-    mutating func number() -> UInt64 {
+    mutating func nextTaskNumber() -> UInt64 {
         defer { nextTask += 1 }
         return nextTask
     }
 
-    mutating func began(_ task: ShareStateTask, _ turn: Turn) {
+    mutating func taskStarted(_ task: ShareStateTask, _ context: GroupEventContext) {
         // Initialization for an assignment is idempotent and may be retried. Other changes must complete first.
         let isRepeatable = task.purpose == .assignment && task.change != .delete
-        let errand = Errand(
-            number: task.number, partitions: task.partitions, began: turn.now,
+        let request = InFlightRequest(
+            number: task.number, partitions: task.partitions, began: context.now,
             deadline: isRepeatable
-                ? turn.now + turn.settings.share.initializeRetry : .distantFuture)
-        underway[task.group, default: []].append(errand)
+                ? context.now + context.settings.share.initializeRetry : .distantFuture)
+        inFlight[task.group, default: []].append(request)
     }
 
-    mutating func ended(_ task: ShareStateTask) {
-        underway[task.group]?.removeAll { $0.number == task.number }
-        if underway[task.group]?.isEmpty == true { underway[task.group] = nil }
+    mutating func taskEnded(_ task: ShareStateTask) {
+        inFlight[task.group]?.removeAll { $0.number == task.number }
+        if inFlight[task.group]?.isEmpty == true { inFlight[task.group] = nil }
     }
 
     /// Returns the group's partitions that have a share coordinator request in flight. Initializations past their retry
     /// deadline are excluded, so that they are sent again.
-    func beingChanged(for group: Identifier, at now: Instant) -> PartitionSet {
-        (underway[group] ?? []).reduce(PartitionSet()) {
+    func partitionsInFlight(for group: Identifier, at now: Instant) -> PartitionSet {
+        (inFlight[group] ?? []).reduce(PartitionSet()) {
             $1.deadline > now ? $0.union($1.partitions) : $0
         }
     }
 
     /// Returns true if the group has a share coordinator request in flight. A second request could be applied in either
     /// order relative to it.
-    func isUnderway(_ group: Identifier) -> Bool { underway[group] != nil }
+    func hasRequestInFlight(_ group: Identifier) -> Bool { inFlight[group] != nil }
 
     /// Returns true if a request in flight started at or after `time`, and is therefore expected to complete soon.
-    func expectsStates(for group: Identifier, since time: Instant) -> Bool {
-        underway[group]?.contains { $0.began >= time } ?? false
+    func expectsShareState(for group: Identifier, since time: Instant) -> Bool {
+        inFlight[group]?.contains { $0.began >= time } ?? false
     }
 
     // MARK: Replay
@@ -120,7 +120,7 @@ struct ShareGroups: Sendable {
             return
         case .group: stale.remove(id)
         case .member(let key, nil):
-            sessions.forget(ConsumerMemberKey(group: id, member: key.memberID))
+            sessions.remove(GroupMemberKey(group: id, member: key.memberID))
         default: break
         }
         // After compaction, any record may precede the group metadata record, and a group may not have one at all.
@@ -131,7 +131,7 @@ struct ShareGroups: Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        let members = group.membersInOrder.flatMap { ShareRecords.removal(id, $0.id) }
+        let members = group.sortedMembers.flatMap { ShareGroupRecordFactory.removal(id, $0.id) }
         let rest: [ShareGroupRecord] = [
             .target(.init(groupID: id), nil), .states(.init(groupID: id), nil),
             .group(.init(groupID: id), nil),

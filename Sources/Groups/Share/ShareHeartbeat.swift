@@ -6,7 +6,7 @@ public struct ShareHeartbeat: Equatable, Sendable {
     public let groupID: Identifier
     public var memberID: Identifier = ""
     public var epoch: Int32 = 0
-    public var client = GroupClient(id: "", host: "")
+    public var client = GroupClientInfo(id: "", host: "")
     /// The member's rack. This field and `topics` are nil if unchanged since the last heartbeat.
     public var rackID: Identifier?
     public var topics: [Identifier]?
@@ -22,7 +22,7 @@ public struct ShareHeartbeat: Equatable, Sendable {
     var isFull: Bool { isJoining || topics != nil }
 
     /// The error response if the request is invalid regardless of group state; otherwise nil.
-    var fault: ConsumerHeartbeatReply? {
+    var validationError: ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }

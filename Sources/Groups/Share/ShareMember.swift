@@ -4,7 +4,7 @@ internal import Model
 struct ShareMember: Equatable, Sendable {
     let id: Identifier
     var rackID: Identifier?
-    var client = GroupClient(id: "", host: "")
+    var client = GroupClientInfo(id: "", host: "")
     /// The subscribed topic names, sorted.
     var topics: [Identifier] = []
     var epoch: Int32 = 0
@@ -22,11 +22,11 @@ struct ShareMember: Equatable, Sendable {
     }
 
     /// Throws FENCED_MEMBER_EPOCH unless the member is joining or sends its current or previous epoch.
-    func check(_ request: ShareHeartbeat) throws(ConsumerFault) {
+    func check(_ request: ShareHeartbeat) throws(GroupRequestError) {
         guard !request.isJoining, request.epoch != epoch, request.epoch != previousEpoch else {
             return
         }
-        throw ConsumerFault(
+        throw GroupRequestError(
             .fencedMemberEpoch,
             "The member epoch is \(request.epoch), but the coordinator expects \(epoch). "
             + "The member must abandon all its partitions and rejoin.")

@@ -2,7 +2,7 @@ internal import Coordination
 public import Model
 
 /// A request to the share coordinators to initialize or delete a group's share state. The driver sends it and reports
-/// the result to `GroupShard.statesChanged`.
+/// the result to `GroupCoordinatorShard.statesChanged`.
 public struct ShareStateTask: Equatable, Sendable {
     public enum Change: Equatable, Sendable {
         /// Initializes share state. For a partition without a start offset, the group's `share.auto.offset.reset`
@@ -12,9 +12,9 @@ public struct ShareStateTask: Equatable, Sendable {
     }
 
     /// One topic or partition of the admin request that waits for this task.
-    enum Part: Equatable, Sendable {
+    enum RequestItem: Equatable, Sendable {
         /// The result is already known, and no share coordinator was contacted.
-        case settled(ErrorCode)
+        case resolved(ErrorCode)
         case partition(PartitionKey)
         /// A topic, which fails if any of its partitions fails.
         case topic(TopicID)
@@ -24,9 +24,9 @@ public struct ShareStateTask: Equatable, Sendable {
         /// The state is needed to assign the partitions to subscribed members.
         case assignment
         /// An admin client alters or deletes offsets. Its response has one error code per part.
-        case offsets(Ticket, [Part])
+        case offsets(RequestTicket, [RequestItem])
         /// An admin client deletes the group.
-        case groupDeletion(Ticket)
+        case groupDeletion(RequestTicket)
     }
 
     public let group: Identifier

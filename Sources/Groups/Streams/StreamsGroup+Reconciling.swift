@@ -5,10 +5,10 @@ internal import Model
 extension StreamsGroup {
     /// Returns the member after its next reconciliation step. `owned` is the set of tasks that the member reports, or
     /// nil if unchanged.
-    func next(for member: StreamsMember, owned: StreamsTasks?) -> StreamsMember {
+    func reconcile(_ member: StreamsMember, owned: StreamsTasks?) -> StreamsMember {
         switch member.state {
         case .stable:
-            return member.epoch == reachableEpoch ? member : step(member, owned)
+            return member.epoch == reachableEpoch ? member : reconcileStep(member, owned)
         case .unrevoked:
             // The member's assignment does not change until it confirms the revocation.
             guard let owned, owned.isDisjoint(with: member.revoking) else { return member }
@@ -17,41 +17,41 @@ extension StreamsGroup {
                 free.previousEpoch = member.epoch
                 free.epoch += 1
             }
-            return step(free, owned)
+            return reconcileStep(free, owned)
         case .unreleased:
-            return step(member, owned)
+            return reconcileStep(member, owned)
         }
     }
 
     /// The epoch that members advance to. Before the first target assignment, members have epoch 1 and no tasks.
     private var reachableEpoch: Int32 { max(targetEpoch, 1) }
 
-    private func step(_ member: StreamsMember, _ owned: StreamsTasks?) -> StreamsMember {
-        let goal = target[member.id] ?? StreamsTasks()
-        let kept = member.assigned.intersection(goal)
-        let surplus = member.assigned.subtracting(goal)
+    private func reconcileStep(_ member: StreamsMember, _ owned: StreamsTasks?) -> StreamsMember {
+        let targetAssignment = target[member.id] ?? StreamsTasks()
+        let retained = member.assigned.intersection(targetAssignment)
+        let surplus = member.assigned.subtracting(targetAssignment)
         var next = member
         let stillHasSurplus = owned.map { !$0.isDisjoint(with: surplus) } ?? true
         if !surplus.isEmpty, stillHasSurplus {
-            next.assigned = kept
+            next.assigned = retained
             next.revoking = surplus
             next.state = .unrevoked
             return next
         }
-        let wanted = goal.subtracting(kept)
+        let wanted = targetAssignment.subtracting(retained)
         let free = StreamsTasks(
             active: wanted.active.filter { isFree($0, asActive: true, for: member, owned) },
             standby: wanted.standby.filter { isFree($0, asActive: false, for: member, owned) },
             warmup: wanted.warmup.filter { isFree($0, asActive: false, for: member, owned) })
-        next.assigned = kept.union(free)
+        next.assigned = retained.union(free)
         next.revoking = StreamsTasks()
         next.state = free == wanted ? .stable : .unreleased
         if next.epoch != reachableEpoch {
             next.previousEpoch = member.epoch
             next.epoch = reachableEpoch
         }
-        next.since = member.since.filter { kept.active.contains($0.key) }
-        for task in free.active { next.since[task] = next.epoch }
+        next.assignmentEpochs = member.assignmentEpochs.filter { retained.active.contains($0.key) }
+        for task in free.active { next.assignmentEpochs[task] = next.epoch }
         return next
     }
 

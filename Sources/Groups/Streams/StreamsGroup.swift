@@ -9,7 +9,7 @@ internal import Model
 /// - The unit of assignment is a task. Each task is active on one member; others may have it as a standby.
 /// - Members are threads, and the threads of a process share state directories. A process therefore has each task in at
 ///   most one role.
-/// - The first member provides the **topology**. Tasks are assigned once all its topics exist (see `TopologyPlan`).
+/// - The first member provides the **topology**. Tasks are assigned once all its topics exist (see `ConfiguredTopology`).
 ///   Until then the group is not ready and no member has tasks.
 ///
 /// ```
@@ -18,10 +18,10 @@ internal import Model
 ///
 /// Invariant: a task is active on at most one member. A task counts as active until its revocation is confirmed.
 ///
-/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `StreamsDraft`).
+/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `StreamsGroupDraft`).
 struct StreamsGroup: Sendable {
     /// A member that has a task assigned or pending revocation.
-    struct Holder: Equatable, Sendable {
+    struct TaskOwner: Equatable, Sendable {
         let member: Identifier
         let isActive: Bool
     }
@@ -33,7 +33,7 @@ struct StreamsGroup: Sendable {
     /// The topology epoch if the topology's topics were all valid at this group epoch; otherwise -1.
     var validatedEpoch: Int32 = -1
     /// The assignment configuration at this epoch, in its stored form.
-    var choices: [Identifier: Identifier] = [:]
+    var assignmentConfig: [Identifier: Identifier] = [:]
     private(set) var topology: StreamsGroupTopologyValue?
     /// The topology's source, repartition and changelog topics.
     private(set) var topics: Set<Identifier> = []
@@ -43,7 +43,7 @@ struct StreamsGroup: Sendable {
     /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, StreamsTasks>()
-    private(set) var holders = PersistentMap<TaskID, [Holder]>()
+    private(set) var holders = PersistentMap<TaskID, [TaskOwner]>()
     /// Increases whenever a member's endpoint, or the tasks served at an endpoint, change. Kept in memory only.
     var endpointEpoch: Int32 = 0
 
@@ -52,7 +52,7 @@ struct StreamsGroup: Sendable {
     // MARK: Queries
 
     /// Members in the order of their ids.
-    var membersInOrder: [StreamsMember] { members.values }
+    var sortedMembers: [StreamsMember] { members.values }
 
     /// Kafka's name of the state.
     var state: String {
@@ -63,11 +63,11 @@ struct StreamsGroup: Sendable {
     }
 
     private func isReconciled(_ member: StreamsMember) -> Bool {
-        member.isAway || (member.state == .stable && member.epoch == targetEpoch)
+        member.hasLeftTemporarily || (member.state == .stable && member.epoch == targetEpoch)
     }
 
     /// True if the target assigns no tasks, so a new target would disrupt no member.
-    var isIdle: Bool { target.allSatisfy { $0.value.isEmpty } }
+    var hasEmptyTarget: Bool { target.allSatisfy { $0.value.isEmpty } }
 
     /// Returns an FNV-1a hash of the names, IDs and partition counts of the topology's topics.
     func hash(of image: MetadataImage) -> Int64 {
@@ -96,8 +96,8 @@ struct StreamsGroup: Sendable {
             epoch = value?.epoch ?? epoch
             metadataHash = value?.metadataHash ?? metadataHash
             validatedEpoch = value?.validatedTopologyEpoch ?? -1
-            choices = [:]
-            for choice in value?.lastAssignmentConfigs ?? [] { choices[choice.key] = choice.value }
+            assignmentConfig = [:]
+            for choice in value?.lastAssignmentConfigs ?? [] { assignmentConfig[choice.key] = choice.value }
         case .member(let key, let value): replayMember(key.memberID, value)
         case .target(_, let value):
             targetEpoch = value?.assignmentEpoch ?? -1
@@ -126,7 +126,7 @@ struct StreamsGroup: Sendable {
             return
         }
         var member = before ?? StreamsMember(id: memberID)
-        member.take(value)
+        member.apply(value)
         if member.endpoint != before?.endpoint { endpointEpoch &+= 1 }
         if let instance = member.instanceID { staticMembers[instance] = memberID }
         members[memberID] = member
@@ -141,11 +141,11 @@ struct StreamsGroup: Sendable {
         else { return }
         release(member)
         let before = member.assigned
-        member.take(value)
+        member.apply(value)
         for task in member.assigned.all.union(member.revoking.all) {
             let isActive =
                 member.assigned.active.contains(task) || member.revoking.active.contains(task)
-            holders[task] = (holders[task] ?? []) + [Holder(member: memberID, isActive: isActive)]
+            holders[task] = (holders[task] ?? []) + [TaskOwner(member: memberID, isActive: isActive)]
         }
         if member.endpoint != nil, member.assigned != before { endpointEpoch &+= 1 }
         members[memberID] = member

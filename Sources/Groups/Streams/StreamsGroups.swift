@@ -5,11 +5,11 @@ internal import Model
 /// The streams groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct StreamsGroups: Sendable {
     private(set) var groups: [Identifier: StreamsGroup] = [:]
-    var sessions = ConsumerSessions()
-    var open = OpenRebalances()
-    var making = TargetsUnderway()
-    /// Each group's cached `TopologyPlan` for the current metadata, with the time at which it was computed.
-    private var plans: [Identifier: (plan: TopologyPlan, made: Instant)] = [:]
+    var sessions = MemberSessionTracker()
+    var open = OngoingRebalances()
+    var inFlightTargets = InFlightTargetAssignments()
+    /// Each group's cached `ConfiguredTopology` for the current metadata, with the time at which it was computed.
+    private var plans: [Identifier: (plan: ConfiguredTopology, made: Instant)] = [:]
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
     /// The end of each group's initial rebalance delay.
@@ -47,11 +47,11 @@ struct StreamsGroups: Sendable {
     // MARK: Pending work
 
     /// Returns the plan for the group's stored topology and the current metadata, or nil if it has no topology.
-    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> TopologyPlan?
+    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> ConfiguredTopology?
     {
         if let known = plans[id] { return known.plan }
         guard let topology = groups[id]?.topology else { return nil }
-        let plan = TopologyPlan(topology, image)
+        let plan = ConfiguredTopology(topology, image)
         plans[id] = (plan, now)
         return plan
     }
@@ -62,34 +62,34 @@ struct StreamsGroups: Sendable {
     }
 
     /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
-    mutating func beginTarget(
+    mutating func beginTargetTask(
         of id: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings
-    ) -> TargetTask? {
+    ) -> TargetAssignmentTask? {
         guard let group = groups[id], group.epoch > group.targetEpoch,
-            let topology = group.topology, let number = making.begin(id)
+            let topology = group.topology, let number = inFlightTargets.begin(id)
         else { return nil }
-        let plan = plans[id]?.plan ?? TopologyPlan(topology, image)
-        return TargetTask(
-            group, plan, StreamsChoices(of: id, image, settings), number: number)
+        let plan = plans[id]?.plan ?? ConfiguredTopology(topology, image)
+        return TargetAssignmentTask(
+            group, plan, StreamsAssignmentConfig(of: id, image, settings), number: number)
     }
 
     /// Invalidates the group's cached plan after its topics have changed.
-    mutating func forgetPlan(of group: Identifier) { plans[group] = nil }
+    mutating func invalidatePlan(of group: Identifier) { plans[group] = nil }
 
     /// Marks the group stale, so that the next heartbeat bumps its epoch.
-    mutating func refresh(_ group: Identifier) { stale.insert(group) }
+    mutating func markStale(_ group: Identifier) { stale.insert(group) }
 
-    func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
+    func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// Starts the group's initial rebalance delay. Returns false if a delay is already running.
-    mutating func delay(_ group: Identifier, until deadline: Instant) -> Bool {
+    mutating func startInitialDelay(_ group: Identifier, until deadline: Instant) -> Bool {
         guard delays[group] == nil else { return false }
         delays[group] = deadline
         return true
     }
 
     /// Returns the remaining time of the group's initial rebalance delay.
-    func delay(of group: Identifier, at now: Instant) -> Duration {
+    func remainingInitialDelay(of group: Identifier, at now: Instant) -> Duration {
         delays[group].map { max($0 - now, .zero) } ?? .zero
     }
 
@@ -99,7 +99,7 @@ struct StreamsGroups: Sendable {
     }
 
     /// Records a shutdown request. It applies to current members and to any that join before the group is empty.
-    mutating func shutDown(_ group: Identifier, by member: Identifier) {
+    mutating func requestShutdown(_ group: Identifier, by member: Identifier) {
         if has(group), shutdowns[group] == nil { shutdowns[group] = member }
     }
 
@@ -128,27 +128,27 @@ struct StreamsGroups: Sendable {
     /// Validates the committer's member ID and epoch. Returns the error, or nil if the commit is allowed. The response
     /// with a member's new epoch may still be in flight, so an older epoch is accepted for tasks that the member has
     /// owned since that epoch (KIP-1251).
-    func fault(of commit: OffsetCommit) -> ErrorCode? {
-        let claim = commit.claim
+    func validationError(of commit: OffsetCommit) -> ErrorCode? {
+        let identity = commit.memberIdentity
         guard let group = groups[commit.groupID] else { return .groupIdNotFound }
-        if claim.generation < 0, group.members.isEmpty { return nil }
-        guard let member = group.members[claim.memberID] else { return .unknownMemberId }
-        if !commit.knowsEpochs { return .unsupportedVersion }
-        if member.epoch == claim.generation { return nil }
-        guard claim.generation < member.epoch else { return .staleMemberEpoch }
-        let hasHadAll = commit.entries.allSatisfy { entry in
+        if identity.generation < 0, group.members.isEmpty { return nil }
+        guard let member = group.members[identity.memberID] else { return .unknownMemberId }
+        if !commit.supportsMemberEpoch { return .unsupportedVersion }
+        if member.epoch == identity.generation { return nil }
+        guard identity.generation < member.epoch else { return .staleMemberEpoch }
+        let hasOwnedAll = commit.entries.allSatisfy { entry in
             entry.error != .none
                 || group.tasks(reading: entry.topic, entry.partition)
-                    .contains { member.hasHad($0, since: claim.generation) }
+                    .contains { member.hasOwned($0, sinceEpoch: identity.generation) }
         }
-        return hasHadAll ? nil : .staleMemberEpoch
+        return hasOwnedAll ? nil : .staleMemberEpoch
     }
 
     /// Validates the member ID and epoch of an OffsetFetch. Returns nil if valid or if this is not a streams group.
-    func fault(ofFetch claim: MemberClaim, in id: Identifier) -> ErrorCode? {
+    func validationError(ofFetch identity: MemberIdentity, in id: Identifier) -> ErrorCode? {
         guard let group = groups[id] else { return nil }
-        guard let member = group.members[claim.memberID] else { return .unknownMemberId }
-        return member.epoch == claim.generation ? nil : .staleMemberEpoch
+        guard let member = group.members[identity.memberID] else { return .unknownMemberId }
+        return member.epoch == identity.generation ? nil : .staleMemberEpoch
     }
 
     // MARK: Replay
@@ -161,13 +161,13 @@ struct StreamsGroups: Sendable {
             plans[id] = nil
             shutdowns[id] = nil
             stale.remove(id)
-            open.forget(id)
-            making.forget(id)
+            open.remove(id)
+            inFlightTargets.remove(id)
             return
         case .group: stale.remove(id)
         case .topology: plans[id] = nil
         case .member(let key, nil):
-            sessions.forget(ConsumerMemberKey(group: id, member: key.memberID))
+            sessions.remove(GroupMemberKey(group: id, member: key.memberID))
         default: break
         }
         // After compaction, any record may precede the group metadata record.
@@ -179,7 +179,7 @@ struct StreamsGroups: Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        let members = group.membersInOrder.flatMap { StreamsRecords.removal(id, $0.id) }
+        let members = group.sortedMembers.flatMap { StreamsGroupRecordFactory.removal(id, $0.id) }
         let rest: [StreamsGroupRecord] = [
             .target(.init(groupID: id), nil), .topology(.init(groupID: id), nil),
             .group(.init(groupID: id), nil),

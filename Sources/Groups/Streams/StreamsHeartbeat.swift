@@ -19,13 +19,13 @@ public struct StreamsHeartbeat: Equatable, Sendable {
     public var epoch: Int32 = 0
     /// The endpoint information epoch that the member last received.
     public var endpointEpoch: Int32 = -1
-    public var client = GroupClient(id: "", host: "")
+    public var client = GroupClientInfo(id: "", host: "")
     /// True if the member requests a shutdown of the whole application.
-    public var wantsShutdown = false
+    public var requestsShutdown = false
     // The optional fields below are nil if unchanged since the last heartbeat.
     public var instanceID: Identifier?
     public var rackID: Identifier?
-    public var rebalance: Duration?
+    public var rebalanceTimeout: Duration?
     /// The application's topology. It is sent only when joining.
     public var topology: StreamsGroupTopologyValue?
     /// The process that the member is a thread of.
@@ -42,21 +42,21 @@ public struct StreamsHeartbeat: Equatable, Sendable {
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
     /// The epoch with which a static member leaves temporarily and keeps its assignment (KIP-345).
-    static let awayEpoch: Int32 = -2
+    static let temporaryLeaveEpoch: Int32 = -2
 
     var isJoining: Bool { epoch == 0 }
 
     /// The error if the request is invalid regardless of group state; otherwise nil.
-    var fault: ConsumerFault? {
-        func invalid(_ text: String) -> ConsumerFault { ConsumerFault(.invalidRequest, text) }
+    var validationError: GroupRequestError? {
+        func invalid(_ text: String) -> GroupRequestError { GroupRequestError(.invalidRequest, text) }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }
         if rackID?.isEmpty == true { return invalid("RackId can't be empty.") }
-        if epoch < Self.awayEpoch {
+        if epoch < Self.temporaryLeaveEpoch {
             return invalid("MemberEpoch is \(epoch), but must be greater than or equal to -2.")
         }
-        if epoch == Self.awayEpoch, instanceID == nil {
+        if epoch == Self.temporaryLeaveEpoch, instanceID == nil {
             return invalid("InstanceId can't be null.")
         }
         if isOwnedIncomplete {
@@ -66,18 +66,18 @@ public struct StreamsHeartbeat: Equatable, Sendable {
             return topology == nil
                 ? nil : invalid("Topology can only be provided when (re-)joining.")
         }
-        if rebalance == nil {
+        if rebalanceTimeout == nil {
             return invalid("RebalanceTimeoutMs must be provided in first request.")
         }
         if owned?.isEmpty == false { return invalid("Tasks must be empty when (re-)joining.") }
         guard let topology else { return invalid("Topology must be non-null when (re-)joining.") }
-        return topology.fault
+        return topology.validationError
     }
 }
 
 extension StreamsGroupTopologyValue {
     /// The maximum total number of subtopologies, topics and copartition groups. A log record holds fewer than this.
-    static let sizeMax = 20_000
+    static let maxSize = 20_000
 
     private var size: Int {
         subtopologies.reduce(0) { size, part in
@@ -88,22 +88,22 @@ extension StreamsGroupTopologyValue {
     }
 
     /// The error if the topology is invalid regardless of cluster metadata; otherwise nil.
-    fileprivate var fault: ConsumerFault? {
-        guard size <= Self.sizeMax else {
-            return ConsumerFault(
+    fileprivate var validationError: GroupRequestError? {
+        guard size <= Self.maxSize else {
+            return GroupRequestError(
                 .streamsInvalidTopology,
-                "The topology has more than \(Self.sizeMax) subtopologies, topics and copartition groups."
+                "The topology has more than \(Self.maxSize) subtopologies, topics and copartition groups."
             )
         }
         var ids: Set<Identifier> = []
         for part in subtopologies {
             if !part.sourceTopicRegex.isEmpty {
-                return ConsumerFault(
+                return GroupRequestError(
                     .invalidRequest, "Regular expressions for source topics are not supported yet.")
             }
-            if let text = part.fault { return ConsumerFault(.streamsInvalidTopology, text) }
+            if let text = part.validationError { return GroupRequestError(.streamsInvalidTopology, text) }
             guard ids.insert(part.subtopologyID).inserted else {
-                return ConsumerFault(
+                return GroupRequestError(
                     .streamsInvalidTopology, "Subtopology \(part.subtopologyID) is defined twice.")
             }
         }
@@ -112,7 +112,7 @@ extension StreamsGroupTopologyValue {
 }
 
 extension StreamsGroupTopologyValue.Subtopology {
-    fileprivate var fault: String? {
+    fileprivate var validationError: String? {
         for topic in stateChangelogTopics where topic.partitions != 0 {
             return "Changelog topic \(topic.name) must have an undefined partition count, "
                 + "but it is set to \(topic.partitions)."

@@ -22,7 +22,7 @@ public struct StreamsStatus: Error, Equatable, Sendable {
 }
 
 /// The specification of an internal (repartition or changelog) topic to create.
-public struct StreamsTopic: Equatable, Sendable {
+public struct StreamsInternalTopic: Equatable, Sendable {
     public let name: Identifier
     public let partitionCount: Int32
     /// The replication factor, or -1 for the cluster default.
@@ -67,7 +67,7 @@ public struct StreamsHeartbeatReply: Equatable, Sendable {
     /// The partitions served at each endpoint, or nil if the member already has the current `endpointEpoch`.
     public var endpoints: [EndpointPartitions]?
     /// Missing internal topics, which the broker creates if the member's client is authorized to do so.
-    public var missingTopics: [StreamsTopic] = []
+    public var missingTopics: [StreamsInternalTopic] = []
 
     public init() {}
 }

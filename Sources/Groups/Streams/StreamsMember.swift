@@ -6,9 +6,9 @@ struct StreamsMember: Equatable, Sendable {
     let id: Identifier
     var instanceID: Identifier?
     var rackID: Identifier?
-    var client = GroupClient(id: "", host: "")
+    var client = GroupClientInfo(id: "", host: "")
     /// The rebalance timeout: how long the member may take to revoke tasks.
-    var rebalance = Duration.seconds(300)
+    var rebalanceTimeout = Duration.seconds(300)
     /// The epoch of the topology that the member runs.
     var topologyEpoch: Int32 = 0
     var processID: Identifier = ""
@@ -18,22 +18,22 @@ struct StreamsMember: Equatable, Sendable {
     /// The member epoch: the target epoch that it has reached, or -2 for a static member that left temporarily.
     var epoch: Int32 = 0
     var previousEpoch: Int32 = 0
-    var state = MemberState.stable
+    var state = MemberReconciliationState.stable
     var assigned = StreamsTasks()
     /// The tasks that the member still owns and must revoke.
     var revoking = StreamsTasks()
     /// The epoch at which each active task in `assigned` or `revoking` was assigned to the member (KIP-1251).
-    var since: [TaskID: Int32] = [:]
+    var assignmentEpochs: [TaskID: Int32] = [:]
 
     init(id: Identifier) { self.id = id }
 
-    var isAway: Bool { epoch == StreamsHeartbeat.awayEpoch }
+    var hasLeftTemporarily: Bool { epoch == StreamsHeartbeat.temporaryLeaveEpoch }
 
     /// Applies the fields that the heartbeat sets.
     mutating func update(_ request: StreamsHeartbeat) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }
-        if let time = request.rebalance { rebalance = time }
+        if let time = request.rebalanceTimeout { rebalanceTimeout = time }
         if let topology = request.topology { topologyEpoch = topology.epoch }
         if let process = request.processID { processID = process }
         if let place = request.endpoint { endpoint = place }
@@ -43,7 +43,7 @@ struct StreamsMember: Equatable, Sendable {
 
     /// Throws FENCED_MEMBER_EPOCH unless the heartbeat has the member's epoch. The previous epoch is accepted if the
     /// member owns only assigned tasks, because it may have missed the last response.
-    func check(_ request: StreamsHeartbeat) throws(ConsumerFault) {
+    func check(_ request: StreamsHeartbeat) throws(GroupRequestError) {
         guard request.epoch != epoch else { return }
         let isBefore = request.epoch < epoch
         if isBefore, request.epoch == previousEpoch,
@@ -51,7 +51,7 @@ struct StreamsMember: Equatable, Sendable {
         {
             return
         }
-        throw ConsumerFault(
+        throw GroupRequestError(
             .fencedMemberEpoch,
             "The streams group member has a \(isBefore ? "smaller" : "greater") member epoch "
                 + "(\(request.epoch)) than the one known by the group coordinator (\(epoch)). "
@@ -60,5 +60,5 @@ struct StreamsMember: Equatable, Sendable {
 
     /// Returns true if the member has owned the task continuously since epoch `old`. It may then commit offsets for the
     /// task with that older epoch.
-    func hasHad(_ task: TaskID, since old: Int32) -> Bool { since[task].map { $0 <= old } ?? false }
+    func hasOwned(_ task: TaskID, sinceEpoch old: Int32) -> Bool { assignmentEpochs[task].map { $0 <= old } ?? false }
 }

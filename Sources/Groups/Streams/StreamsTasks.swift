@@ -72,7 +72,7 @@ public struct StreamsTasks: Equatable, Sendable {
 
 extension Set<TaskID> {
     /// The tasks sorted by subtopology and partition, which is the order used in records and responses.
-    public var inOrder: [(subtopology: Identifier, partitions: [Int32])] {
+    public var sortedBySubtopology: [(subtopology: Identifier, partitions: [Int32])] {
         Dictionary(grouping: self, by: \.subtopology).sorted { $0.key < $1.key }
             .map { ($0.key, $0.value.map(\.partition).sorted()) }
     }

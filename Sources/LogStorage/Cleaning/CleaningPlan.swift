@@ -3,14 +3,14 @@ internal import Ports
 internal import ProducerState
 
 /// The compaction settings of a topic.
-public struct CleaningRules: Hashable, Sendable {
+public struct CleanerConfig: Hashable, Sendable {
     /// `min.cleanable.dirty.ratio`.
-    public var ratioMin = 0.5
+    public var minCleanableRatio = 0.5
     /// `min.compaction.lag.ms`: the minimum time for which a record stays uncompacted.
-    public var lagMin: Duration = .zero
+    public var minCompactionLag: Duration = .zero
     /// `max.compaction.lag.ms`: the age at which a record is compacted regardless of the dirty ratio. Nil means no
     /// limit.
-    public var lagMax: Duration?
+    public var maxCompactionLag: Duration?
     /// `delete.retention.ms`.
     public var deleteRetention: Duration = .hours(24)
 
@@ -18,7 +18,7 @@ public struct CleaningRules: Hashable, Sendable {
 }
 
 /// The size and range of a log's dirty (not yet compacted) section, like Kafka's `LogToClean`.
-public struct Dirtiness: Hashable, Sendable {
+public struct LogToClean: Hashable, Sendable {
     /// The start of the dirty section. `end` is the exclusive end of the range that can be compacted now.
     public let firstDirty: Offset
     public let end: Offset
@@ -30,8 +30,8 @@ public struct Dirtiness: Hashable, Sendable {
     public let overdue: Duration
 
     /// Returns true if the dirty ratio or the maximum compaction lag requires a compaction now.
-    public func isDue(_ rules: CleaningRules) -> Bool {
-        bytes > 0 && (overdue > .zero || ratio > rules.ratioMin)
+    public func isDue(_ rules: CleanerConfig) -> Bool {
+        bytes > 0 && (overdue > .zero || ratio > rules.minCleanableRatio)
     }
 
     /// Returns the offset map size in bytes that suffices even if every dirty record has a distinct key.
@@ -42,7 +42,7 @@ public struct Dirtiness: Hashable, Sendable {
 }
 
 /// The resources of one compaction: the memory for its offset map and the random secret for hashing keys.
-public struct CleaningMeans: Sendable {
+public struct CleanerResources: Sendable {
     public let mapBytes: Int
     public let loadFactor: Double
     let secret: KeyFingerprint.Secret
@@ -57,7 +57,7 @@ public struct CleaningMeans: Sendable {
 /// The inputs of one compaction, captured on the log's event loop so that another thread can run it.
 struct CleaningPlan: Sendable {
     /// A sealed segment to be read.
-    struct Source: Sendable {
+    struct SourceSegment: Sendable {
         let baseOffset: Offset
         let nextOffset: Offset
         let size: Int
@@ -67,14 +67,14 @@ struct CleaningPlan: Sendable {
 
     let directory: String
     /// All sealed segments from the start of the log to the end of the cleanable range.
-    let sources: [Source]
+    let sources: [SourceSegment]
     let firstDirty: Offset
     let aborted: [AbortedTransaction]
-    let producers: [ProducerID: BatchFilter.LastProduced]
+    let producers: [ProducerID: CompactionBatchFilter.LastProducerRecord]
     let epochs: LeaderEpochCache
     let configuration: LogConfiguration
     let deleteRetention: Duration
-    let means: CleaningMeans
+    let resources: CleanerResources
     let now: Timestamp
 
     /// The start offsets of all leader epochs after epoch 0.

@@ -65,18 +65,18 @@ struct KeyFingerprint: Hashable {
 
         private mutating func round() {
             v0 &+= v1
-            v1 = Self.turned(v1, 13) ^ v0
-            v0 = Self.turned(v0, 32)
+            v1 = Self.rotateLeft(v1, 13) ^ v0
+            v0 = Self.rotateLeft(v0, 32)
             v2 &+= v3
-            v3 = Self.turned(v3, 16) ^ v2
+            v3 = Self.rotateLeft(v3, 16) ^ v2
             v0 &+= v3
-            v3 = Self.turned(v3, 21) ^ v0
+            v3 = Self.rotateLeft(v3, 21) ^ v0
             v2 &+= v1
-            v1 = Self.turned(v1, 17) ^ v2
-            v2 = Self.turned(v2, 32)
+            v1 = Self.rotateLeft(v1, 17) ^ v2
+            v2 = Self.rotateLeft(v2, 32)
         }
 
-        private static func turned(_ word: UInt64, _ count: UInt64) -> UInt64 {
+        private static func rotateLeft(_ word: UInt64, _ count: UInt64) -> UInt64 {
             word << count | word >> (64 - count)
         }
     }

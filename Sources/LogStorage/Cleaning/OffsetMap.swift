@@ -59,7 +59,7 @@ struct OffsetMap {
     }
 
     /// Advances `latestOffset` over records that get no entry in the map.
-    mutating func reach(_ offset: Offset) { latestOffset = max(latestOffset, offset) }
+    mutating func advanceLatestOffset(_ offset: Offset) { latestOffset = max(latestOffset, offset) }
 
     /// Returns the latest offset of `key`, or nil if the key is not in the map.
     func offset(of key: SharedBytes) -> Offset? {

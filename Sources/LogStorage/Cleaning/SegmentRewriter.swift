@@ -5,7 +5,7 @@ internal import ProducerState
 internal import Records
 
 /// The metadata of a newly written sealed segment. It lets the log use the segment without reading its files.
-struct SealedFacts: Sendable {
+struct SealedSegmentInfo: Sendable {
     let baseOffset: Offset
     let nextOffset: Offset
     var size = 0
@@ -31,7 +31,7 @@ struct SegmentRewriter: Sendable {
     /// The number of bytes that are buffered before a write.
     private static let writeSize = 256 << 10
 
-    private(set) var facts: SealedFacts
+    private(set) var segmentInfo: SealedSegmentInfo
     private let fileSystem: any FileSystem
     private let directory: String
     private let file: any File
@@ -51,7 +51,7 @@ struct SegmentRewriter: Sendable {
         func path(_ kind: SegmentFileKind) -> String {
             Self.path(base, kind, in: directory, Self.cleanedSuffix)
         }
-        facts = SealedFacts(at: base, next: next)
+        segmentInfo = SealedSegmentInfo(at: base, next: next)
         nextOffset = base
         self.fileSystem = fileSystem
         self.directory = directory
@@ -86,18 +86,18 @@ struct SegmentRewriter: Sendable {
     mutating func append(_ batch: RecordBatchView) throws(LogError) {
         let header = batch.header
         precondition(header.baseOffset >= nextOffset, "batch offsets must ascend")
-        precondition(header.nextOffset <= facts.nextOffset, "the batch must end within the segment")
-        if header.maxTimestamp > facts.maxTimestamp {
-            facts.maxTimestamp = header.maxTimestamp
-            facts.offsetOfMaxTimestamp = header.lastOffset
+        precondition(header.nextOffset <= segmentInfo.nextOffset, "the batch must end within the segment")
+        if header.maxTimestamp > segmentInfo.maxTimestamp {
+            segmentInfo.maxTimestamp = header.maxTimestamp
+            segmentInfo.offsetOfMaxTimestamp = header.lastOffset
         }
-        if facts.size == 0 { facts.firstTimestamp = header.maxTimestamp }
+        if segmentInfo.size == 0 { segmentInfo.firstTimestamp = header.maxTimestamp }
         if bytesSinceIndexEntry > indexInterval {
-            offsetIndex.append(offset: header.lastOffset, position: facts.size)
-            timeIndex.append(facts.maxTimestamp, offset: facts.offsetOfMaxTimestamp)
+            offsetIndex.append(offset: header.lastOffset, position: segmentInfo.size)
+            timeIndex.append(segmentInfo.maxTimestamp, offset: segmentInfo.offsetOfMaxTimestamp)
             bytesSinceIndexEntry = 0
         }
-        facts.size += header.sizeInBytes
+        segmentInfo.size += header.sizeInBytes
         bytesSinceIndexEntry += header.sizeInBytes
         nextOffset = header.nextOffset
         waiting.append(batch.bytes)
@@ -112,7 +112,7 @@ struct SegmentRewriter: Sendable {
         written += waitingBytes
         waiting = []
         waitingBytes = 0
-        if offsetIndex.pendingCount >= LogLimit.pendingIndexEntries {
+        if offsetIndex.pendingCount >= LogLimits.pendingIndexEntries {
             try offsetIndex.write()
             try timeIndex.write()
         }
@@ -122,21 +122,21 @@ struct SegmentRewriter: Sendable {
     /// the files.
     mutating func finish(aborted: [AbortedTransaction]) throws(LogError) {
         try write()
-        timeIndex.append(facts.maxTimestamp, offset: facts.offsetOfMaxTimestamp)
+        timeIndex.append(segmentInfo.maxTimestamp, offset: segmentInfo.offsetOfMaxTimestamp)
         var files = [file, try offsetIndex.seal(), try timeIndex.seal()]
         if !aborted.isEmpty {
             var index = TransactionIndex(
                 path: Self.path(
-                    facts.baseOffset, .transactionIndex, in: directory, Self.cleanedSuffix),
+                    segmentInfo.baseOffset, .transactionIndex, in: directory, Self.cleanedSuffix),
                 on: fileSystem, isNew: true)
             for transaction in aborted { try index.append(transaction) }
             if let written = try index.write() { files.append(written) }
         }
-        facts.aborted = aborted
-        facts.offsetEntries = offsetIndex.count
-        facts.lastOffsetEntry = offsetIndex.last
-        facts.timeEntries = timeIndex.count
-        facts.lastTimeEntry = timeIndex.last
+        segmentInfo.aborted = aborted
+        segmentInfo.offsetEntries = offsetIndex.count
+        segmentInfo.lastOffsetEntry = offsetIndex.last
+        segmentInfo.timeEntries = timeIndex.count
+        segmentInfo.lastTimeEntry = timeIndex.last
         for one in files { try onDisk { () throws(FileError) in try one.sync() } }
         for one in files { one.close() }
     }

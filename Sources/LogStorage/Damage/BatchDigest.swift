@@ -23,7 +23,7 @@ public struct BatchDigest: Hashable, Sendable {
 }
 
 /// The digest of one offset range of a segment.
-public struct DigestMark: Hashable, Sendable {
+public struct RangeDigest: Hashable, Sendable {
     /// The exclusive end offset of the range.
     public let end: Offset
     public let digest: BatchDigest

@@ -8,7 +8,7 @@ public struct CleanShutdownFile: Sendable {
     public static let name = ".kafka_cleanshutdown"
 
     /// The contents of the marker file.
-    public struct Mark: Hashable, Sendable {
+    public struct Marker: Hashable, Sendable {
         /// The broker epoch at shutdown (KIP-966), or -1 if the file contains none.
         public let brokerEpoch: BrokerEpoch
     }
@@ -20,13 +20,13 @@ public struct CleanShutdownFile: Sendable {
     }
 
     /// Reads the marker. Returns nil after an unclean shutdown.
-    public func read() throws(LogError) -> Mark? {
-        try file.read().map { Mark(brokerEpoch: Self.epoch(in: $0.utf8 ?? "")) }
+    public func read() throws(LogError) -> Marker? {
+        try file.read().map { Marker(brokerEpoch: Self.epoch(in: $0.utf8 ?? "")) }
     }
 
     /// Reads the marker and removes it durably, so that a later crash is detected. Returns nil after an unclean
     /// shutdown. A marker with unparsable contents still indicates a clean shutdown, but has no broker epoch.
-    public func take() throws(LogError) -> Mark? {
+    public func take() throws(LogError) -> Marker? {
         guard let mark = try read() else { return nil }
         try onDisk { () throws(FileError) in
             try file.fileSystem.remove(file.path)

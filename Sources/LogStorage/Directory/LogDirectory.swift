@@ -22,11 +22,11 @@ public final class LogDirectory: Sendable {
     public func release() { lock.release() }
 
     /// The minimum free space in bytes. With less, a node could not even persist leader changes.
-    private static let roomMin: Int64 = 1 << 16
+    private static let minFreeBytes: Int64 = 1 << 16
 
     /// Throws `.file` with kind `noSpace` if the disk is full. Call this before the first write. `path` and its parents
     /// need not exist yet.
-    public static func checkRoom(
+    public static func checkFreeSpace(
         at path: String, on fileSystem: any FileSystem
     ) throws(LogError) {
         var place = path
@@ -34,7 +34,7 @@ public final class LogDirectory: Sendable {
             place = PathName.parent(of: place)
         }
         let free = try onDisk { () throws(FileError) in try fileSystem.freeBytes(at: place) }
-        guard free >= roomMin else {
+        guard free >= minFreeBytes else {
             throw .file(
                 FileError(
                     .noSpace, operation: "write", path: path,
@@ -78,18 +78,18 @@ public final class LogDirectory: Sendable {
         /// Names of plain files, sorted.
         public var files: [String] = []
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
-        public var cleanShutdown: CleanShutdownFile.Mark?
+        public var cleanShutdown: CleanShutdownFile.Marker?
         public var recoveryPoints: [TopicPartition: Offset] = [:]
         /// True if the recovery point checkpoint file is corrupt.
         public var areRecoveryPointsLost = false
         /// True if Apache Kafka was the last to use the directory.
-        public var wasKafkas = false
+        public var wasWrittenByKafka = false
         public var logStarts: [TopicPartition: Offset] = [:]
         public var highWatermarks: [TopicPartition: Offset] = [:]
         /// True if Apache Kafka last wrote the high watermark checkpoint. Kafka leaves that file stale after the
         /// directory's last log is removed.
-        public var areHighWatermarksKafkas = false
-        public var cleanerPoints: [TopicPartition: Offset] = [:]
+        public var areHighWatermarksFromKafka = false
+        public var cleanerOffsets: [TopicPartition: Offset] = [:]
         /// Logs that were moved here and have checkpoint entries only in their previous directory.
         public var movedHere: Set<TopicPartition> = []
         /// Descriptions of corrupt checkpoint files. Such files are treated as empty.
@@ -106,7 +106,7 @@ public final class LogDirectory: Sendable {
                 return name[..<(name.lastIndex(of: ".") ?? name.endIndex)]
             }
             let deleted = Set(deleted.map(stem))
-            let ends = recoveryPoints.merging(areHighWatermarksKafkas ? [:] : highWatermarks) {
+            let ends = recoveryPoints.merging(areHighWatermarksFromKafka ? [:] : highWatermarks) {
                 max($0, $1)
             }
             return ends.keys.filter { name in
@@ -118,15 +118,15 @@ public final class LogDirectory: Sendable {
 
         /// Returns the checkpointed state for opening one log. A corrupt log start offset checkpoint is treated like a
         /// missing entry, so the log then starts at its first segment.
-        public func history(of partition: TopicPartition) -> LogHistory {
-            var history = LogHistory(
+        public func checkpointState(of partition: TopicPartition) -> LogCheckpointState {
+            var checkpointState = LogCheckpointState(
                 wasCleanShutdown: cleanShutdown != nil,
                 recoveryPoint: recoveryPoints[partition] ?? .zero,
                 logStartOffset: logStarts[partition] ?? .zero,
-                cleanedUpTo: cleanerPoints[partition] ?? .zero)
-            history.areGapsBelieved =
-                areRecoveryPointsLost || wasKafkas || movedHere.contains(partition)
-            return history
+                cleanedUpTo: cleanerOffsets[partition] ?? .zero)
+            checkpointState.allowsOffsetGaps =
+                areRecoveryPointsLost || wasWrittenByKafka || movedHere.contains(partition)
+            return checkpointState
         }
     }
 
@@ -153,7 +153,7 @@ public final class LogDirectory: Sendable {
     }
 
     /// Reads the clean shutdown marker without removing it. Returns nil if there is none.
-    public func cleanShutdown() throws(LogError) -> CleanShutdownFile.Mark? {
+    public func cleanShutdown() throws(LogError) -> CleanShutdownFile.Marker? {
         try CleanShutdownFile(in: path, on: fileSystem).read()
     }
 
@@ -178,19 +178,19 @@ public final class LogDirectory: Sendable {
         contents.files.sort()
         contents.futures.sort { $0.partition < $1.partition }
         contents.logs.sort { $0.partition < $1.partition }
-        (contents.recoveryPoints, contents.wasKafkas) = try read(.recoveryPoint, &contents.faults)
+        (contents.recoveryPoints, contents.wasWrittenByKafka) = try read(.recoveryPoint, &contents.faults)
         contents.areRecoveryPointsLost = !contents.faults.isEmpty
         contents.logStarts = try read(.logStart, &contents.faults).offsets
-        (contents.highWatermarks, contents.areHighWatermarksKafkas) = try read(
+        (contents.highWatermarks, contents.areHighWatermarksFromKafka) = try read(
             .highWatermark, &contents.faults)
-        contents.cleanerPoints = try read(.cleaner, &contents.faults).offsets
+        contents.cleanerOffsets = try read(.cleaner, &contents.faults).offsets
         contents.cleanShutdown = try CleanShutdownFile(in: path, on: fileSystem).take()
         return contents
     }
 
     private func read(
         _ kind: OffsetCheckpoint.Kind, _ faults: inout [String]
-    ) throws(LogError) -> (offsets: [TopicPartition: Offset], areKafkas: Bool) {
+    ) throws(LogError) -> (offsets: [TopicPartition: Offset], writtenByKafka: Bool) {
         do throws(LogError) {
             return try OffsetCheckpoint(kind, in: path, on: fileSystem).contents()
         } catch .corruptFile(let file, let reason) {

@@ -70,7 +70,7 @@ public enum LogDirectoryName: Hashable, Sendable {
         }
         let suffix = ".\(hex(uniqueID.high))\(hex(uniqueID.low))\(ending)"
         let number = "-\(partition.partition)"
-        let room = lengthMax - suffix.utf8.count - number.utf8.count
-        return partition.topic.text.prefix(room) + number + suffix
+        let maxTopicLength = lengthMax - suffix.utf8.count - number.utf8.count
+        return partition.topic.text.prefix(maxTopicLength) + number + suffix
     }
 }

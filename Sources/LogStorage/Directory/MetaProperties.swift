@@ -68,7 +68,7 @@ public struct MetaProperties: Hashable, Sendable {
         let file = AtomicFile(
             fileSystem: fileSystem, path: PathName.join(directory, Self.fileName))
         try file.replace(
-            with: JavaProperties.render(entries, at: CalendarText.render(now)))
+            with: JavaProperties.render(entries, at: JavaDateFormatter.render(now)))
     }
 
     /// Returns an error message if the directory belongs to another cluster or node, and nil otherwise. The message

@@ -12,7 +12,7 @@ struct AtomicFile {
     var directory: String { PathName.parent(of: path) }
 
     /// Returns the contents, or nil if the file does not exist. Throws without reading if it exceeds `limit` bytes.
-    func read(limit: Int = LogLimit.textFile) throws(LogError) -> SharedBytes? {
+    func read(limit: Int = LogLimits.textFile) throws(LogError) -> SharedBytes? {
         do throws(FileError) {
             let file = try fileSystem.open(path, .read)
             defer { file.close() }
@@ -38,7 +38,7 @@ struct AtomicFile {
         do throws(FileError) {
             if !bytes.isEmpty { try file.write([bytes], at: 0) }
         } catch {
-            giveUp(file)
+            discardPartialWrite(file)
             throw error
         }
         if isDurable { try file.sync() }
@@ -49,7 +49,7 @@ struct AtomicFile {
 
     /// Empties a partially written temporary file to free its space on a full disk. A failure is ignored, because the
     /// next replacement truncates the file anyway.
-    private func giveUp(_ file: any File) {
+    private func discardPartialWrite(_ file: any File) {
         do throws(FileError) {
             try file.truncate(to: 0)
         } catch {

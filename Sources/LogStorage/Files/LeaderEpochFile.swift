@@ -17,7 +17,7 @@ struct LeaderEpochFile {
     func read() throws(LogError) -> [LeaderEpochCache.Entry]? {
         guard let bytes = try file.read() else { return nil }
         var entries: [LeaderEpochCache.Entry] = []
-        for row in try CheckpointText.parse(bytes, fieldCount: 2, path: file.path) {
+        for row in try CheckpointFileFormat.parse(bytes, fieldCount: 2, path: file.path) {
             guard let epoch = Int32(row[0]), epoch >= 0, let offset = Int64(row[1]), offset >= 0
             else { throw .corruptFile(path: file.path, reason: "a line has an invalid number") }
             let entry = LeaderEpochCache.Entry(
@@ -35,6 +35,6 @@ struct LeaderEpochFile {
     /// Replaces the file. Unless `isDurable`, the caller syncs it later.
     func write(_ entries: [LeaderEpochCache.Entry], isDurable: Bool) throws(FileError) {
         let lines = entries.map { "\($0.epoch.rawValue) \($0.startOffset.rawValue)" }
-        try file.replace(with: CheckpointText.render(lines), isDurable: isDurable)
+        try file.replace(with: CheckpointFileFormat.render(lines), isDurable: isDurable)
     }
 }

@@ -27,16 +27,16 @@ public struct OffsetCheckpoint: Sendable {
     public func read() throws(LogError) -> [TopicPartition: Offset] { try contents().offsets }
 
     /// Like `read`, but also returns whether Kafka last wrote the file.
-    func contents() throws(LogError) -> (offsets: [TopicPartition: Offset], areKafkas: Bool) {
+    func contents() throws(LogError) -> (offsets: [TopicPartition: Offset], writtenByKafka: Bool) {
         guard let bytes = try file.read() else { return ([:], false) }
         var offsets: [TopicPartition: Offset] = [:]
-        for row in try CheckpointText.parse(bytes, fieldCount: 3, path: file.path) {
+        for row in try CheckpointFileFormat.parse(bytes, fieldCount: 3, path: file.path) {
             guard let partition = Int32(row[1]), partition >= 0,
                 let offset = Int64(row[2]), offset >= 0
             else { throw .corruptFile(path: file.path, reason: "a line has an invalid number") }
             offsets[TopicPartition(Identifier(String(row[0])), partition)] = Offset(offset)
         }
-        return (offsets, CheckpointText.isKafkas(bytes))
+        return (offsets, CheckpointFileFormat.isWrittenByKafka(bytes))
     }
 
     /// Replaces the file durably. Blocks on disk I/O, so call it on the log directory's thread.
@@ -44,6 +44,6 @@ public struct OffsetCheckpoint: Sendable {
         let lines = offsets.sorted { $0.key < $1.key }.map {
             "\($0.key.topic) \($0.key.partition) \($0.value.rawValue)"
         }
-        try file.replace(with: CheckpointText.render(lines))
+        try file.replace(with: CheckpointFileFormat.render(lines))
     }
 }

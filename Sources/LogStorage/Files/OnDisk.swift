@@ -17,6 +17,6 @@ func syncing(_ body: () throws(FileError) -> Void) throws(LogError) {
     do throws(FileError) {
         try body()
     } catch {
-        throw .file(error.ofSync)
+        throw .file(error.asSyncFailure)
     }
 }

@@ -25,5 +25,5 @@ public struct AppendResult: Hashable, Sendable {
 public enum AppendOutcome: Hashable, Sendable {
     case appended(AppendResult)
     /// The batch is a producer's retry and was not written again. The response uses the original batch's offsets.
-    case duplicate(of: ProducerBatch)
+    case duplicate(of: ProducerBatchMetadata)
 }

@@ -3,7 +3,7 @@ public import Records
 
 extension LogSlice {
     /// An iterator over the batch headers of the slice.
-    public var batches: SliceWalk { SliceWalk(self) }
+    public var batches: SliceBatchIterator { SliceBatchIterator(self) }
 
     /// Returns the sub-slice at byte `range`, which must contain the complete batches from `offset` up to `end`.
     public func part(_ range: Range<Int>, from offset: Offset, upTo end: Offset) -> LogSlice {
@@ -17,7 +17,7 @@ extension LogSlice {
 }
 
 /// An iterator over the batches of a slice. It reads from the file as needed and may block on disk I/O.
-public struct SliceWalk {
+public struct SliceBatchIterator {
     private var scanner: BatchScanner?
     private let start: Int
 
@@ -26,7 +26,7 @@ public struct SliceWalk {
         scanner = slice.file.map {
             BatchScanner(
                 $0, from: slice.start.position, to: slice.start.position + slice.count,
-                window: LogLimit.headerWindow)
+                window: LogLimits.headerWindow)
         }
     }
 

@@ -28,7 +28,7 @@ public struct LogSlice: Sendable {
     public var isEmpty: Bool { count == 0 }
 
     /// Returns the slice as part of a response, or nil if it is empty. `check` verifies data that is read from disk.
-    public func piece(_ check: PieceCheck?) -> OutgoingPiece? {
+    public func piece(_ check: FileRegionVerifier?) -> OutgoingChunk? {
         guard let file, count > 0 else { return nil }
         return .file(file, offset: Int64(start.position), count: count, check: check)
     }
@@ -40,8 +40,8 @@ public struct LogSlice: Sendable {
     }
 
     /// Records that the first `count` bytes were loaded and their CRCs verified.
-    public func noteChecked(_ count: Int) {
+    public func markVerified(_ count: Int) {
         let begin = Int64(start.position)
-        file?.noteChecked(begin..<begin + Int64(count))
+        file?.markVerified(begin..<begin + Int64(count))
     }
 }

@@ -10,7 +10,7 @@ extension PartitionLog {
     ///
     /// The caller must have validated the batch and must own its bytes. If this method throws, the log is unchanged.
     ///
-    /// - Parameter mustStartAtZero: see `ProducerTable.check`.
+    /// - Parameter mustStartAtZero: see `ProducerStateTable.check`.
     public func append(
         _ batch: inout RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin = .client,
         mustStartAtZero: Bool = false, now: Timestamp
@@ -18,17 +18,17 @@ extension PartitionLog {
         try checkOpen()
         try check(batch.sizeInBytes, epoch)
         if producers != nil, batch.hasProducerID {
-            let verdict = try verdict(on: batch, origin, mustStartAtZero)
-            if case .duplicate(let earlier) = verdict { return .duplicate(of: earlier) }
+            let producerValidation = try producerValidation(on: batch, origin, mustStartAtZero)
+            if case .duplicate(let earlier) = producerValidation { return .duplicate(of: earlier) }
         }
         batch.stamp(baseOffset: logEndOffset)
         batch.stamp(partitionLeaderEpoch: epoch)
         return .appended(try write(batch.bytes, [batch.header], now: now))
     }
 
-    private func verdict(
+    private func producerValidation(
         on batch: RecordBatchView, _ origin: AppendOrigin, _ mustStartAtZero: Bool
-    ) throws(LogError) -> ProducerTable.Verdict {
+    ) throws(LogError) -> ProducerStateTable.ValidationResult {
         let marker: EndTransactionMarker?
         do throws(RecordBatchError) {
             marker = try batch.endTransactionMarker()
@@ -92,7 +92,7 @@ extension PartitionLog {
     ) throws(LogError) {
         let last = last ?? latestEpoch ?? .none
         guard epoch >= last || epoch < .zero else {
-            throw .epochGoesBack(last: last, found: epoch)
+            throw .staleLeaderEpoch(last: last, found: epoch)
         }
         guard size <= Int(Int32.max) else {
             throw .batchTooLarge(size: size, limit: Int(Int32.max))
@@ -151,28 +151,28 @@ extension PartitionLog {
         guard !batches.isEmpty else { return }
         if !active.isOnDisk {
             try active.create()
-            flushing.directoryChanges += 1
+            flushState.directoryChanges += 1
         }
         let markers = try markers(in: bytes, batches)
         try active.append([bytes], batches, settings: configuration)
         for batch in batches {
-            noteEpoch(of: batch)
-            try noteProducer(
+            updateEpochCache(of: batch)
+            try updateProducerState(
                 of: batch, markers.isEmpty ? nil : markers[batch.baseOffset], in: active)
         }
-        flushing.bytesSinceSnapshot += bytes.count
+        flushState.bytesSinceSnapshot += bytes.count
         active.writeIndexes()
     }
 
     /// Records that a new leader epoch starts at the log end offset, before any batch is written in it (KIP-101).
     public func beginEpoch(_ epoch: LeaderEpoch) throws(LogError) {
         try checkOpen()
-        if epochs.assign(epoch, at: logEndOffset) { flushing.epochsChanged += 1 }
+        if epochs.assign(epoch, at: logEndOffset) { flushState.epochsChanged += 1 }
     }
 
-    func noteEpoch(of header: RecordBatchHeader) {
+    func updateEpochCache(of header: RecordBatchHeader) {
         if epochs.assign(header.partitionLeaderEpoch, at: header.baseOffset) {
-            flushing.epochsChanged += 1
+            flushState.epochsChanged += 1
         }
     }
 }

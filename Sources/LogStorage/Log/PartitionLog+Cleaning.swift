@@ -12,28 +12,28 @@ extension PartitionLog {
     /// Measures the dirty section of the log. Returns nil if nothing can be compacted now.
     ///
     /// May read the header of a segment's first batch.
-    public func dirtiness(
-        _ rules: CleaningRules, lastStableOffset: Offset, now: Timestamp
-    ) throws(LogError) -> Dirtiness? {
+    public func logToClean(
+        _ rules: CleanerConfig, lastStableOffset: Offset, now: Timestamp
+    ) throws(LogError) -> LogToClean? {
         try checkOpen()
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)
         var (clean, dirty) = (Int64(0), Int64(0))
         var end = segments[0].baseOffset
         var overdue = Duration.zero
         for segment in segments.dropLast() {
-            guard segment.nextOffset <= lastStableOffset, segment.nextOffset < recoveryPointKept
+            guard segment.nextOffset <= lastStableOffset, segment.nextOffset < minCheckpointedRecoveryPoint
             else { break }
             if segment.nextOffset > first {
-                guard try !isTooYoung(segment, rules.lagMin, now) else { break }
+                guard try !isTooYoung(segment, rules.minCompactionLag, now) else { break }
                 dirty += Int64(segment.size)
-                overdue = max(overdue, try self.overdue(segment, rules.lagMax, now))
+                overdue = max(overdue, try self.overdue(segment, rules.maxCompactionLag, now))
             } else {
                 clean += Int64(segment.size)
             }
             end = segment.nextOffset
         }
         guard dirty > 0, end > first else { return nil }
-        return Dirtiness(
+        return LogToClean(
             firstDirty: first, end: end, bytes: dirty, ratio: Double(dirty) / Double(clean + dirty),
             overdue: overdue)
     }
@@ -58,35 +58,35 @@ extension PartitionLog {
 
     /// Starts a compaction. No segment is deleted while it runs.
     public func beginCleaning(
-        _ need: Dirtiness, _ rules: CleaningRules, _ means: CleaningMeans, now: Timestamp
-    ) throws(LogError) -> CleaningJob {
+        _ logToClean: LogToClean, _ rules: CleanerConfig, _ resources: CleanerResources, now: Timestamp
+    ) throws(LogError) -> SegmentRewriteJob {
         try checkOpen()
         precondition(cleaning == nil, "a compaction or repair of this log is already running")
-        var sources: [CleaningPlan.Source] = []
-        for segment in segments.dropLast() where segment.nextOffset <= need.end {
+        var sources: [CleaningPlan.SourceSegment] = []
+        for segment in segments.dropLast() where segment.nextOffset <= logToClean.end {
             sources.append(
-                CleaningPlan.Source(
+                CleaningPlan.SourceSegment(
                     baseOffset: segment.baseOffset, nextOffset: segment.nextOffset,
                     size: segment.size, path: segment.path(.log),
                     indexEntries: segment.offsetIndex.count))
         }
         let plan = CleaningPlan(
-            directory: directory, sources: sources, firstDirty: need.firstDirty,
+            directory: directory, sources: sources, firstDirty: logToClean.firstDirty,
             // This also searches later segments, because an abort marker may follow the last source segment.
-            aborted: try abortedTransactions(from: segments[0].baseOffset, to: need.end),
+            aborted: try abortedTransactions(from: segments[0].baseOffset, to: logToClean.end),
             producers: lastProduced,
             epochs: epochs,
             configuration: configuration,
-            deleteRetention: rules.deleteRetention, means: means, now: now)
-        let job = CleaningJob(CleaningWork(plan, on: fileSystem), on: fileSystem)
+            deleteRetention: rules.deleteRetention, resources: resources, now: now)
+        let job = SegmentRewriteJob(CompactionTask(plan, on: fileSystem), on: fileSystem)
         cleaning = job
         return job
     }
 
-    private var lastProduced: [ProducerID: BatchFilter.LastProduced] {
-        var last: [ProducerID: BatchFilter.LastProduced] = [:]
+    private var lastProduced: [ProducerID: CompactionBatchFilter.LastProducerRecord] {
+        var last: [ProducerID: CompactionBatchFilter.LastProducerRecord] = [:]
         for entry in producers?.sortedEntries ?? [] {
-            last[entry.producerID] = BatchFilter.LastProduced(
+            last[entry.producerID] = CompactionBatchFilter.LastProducerRecord(
                 epoch: entry.epoch,
                 lastDataOffset: entry.lastOffset == .none ? nil : entry.lastOffset)
         }
@@ -96,11 +96,11 @@ extension PartitionLog {
     /// Replaces the source segments with the compacted segment. Returns the old files for removal, or nil if `job` is
     /// closed or no longer the log's current job.
     ///
-    /// The files of up to `CleaningWork.groupMax` segments are renamed synchronously, so that the file names always
+    /// The files of up to `CompactionTask.groupMax` segments are renamed synchronously, so that the file names always
     /// match the in-memory segments. After an error only a restart can complete the swap, and the log directory must
     /// not be used until then.
-    public func adopt(
-        _ group: CleanedGroup, of job: CleaningJob, now: Timestamp
+    public func replaceSegments(
+        _ group: CleanedSegment, of job: SegmentRewriteJob, now: Timestamp
     ) throws(LogError) -> SegmentRemoval? {
         try checkOpen()
         guard cleaning === job, !job.isClosed else { return nil }
@@ -111,25 +111,25 @@ extension PartitionLog {
         let removal = SegmentRemoval(
             renaming: old.flatMap { segment in segment.fileKinds.reversed().map { segment.path($0) }
             })
-        job.adopted()
+        job.markSwapStarted()
         for segment in old { segment.release() }
         do throws(LogError) {
             try onDisk { () throws(FileError) in try removal.rename(on: fileSystem) }
-            try group.putInPlace(on: fileSystem)
+            try group.completeSwap(on: fileSystem)
         } catch {
             // Report even a full disk as a permanent failure, because the files are only partly renamed.
             let cause = FileError(
                 .failed, operation: "compact", path: directory, reason: error.description)
             throw .file(cause)
         }
-        let segment = Segment(group.facts, in: directory, on: fileSystem, now: now)
+        let segment = Segment(group.segmentInfo, in: directory, on: fileSystem, now: now)
         segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
-        flushing.directoryChanges += 1
+        flushState.directoryChanges += 1
         return removal
     }
 
     /// Ends a completed job and advances `cleanedUpTo`, unless the job was closed.
-    public func cleaningEnded(_ job: CleaningJob, _ outcome: CleaningOutcome) {
+    public func cleaningEnded(_ job: SegmentRewriteJob, _ outcome: CleanerStats) {
         guard cleaning === job else { return }
         cleaning = nil
         if !job.isClosed { cleanedUpTo = max(cleanedUpTo, outcome.cleanedUpTo) }
@@ -137,7 +137,7 @@ extension PartitionLog {
 
     /// Ends a job that failed, was abandoned or was closed, so that another job can start. The caller must discard the
     /// job's files before the next job runs.
-    public func cleaningFailed(_ job: CleaningJob) throws(LogError) {
+    public func cleaningFailed(_ job: SegmentRewriteJob) throws(LogError) {
         if cleaning === job { cleaning = nil }
         try job.close()
     }
@@ -152,5 +152,5 @@ extension PartitionLog {
     }
 
     /// Resets `cleanedUpTo`, so that the next compaction treats the whole log as dirty.
-    public func forgetCompactions() { cleanedUpTo = .zero }
+    public func resetCleanerOffset() { cleanedUpTo = .zero }
 }

@@ -12,10 +12,10 @@ extension PartitionLog {
         try checkOpen()
         guard offset > logStartOffset else { return false }
         guard offset <= logEndOffset else {
-            throw .offsetOutOfRange(asked: offset, start: logStartOffset, end: logEndOffset)
+            throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
         }
         logStartOffset = offset
-        if epochs.truncateStart(at: offset) { flushing.epochsChanged += 1 }
+        if epochs.truncateStart(at: offset) { flushState.epochsChanged += 1 }
         producers?.logStartAdvanced(to: offset)
         return true
     }
@@ -76,7 +76,7 @@ extension PartitionLog {
     private func delete(first count: Int) throws(LogError) -> SegmentRemoval? {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
-        let heirs = try prepareRemoval(before: segments[count])
+        let filesToSync = try prepareRemoval(before: segments[count])
         var paths: [String] = []
         // Delete the oldest segment first, so that a crash midway leaves no offset gap.
         for segment in segments.prefix(count) {
@@ -84,16 +84,16 @@ extension PartitionLog {
             segment.release()
         }
         segments.removeFirst(count)
-        flushing.directoryChanges += 1
-        paths += forgetSnapshots(below: segments[0].baseOffset)
-        let removal = SegmentRemoval(renaming: paths, after: heirs)
+        flushState.directoryChanges += 1
+        paths += untrackSnapshots(below: segments[0].baseOffset)
+        let removal = SegmentRemoval(renaming: paths, after: filesToSync)
         removals.removeAll { $0.isRenamed }
         removals.append(removal)
         return removal
     }
 
     /// Completes all pending renames of deleted segments. Call this before creating files with the same names.
-    func settleRemovals() throws(LogError) {
+    func completePendingRenames() throws(LogError) {
         for removal in removals {
             try onDisk { () throws(FileError) in try removal.rename(on: fileSystem) }
         }
@@ -106,6 +106,6 @@ extension Segment {
     func newestTime() throws(LogError) -> Timestamp {
         guard maxTimestamp < Timestamp(0) else { return maxTimestamp }
         let (path, fileSystem) = (path(.log), fileSystem)
-        return try onDisk { () throws(FileError) in try fileSystem.lastWritten(path) }
+        return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }
 }

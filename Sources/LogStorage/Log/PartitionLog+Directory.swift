@@ -15,29 +15,29 @@ extension PartitionLog {
                 try fileSystem.createDirectory(directory, withParents: false)
             }
             state = .present(hasMetadata: false)
-            flushing.parentChanges += 1
+            flushState.parentChanges += 1
         }
         if let topicID, topicID != .zero {
             let file = PartitionMetadataFile(in: directory, on: fileSystem)
             try onDisk { () throws(FileError) in try file.write(topicID) }
-            flushing.isTopicIDUnsynced = true
-            flushing.directoryChanges += 1
+            flushState.isTopicIDUnsynced = true
+            flushState.directoryChanges += 1
         }
         state = .present(hasMetadata: true)
     }
 
     /// Creates the directory and an empty active segment, whose name preserves the log's offset across a restart.
-    public func makeFiles() throws(LogError) { try make(active) }
+    public func createFiles() throws(LogError) { try createSegmentFile(active) }
 
-    func make(_ segment: Segment) throws(LogError) {
+    func createSegmentFile(_ segment: Segment) throws(LogError) {
         try materialize()
         guard !segment.isOnDisk else { return }
         try segment.create()
-        flushing.directoryChanges += 1
+        flushState.directoryChanges += 1
     }
 
     /// True if the log directory's entry in its parent has been synced and survives a power failure.
-    var isDirectoryDurable: Bool { flushing.parentSynced == flushing.parentChanges }
+    var isDirectoryDurable: Bool { flushState.parentSynced == flushState.parentChanges }
 
     /// Renames the log's directory with the `-delete` suffix, so that startup ignores it, and closes the log. The
     /// rename is durable once the parent directory is synced.
@@ -46,18 +46,18 @@ extension PartitionLog {
     /// - Returns: the new path, to be removed with `FileSystem.removeTree` after `file.delete.delay.ms`, or nil if the
     ///   log is not on disk.
     public func renameForDeletion(_ uniqueID: UUID) throws(LogError) -> String? {
-        try leave(LogDirectoryName.deleted(partition, uniqueID))
+        try renameAndClose(LogDirectoryName.deleted(partition, uniqueID))
     }
 
     /// Like `renameForDeletion`, but with the `-stray` suffix, for a log not known to be deleted. Its files are kept.
     public func renameAsStray(_ uniqueID: UUID) throws(LogError) -> String? {
-        try leave(LogDirectoryName.stray(partition, uniqueID))
+        try renameAndClose(LogDirectoryName.stray(partition, uniqueID))
     }
 
-    private func leave(_ name: String) throws(LogError) -> String? {
+    private func renameAndClose(_ name: String) throws(LogError) -> String? {
         guard isOnDisk else { return nil }
-        try endWork()
-        defer { letGo() }
+        try stopBackgroundWork()
+        defer { closeWithoutSync() }
         return try Self.rename(directory, to: name, on: fileSystem)
     }
 
@@ -71,10 +71,10 @@ extension PartitionLog {
     }
 
     /// Durably renames the directory with the `-delete` suffix so that another log can replace it. The next call must
-    /// be `letGo` if the replacement succeeds, or `comeBack` if it fails.
-    public func makeWay(_ uniqueID: UUID) throws(LogError) -> String? {
+    /// be `closeWithoutSync` if the replacement succeeds, or `undoRename` if it fails.
+    public func renameForReplacement(_ uniqueID: UUID) throws(LogError) -> String? {
         guard isOnDisk else { return nil }
-        try endWork()
+        try stopBackgroundWork()
         let name = LogDirectoryName.deleted(partition, uniqueID)
         let path = try Self.rename(directory, to: name, on: fileSystem)
         try syncing { () throws(FileError) in
@@ -83,16 +83,16 @@ extension PartitionLog {
         return path
     }
 
-    private func endWork() throws(LogError) {
+    private func stopBackgroundWork() throws(LogError) {
         try endCleaning()
         for removal in removals {
-            try onDisk { () throws(FileError) in try removal.renameWithoutHeirs(on: fileSystem) }
+            try onDisk { () throws(FileError) in try removal.renameWithoutSync(on: fileSystem) }
         }
         removals.removeAll()
     }
 
-    /// Reverts `makeWay` by durably renaming the directory from `path` to its original name.
-    public func comeBack(from path: String) throws(LogError) {
+    /// Reverts `renameForReplacement` by durably renaming the directory from `path` to its original name.
+    public func undoRename(from path: String) throws(LogError) {
         let directory = directory
         try onDisk { () throws(FileError) in try fileSystem.rename(path, to: directory) }
         try syncing { () throws(FileError) in
@@ -101,7 +101,7 @@ extension PartitionLog {
     }
 
     /// Closes the log without syncing it, after its directory was renamed.
-    public func letGo() {
+    public func closeWithoutSync() {
         for segment in segments { segment.release() }
         state = .closed
     }

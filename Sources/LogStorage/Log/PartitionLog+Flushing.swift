@@ -8,19 +8,19 @@ internal import Ports
 /// recovery would otherwise rebuild (leader epochs and producer state), so that the recovery point can advance.
 extension PartitionLog {
     /// True if a power failure could restore truncated records. The next commit makes the truncation durable.
-    public var isCutUnsynced: Bool { flushing.isCutUnsynced && isOnDisk }
+    public var isTruncationUnsynced: Bool { flushState.isTruncationUnsynced && isOnDisk }
 
     /// Returns the files to sync to make all appends so far durable, or nil if they already are.
-    public func prepareFlush() -> FlushTicket? {
+    public func prepareFlush() -> FlushRequest? {
         guard isOnDisk, hasUnsynced else { return nil }
         return ticket(isCheckpoint: false, files: unsyncedFiles(beside: []))
     }
 
     /// Returns the files to sync to advance the recovery point to the log end offset. First writes index entries, the
-    /// leader epoch checkpoint and, every `LogLimit.snapshotInterval` bytes, a producer snapshot.
+    /// leader epoch checkpoint and, every `LogLimits.snapshotInterval` bytes, a producer snapshot.
     ///
     /// If nothing has changed since the last checkpoint, releases the log's file descriptors and returns nil.
-    public func prepareCheckpoint() throws(LogError) -> FlushTicket? {
+    public func prepareCheckpoint() throws(LogError) -> FlushRequest? {
         guard isOnDisk else {
             recoveryPoint = logEndOffset
             return nil
@@ -32,29 +32,29 @@ extension PartitionLog {
         }
         for segment in segments.dropLast() { segment.release() }
         for file in try active.writeForCheckpoint() {
-            flushing.noteForCheckpoint(file)
-            flushing.directoryChanges += 1
+            flushState.addUnsyncedForCheckpoint(file)
+            flushState.directoryChanges += 1
         }
-        if flushing.bytesSinceSnapshot >= LogLimit.snapshotInterval {
+        if flushState.bytesSinceSnapshot >= LogLimits.snapshotInterval {
             try takeProducerSnapshot(at: logEndOffset)
         }
         return ticket(
-            isCheckpoint: true, files: unsyncedFiles(beside: flushing.waitingForCheckpoint),
+            isCheckpoint: true, files: unsyncedFiles(beside: flushState.waitingForCheckpoint),
             paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
     }
 
     /// Records that the ticket's files and directories were synced. Returns true if the durable offset advanced. A
     /// ticket issued before a truncation is ignored.
     @discardableResult
-    public func flushCompleted(_ ticket: FlushTicket) -> Bool {
-        guard ticket.generation == flushing.generation else { return false }
-        flushing.directorySynced = max(flushing.directorySynced, ticket.directoryChanges)
-        flushing.parentSynced = max(flushing.parentSynced, ticket.parentChanges)
-        flushing.forget(ticket)
-        flushing.isCutUnsynced = false
-        if ticket.hasTopicID { flushing.isTopicIDUnsynced = false }
+    public func flushCompleted(_ ticket: FlushRequest) -> Bool {
+        guard ticket.generation == flushState.generation else { return false }
+        flushState.directorySynced = max(flushState.directorySynced, ticket.directoryChanges)
+        flushState.parentSynced = max(flushState.parentSynced, ticket.parentChanges)
+        flushState.removeSynced(ticket)
+        flushState.isTruncationUnsynced = false
+        if ticket.hasTopicID { flushState.isTopicIDUnsynced = false }
         if ticket.isCheckpoint {
-            flushing.epochsSaved = max(flushing.epochsSaved, ticket.epochsChanged)
+            flushState.epochsSaved = max(flushState.epochsSaved, ticket.epochsChanged)
             recoveryPoint = max(recoveryPoint, ticket.endOffset)
         }
         guard ticket.endOffset > durableOffset else { return false }
@@ -65,11 +65,11 @@ extension PartitionLog {
     /// Returns the files to sync before the segments preceding `next` are deleted. Afterwards those files are the only
     /// source for the log's start and end offsets and its producer state. If no records remain, the leader epoch
     /// checkpoint is included.
-    func prepareRemoval(before next: Segment) throws(LogError) -> FlushTicket {
-        let files = flushing.waitingForCheckpoint
+    func prepareRemoval(before next: Segment) throws(LogError) -> FlushRequest {
+        let files = flushState.waitingForCheckpoint
         var paths: [SyncPath] = []
         if !next.isOnDisk {
-            try makeFiles()
+            try createFiles()
             paths.append(try writeEpochs(isDurable: false))
         }
         return ticket(isCheckpoint: false, files: files, paths: paths)
@@ -82,7 +82,7 @@ extension PartitionLog {
     }
 
     /// Syncs the ticket's files and applies the result. Blocks on disk I/O.
-    func complete(_ ticket: FlushTicket?) throws(LogError) {
+    func complete(_ ticket: FlushRequest?) throws(LogError) {
         guard let ticket else { return }
         try syncing { () throws(FileError) in try ticket.sync(on: fileSystem) }
         flushCompleted(ticket)
@@ -91,8 +91,8 @@ extension PartitionLog {
     /// Adds unsynced files found at startup to the next commit, or syncs them immediately if file descriptors are
     /// scarce.
     func keepForCommit(_ files: [any File], of sealed: Segment) throws(LogError) {
-        guard fileSystem.descriptorSupply > .ample else {
-            return flushing.note(files, upTo: sealed.nextOffset)
+        guard fileSystem.descriptorPressure > .ample else {
+            return flushState.addUnsynced(files, upTo: sealed.nextOffset)
         }
         try syncing { () throws(FileError) in for file in files { try file.sync() } }
         sealed.release()
@@ -106,7 +106,7 @@ extension PartitionLog {
 
     /// Like `close`, but leaves the sync to the caller, so that many logs can be synced together. Returns the files to
     /// sync, or nil if everything is durable.
-    public func beginClosing() throws(LogError) -> FlushTicket? {
+    public func beginClosing() throws(LogError) -> FlushRequest? {
         guard isOnDisk else {
             state = .closed
             return nil
@@ -117,8 +117,8 @@ extension PartitionLog {
         }
         try endCleaning()
         let files = try active.seal()
-        flushing.note(files, upTo: logEndOffset)
-        flushing.directoryChanges += files.isEmpty ? 0 : 1
+        flushState.addUnsynced(files, upTo: logEndOffset)
+        flushState.directoryChanges += files.isEmpty ? 0 : 1
         if active.size > 0 { try takeProducerSnapshot(at: logEndOffset) }
         return try prepareCheckpoint()
     }
@@ -129,21 +129,21 @@ extension PartitionLog {
         if hasUnsynced { active.releaseIndexes() } else { active.release() }
     }
 
-    private var areEpochsSaved: Bool { flushing.epochsSaved == flushing.epochsChanged }
+    private var areEpochsSaved: Bool { flushState.epochsSaved == flushState.epochsChanged }
 
     private var hasUnsynced: Bool {
-        durableOffset < logEndOffset || isCutUnsynced || !flushing.waiting.isEmpty
-            || flushing.isTopicIDUnsynced || flushing.directorySynced < flushing.directoryChanges
-            || flushing.parentSynced < flushing.parentChanges
+        durableOffset < logEndOffset || isTruncationUnsynced || !flushState.waiting.isEmpty
+            || flushState.isTopicIDUnsynced || flushState.directorySynced < flushState.directoryChanges
+            || flushState.parentSynced < flushState.parentChanges
     }
 
     private var hasUnsaved: Bool {
         hasUnsynced || recoveryPoint < logEndOffset || !areEpochsSaved
-            || !flushing.waitingForCheckpoint.isEmpty
+            || !flushState.waitingForCheckpoint.isEmpty
     }
 
     private func unsyncedFiles(beside files: [any File]) -> [any File] {
-        var files = files + flushing.waiting.map(\.file)
+        var files = files + flushState.waiting.map(\.file)
         if let file = active.openLogFile, !files.contains(where: { $0 === file }) {
             files.append(file)
         }
@@ -151,31 +151,31 @@ extension PartitionLog {
     }
 
     private func ticket(isCheckpoint: Bool, files: [any File], paths: [SyncPath] = [])
-        -> FlushTicket
+        -> FlushRequest
     {
         var paths = paths
-        if flushing.isTopicIDUnsynced {
+        if flushState.isTopicIDUnsynced {
             paths.append(.file(PathName.join(directory, PartitionMetadataFile.name)))
         }
-        if flushing.directorySynced < flushing.directoryChanges {
+        if flushState.directorySynced < flushState.directoryChanges {
             paths.append(.directory(directory))
         }
-        if flushing.parentSynced < flushing.parentChanges {
+        if flushState.parentSynced < flushState.parentChanges {
             paths.append(.directory(PathName.parent(of: directory)))
         }
-        return FlushTicket(
+        return FlushRequest(
             partition: partition, files: files, paths: paths, endOffset: logEndOffset,
-            isCheckpoint: isCheckpoint, hasTopicID: flushing.isTopicIDUnsynced,
-            generation: flushing.generation, directoryChanges: flushing.directoryChanges,
-            parentChanges: flushing.parentChanges, epochsChanged: flushing.epochsChanged)
+            isCheckpoint: isCheckpoint, hasTopicID: flushState.isTopicIDUnsynced,
+            generation: flushState.generation, directoryChanges: flushState.directoryChanges,
+            parentChanges: flushState.parentChanges, epochsChanged: flushState.epochsChanged)
     }
 
     /// Replaces the leader epoch checkpoint. Unless `isDurable` is set, the caller must sync the returned path.
     func writeEpochs(isDurable: Bool) throws(LogError) -> SyncPath {
         let file = LeaderEpochFile(in: directory, on: fileSystem)
         try onDisk { () throws(FileError) in try file.write(epochs.entries, isDurable: isDurable) }
-        flushing.directoryChanges += 1
-        if isDurable { flushing.epochsSaved = flushing.epochsChanged }
+        flushState.directoryChanges += 1
+        if isDurable { flushState.epochsSaved = flushState.epochsChanged }
         return .file(file.file.path)
     }
 }

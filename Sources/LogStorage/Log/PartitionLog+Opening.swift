@@ -14,10 +14,10 @@ extension PartitionLog {
     ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
     /// - Throws: `topicIDMismatch`, `oldFormat`, `hole` or `.file`. Other corruption is repaired and reported in
-    ///   `opening`.
+    ///   `recoveryReport`.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
-        configuration: LogConfiguration = LogConfiguration(), history: LogHistory = LogHistory(),
+        configuration: LogConfiguration = LogConfiguration(), history: LogCheckpointState = LogCheckpointState(),
         on fileSystem: any FileSystem, now: Timestamp, progress: ((Int) -> Void)? = nil
     ) throws(LogError) -> PartitionLog {
         let log = PartitionLog(
@@ -36,28 +36,28 @@ extension PartitionLog {
         defer { log.openingProgress = nil }
         let names = entries.filter { !$0.isDirectory }.map(\.name)
         try log.checkTopicID()
-        try log.refuseOldFormat(names)
+        try log.rejectLegacyFormat(names)
         try log.load(names, history, now)
         // Write the topic id now. Otherwise a recreated topic with the same name would adopt this directory.
         if topicID != nil { try log.materialize() }
         // The next startup may not accept the offset gaps, so advance the recovery point past them.
-        if log.opening.hasGaps { try log.flush() }
+        if log.recoveryReport.hasGaps { try log.flush() }
         // Startup opens thousands of logs, and after a crash each holds a file descriptor until it is synced.
-        if fileSystem.descriptorSupply > .ample { try log.complete(log.prepareFlush()) }
+        if fileSystem.descriptorPressure > .ample { try log.complete(log.prepareFlush()) }
         log.releaseFiles()
         return log
     }
 
     /// Throws `oldFormat` if the log starts with message format v0 or v1. Such messages can only be at the start of a
     /// log. This check runs before recovery, which would treat them as corruption.
-    private func refuseOldFormat(_ names: [String]) throws(LogError) {
+    private func rejectLegacyFormat(_ names: [String]) throws(LogError) {
         let logs = names.compactMap { SegmentFileName($0) }.filter { $0.kind == .log }
         for name in logs.sorted(by: { $0.offset < $1.offset }) {
             let path = PathName.join(directory, name.description)
             let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
-            file.watchDisk()
+            file.trackUnverifiedReads()
             guard try file.sizeOnDisk() > 0 else { continue }
-            return try OldMessage.refuse(in: file, at: 0)
+            return try LegacyMessageDetector.rejectIfPresent(in: file, at: 0)
         }
     }
 
@@ -73,18 +73,18 @@ extension PartitionLog {
             state = .present(hasMetadata: true)
         } catch .corruptFile(let path, _) {
             // The caller has the topic id from the cluster metadata, so the file is rewritten.
-            opening.filesMended.append(path)
+            recoveryReport.repairedFiles.append(path)
         } catch {
             throw error
         }
     }
 
     private func load(
-        _ names: [String], _ history: LogHistory, _ now: Timestamp
+        _ names: [String], _ history: LogCheckpointState, _ now: Timestamp
     ) throws(LogError) {
-        isCutMarked = names.contains(Self.cutMark)
+        hasTruncationMarker = names.contains(Self.truncationMarker)
         copiedUpTo = Self.copiedEnd(in: names)
-        let files = try sweep(names)
+        let files = try removeLeftoverFiles(names)
         try loadEpochs()
         let bases = files.filter { $0.kind == .log }.map(\.offset).sorted()
         guard !bases.isEmpty else {
@@ -100,18 +100,18 @@ extension PartitionLog {
         snapshots = files.filter { $0.kind == .producerSnapshot }.map(\.offset).sorted()
         let checkedFrom = try openSegments(history)
         try rebuildEpochs()
-        try settle(history, now)
+        try initializeOffsets(history, now)
         cleanedUpTo = min(cleanedUpTo, logEndOffset)
         try loadProducers(upTo: min(checkedFrom ?? logEndOffset, logEndOffset), now: now)
         // Replaying the producer state may have added entries to the transaction indexes of sealed segments.
         for segment in segments.dropLast() {
-            if let file = try segment.transactionIndex.write() { flushing.noteForCheckpoint(file) }
+            if let file = try segment.transactionIndex.write() { flushState.addUnsyncedForCheckpoint(file) }
         }
     }
 
     /// Initializes a log whose directory exists but contains no segment.
     private func startEmpty(at start: Offset, _ now: Timestamp) throws(LogError) {
-        opening.hasLostSynced = recoveryPointSaved > start && !isCutMarked
+        recoveryReport.hasLostSyncedData = maxCheckpointedRecoveryPoint > start && !hasTruncationMarker
         segments = [
             Segment(at: start, in: directory, on: fileSystem, isOnDisk: false, now: now)
         ]
@@ -119,33 +119,33 @@ extension PartitionLog {
         cleanedUpTo = min(cleanedUpTo, start)
         durableOffset = start
         recoveryPoint = start
-        if epochs.truncateEnd(at: start) { flushing.epochsChanged += 1 }
+        if epochs.truncateEnd(at: start) { flushState.epochsChanged += 1 }
         try removeSnapshots()
         producers?.truncateFully(at: start)
     }
 
     /// Sets the log start offset, the durable offset and the recovery point after the segments are loaded.
-    private func settle(_ history: LogHistory, _ now: Timestamp) throws(LogError) {
-        let wasCut = isCutMarked && opening.bytesCutOff == 0
-        opening.hasLostSynced = logEndOffset < history.recoveryPoint && !wasCut
+    private func initializeOffsets(_ history: LogCheckpointState, _ now: Timestamp) throws(LogError) {
+        let wasTruncated = hasTruncationMarker && recoveryReport.truncatedBytes == 0
+        recoveryReport.hasLostSyncedData = logEndOffset < history.recoveryPoint && !wasTruncated
         logStartOffset = max(history.logStartOffset, segments[0].baseOffset)
         if logStartOffset > logEndOffset {
             // The log ends below its checkpointed start offset, so all remaining records count as deleted.
             try truncateFully(andStartAt: logStartOffset, now: now)
             return
         }
-        if opening.wasRecovered {
+        if recoveryReport.wasRecovered {
             durableOffset = min(max(history.recoveryPoint, logStartOffset), logEndOffset)
-            flushing.isCutUnsynced = true
-            flushing.directoryChanges += 1
-            flushing.parentChanges += 1
+            flushState.isTruncationUnsynced = true
+            flushState.directoryChanges += 1
+            flushState.parentChanges += 1
             // A killed process may have written these segments without syncing them.
             for segment in segments.dropLast() where segment.nextOffset > durableOffset {
                 try keepForCommit([try segment.file()], of: segment)
             }
             // If it was killed before the first sync, `partition.metadata` may be unsynced too.
             if history.recoveryPoint == .zero, case .present(hasMetadata: true) = state {
-                flushing.isTopicIDUnsynced = true
+                flushState.isTopicIDUnsynced = true
             }
             // Only a file name records the offset of an empty log, and a killed process may not have synced it.
             if size == 0 { durableOffset = min(history.recoveryPoint, logEndOffset) }
@@ -153,7 +153,7 @@ extension PartitionLog {
             durableOffset = logEndOffset
         }
         recoveryPoint = durableOffset
-        if epochs.truncateEnd(at: logEndOffset) { flushing.epochsChanged += 1 }
-        if epochs.truncateStart(at: logStartOffset) { flushing.epochsChanged += 1 }
+        if epochs.truncateEnd(at: logEndOffset) { flushState.epochsChanged += 1 }
+        if epochs.truncateStart(at: logStartOffset) { flushState.epochsChanged += 1 }
     }
 }

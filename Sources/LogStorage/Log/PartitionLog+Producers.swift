@@ -7,14 +7,14 @@ public import Records
 /// The log's producer and transaction state, and the snapshot files that restore it after a restart.
 ///
 /// The producer table is derived entirely from the log. A `.snapshot` file avoids replaying the log below the offset in
-/// its name. A snapshot is written on segment roll, on clean shutdown, and after every `LogLimit.snapshotInterval`
+/// its name. A snapshot is written on segment roll, on clean shutdown, and after every `LogLimits.snapshotInterval`
 /// bytes. Only the latest snapshot and those at segment base offsets are kept.
 extension PartitionLog {
     /// Validates a batch against the producer state (KIP-98). Returns whether it is new or a duplicate, or throws.
     public func checkProducer(
         _ batch: RecordBatchHeader, marker: EndTransactionMarker? = nil,
         origin: AppendOrigin = .client, mustStartAtZero: Bool = false
-    ) throws(ProducerStateError) -> ProducerTable.Verdict {
+    ) throws(ProducerStateError) -> ProducerStateTable.ValidationResult {
         guard let producers else { return .append }
         return try producers.check(
             batch, marker: marker, origin: origin, mustStartAtZero: mustStartAtZero)
@@ -80,7 +80,7 @@ extension PartitionLog {
     }
 
     /// Applies an appended batch to the producer state. An abort marker also adds a transaction index entry.
-    func noteProducer(
+    func updateProducerState(
         of batch: RecordBatchHeader, _ marker: EndTransactionMarker?, in segment: Segment
     ) throws(LogError) {
         guard let completed = producers?.apply(batch, marker: marker) else { return }
@@ -98,14 +98,14 @@ extension PartitionLog {
     func takeProducerSnapshot(at end: Offset) throws(LogError) {
         guard let producers else { return }
         precondition(producers.mapEndOffset == end, "the producer state must be at the log end offset")
-        flushing.bytesSinceSnapshot = 0
+        flushState.bytesSinceSnapshot = 0
         guard snapshots.last ?? .none < end else { return }
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(end))
         let written = try onDisk { () throws(FileError) in
             try file.replace(with: producers.snapshot(), isDurable: false)
         }
-        flushing.noteForCheckpoint(written)
-        flushing.directoryChanges += 1
+        flushState.addUnsyncedForCheckpoint(written)
+        flushState.directoryChanges += 1
         func isStray(_ snapshot: Offset) -> Bool {
             segments[segmentIndex(for: snapshot)].baseOffset != snapshot
         }
@@ -125,59 +125,59 @@ extension PartitionLog {
             try removeIfPresent(snapshotPath(newest))
             snapshots.removeLast()
         }
-        var table = ProducerTable(
+        var table = ProducerStateTable(
             expiration: configuration.producerExpiration, at: segments[0].baseOffset)
         while let newest = snapshots.last {
             if let loaded = try readSnapshot(newest, now) {
                 table = loaded
                 break
             }
-            opening.filesMended.append(SegmentFileName(newest, .producerSnapshot).description)
+            recoveryReport.repairedFiles.append(SegmentFileName(newest, .producerSnapshot).description)
             try removeIfPresent(snapshotPath(newest))
             snapshots.removeLast()
         }
         producers = table
-        try recallBatches()
+        try restoreRecentBatches()
         try replayProducers(from: max(table.mapEndOffset, segments[0].baseOffset))
-        if producers?.mapEndOffset != logEndOffset { standProducersAtEnd() }
+        if producers?.mapEndOffset != logEndOffset { moveProducerStateToLogEnd() }
     }
 
     /// Reads the producer table from a snapshot. Returns nil if the file is corrupt or missing.
     private func readSnapshot(
         _ offset: Offset, _ now: Timestamp
-    ) throws(LogError) -> ProducerTable? {
+    ) throws(LogError) -> ProducerStateTable? {
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(offset))
         guard let bytes = try file.read() else { return nil }
         do throws(ProducerSnapshotError) {
-            return try ProducerTable(
+            return try ProducerStateTable(
                 snapshot: bytes, at: offset, expiration: configuration.producerExpiration,
                 now: now)
         } catch {
-            opening.fault = opening.fault ?? "\(file.path): \(error)"
+            recoveryReport.fault = recoveryReport.fault ?? "\(file.path): \(error)"
             return nil
         }
     }
 
-    /// Restores earlier batches for duplicate detection by scanning about `LogLimit.recallBytes` below the snapshot. A
+    /// Restores earlier batches for duplicate detection by scanning about `LogLimits.duplicateScanBytes` below the snapshot. A
     /// snapshot contains only the last batch of each producer, but a producer may retry earlier ones.
-    private func recallBatches() throws(LogError) {
+    private func restoreRecentBatches() throws(LogError) {
         guard let end = producers?.mapEndOffset, end > segments[0].baseOffset else { return }
         let last = segmentIndex(for: end - 1)
         var first = last
         var stop = try segments[last].position(of: end)
-        var room = LogLimit.recallBytes
-        while first > 0, stop < room {
-            room -= stop
+        var remainingBytes = LogLimits.duplicateScanBytes
+        while first > 0, stop < remainingBytes {
+            remainingBytes -= stop
             first -= 1
             stop = segments[first].size
         }
         guard producers?.hasWritten(from: segments[first].baseOffset) == true else { return }
-        var start = try segments[first].position(room, before: stop)
+        var start = try segments[first].position(remainingBytes, before: stop)
         for segment in segments[first...last] where segment.size > 0 {
             var scanner = BatchScanner(
-                try segment.file(), from: start, to: segment.size, window: LogLimit.headerWindow)
+                try segment.file(), from: start, to: segment.size, window: LogLimits.headerWindow)
             while let header = try scanner.header(), header.lastOffset < end {
-                producers?.recall(header)
+                producers?.restoreBatch(header)
                 scanner.skip(header)
             }
             start = 0
@@ -202,7 +202,7 @@ extension PartitionLog {
         var pending: (header: RecordBatchHeader, marker: EndTransactionMarker?)?
         var scanner = BatchScanner(
             try segment.file(), from: try segment.position(of: start), to: segment.size,
-            window: LogLimit.replayWindow)
+            window: LogLimits.replayWindow)
         while let header = try scanner.header() {
             var marker: EndTransactionMarker?
             if header.isControl, header.hasProducerID {
@@ -210,18 +210,18 @@ extension PartitionLog {
                 do throws(RecordBatchError) {
                     marker = try batch.endTransactionMarker()
                 } catch {
-                    opening.fault = opening.fault ?? "\(error)"
+                    recoveryReport.fault = recoveryReport.fault ?? "\(error)"
                 }
             }
             if let pending, pending.header.nextOffset <= header.baseOffset {
-                try noteProducer(of: pending.header, pending.marker, in: segment)
+                try updateProducerState(of: pending.header, pending.marker, in: segment)
             }
             pending = (header, marker)
-            flushing.bytesSinceSnapshot += header.sizeInBytes
+            flushState.bytesSinceSnapshot += header.sizeInBytes
             scanner.skip(header)
         }
         if let pending, pending.header.nextOffset <= end {
-            try noteProducer(of: pending.header, pending.marker, in: segment)
+            try updateProducerState(of: pending.header, pending.marker, in: segment)
         }
     }
 
@@ -233,7 +233,7 @@ extension PartitionLog {
                 try removeIfPresent(snapshotPath(snapshot))
             }
             snapshots.removeAll { $0 > end }
-            standProducersAtEnd()
+            moveProducerStateToLogEnd()
         } else {
             try loadProducers(upTo: end, now: now)
         }
@@ -246,18 +246,18 @@ extension PartitionLog {
     }
 
     /// Moves the producer table's end offset to the log end offset without changing any producer's state.
-    private func standProducersAtEnd() {
+    private func moveProducerStateToLogEnd() {
         if producers?.count == 0 {
             producers?.truncateFully(at: logEndOffset)
         } else {
-            producers?.stand(at: logEndOffset)
+            producers?.moveEndOffset(at: logEndOffset)
         }
     }
 
     /// Stops tracking the snapshots below `start` and returns their paths for deletion.
-    func forgetSnapshots(below start: Offset) -> [String] {
-        let gone = snapshots.filter { $0 < start }
+    func untrackSnapshots(below start: Offset) -> [String] {
+        let removed = snapshots.filter { $0 < start }
         snapshots.removeAll { $0 < start }
-        return gone.map { snapshotPath($0) }
+        return removed.map { snapshotPath($0) }
     }
 }

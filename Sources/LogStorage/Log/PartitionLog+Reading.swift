@@ -20,7 +20,7 @@ extension PartitionLog {
     ) throws(LogError) -> LogSlice {
         try checkOpen()
         guard offset >= logStartOffset, offset <= logEndOffset else {
-            throw .offsetOutOfRange(asked: offset, start: logStartOffset, end: logEndOffset)
+            throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
         }
         var index = segmentIndex(for: offset)
         guard offset < bound else { return empty(at: offset, segments[index]) }
@@ -47,7 +47,7 @@ extension PartitionLog {
             ? (start, offset)
             : try segment.cut(from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch)
         if cut.position == end, bound < segment.nextOffset {
-            segment.hints.note(bound...bound, at: end)
+            segment.hints.record(bound...bound, at: end)
         }
         return LogSlice(
             start: LogPosition(

@@ -12,7 +12,7 @@ extension PartitionLog {
     /// synced, so a CRC mismatch is not a torn write: recovery keeps the batch for the scrubber to repair.
     ///
     /// Returns the offset at which verification started, or nil if no segment was verified.
-    func openSegments(_ history: LogHistory) throws(LogError) -> Offset? {
+    func openSegments(_ history: LogCheckpointState) throws(LogError) -> Offset? {
         var index = 0
         var checkedFrom: Offset?
         while index < segments.count {
@@ -28,7 +28,7 @@ extension PartitionLog {
                 continue
             }
             let from = history.wasCleanShutdown ? segment.baseOffset : history.recoveryPoint
-            opening.wasRecovered = true
+            recoveryReport.wasRecovered = true
             let fileSize = try segment.resume(at: from)
             checkedFrom = checkedFrom ?? segment.nextOffset
             guard try recover(segment, upTo: fileSize, next: next, history) else {
@@ -48,32 +48,32 @@ extension PartitionLog {
     /// Verifies a segment from the position set by `resume`. Returns false if the log ends in this segment, so that the
     /// later segments must be removed.
     private func recover(
-        _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogHistory
+        _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogCheckpointState
     ) throws(LogError) -> Bool {
-        if epochs.truncateEnd(at: segment.nextOffset) { flushing.epochsChanged += 1 }
-        var checked = try segment.check(upTo: fileSize, configuration) { noteEpoch(of: $0) }
+        if epochs.truncateEnd(at: segment.nextOffset) { flushState.epochsChanged += 1 }
+        var checked = try segment.check(upTo: fileSize, configuration) { updateEpochCache(of: $0) }
         // After a truncation, the checkpoint file may hold a recovery point above the end of the active segment.
-        while case .crcMismatch? = checked.fault, next != nil || !isCutMarked,
-            let kept = try segment.passOverDamage(
+        while case .crcMismatch? = checked.fault, next != nil || !hasTruncationMarker,
+            let kept = try segment.skipCorruptBatch(
                 upTo: fileSize, next: next, synced: history.recoveryPoint)
         {
-            noteEpoch(of: kept)
-            opening.damageKept = opening.damageKept ?? kept.baseOffset
-            checked = try segment.check(upTo: fileSize, configuration) { noteEpoch(of: $0) }
+            updateEpochCache(of: kept)
+            recoveryReport.firstRetainedCorruptOffset = recoveryReport.firstRetainedCorruptOffset ?? kept.baseOffset
+            checked = try segment.check(upTo: fileSize, configuration) { updateEpochCache(of: $0) }
         }
-        if checked.cutOff > 0 || next.map({ segment.nextOffset < $0 }) ?? false {
-            try refuseHole(behind: segment, upTo: fileSize)
+        if checked.bytesToTruncate > 0 || next.map({ segment.nextOffset < $0 }) ?? false {
+            try rejectMidLogCorruption(behind: segment, upTo: fileSize)
         }
-        if checked.cutOff > 0 {
+        if checked.bytesToTruncate > 0 {
             try segment.truncateFile(to: segment.size)
-            opening.bytesCutOff += checked.cutOff
-            opening.fault = opening.fault ?? checked.fault.map { "\($0)" }
+            recoveryReport.truncatedBytes += checked.bytesToTruncate
+            recoveryReport.fault = recoveryReport.fault ?? checked.fault.map { "\($0)" }
         }
         guard let next else { return true }
         let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)
-        let isGap = segment.nextOffset < next && next > compactedEnd && !history.areGapsBelieved
-        guard checked.cutOff == 0, segment.nextOffset <= next, !isGap else { return false }
-        if segment.nextOffset < next { opening.hasGaps = true }
+        let isGap = segment.nextOffset < next && next > compactedEnd && !history.allowsOffsetGaps
+        guard checked.bytesToTruncate == 0, segment.nextOffset <= next, !isGap else { return false }
+        if segment.nextOffset < next { recoveryReport.hasGaps = true }
         try keepForCommit(try segment.seal(), of: segment)
         segment.nextOffset = next
         return true
@@ -83,7 +83,7 @@ extension PartitionLog {
         while segments.count - 1 > index {
             try removeFiles(of: active)
             segments.removeLast()
-            opening.segmentsRemoved += 1
+            recoveryReport.segmentsRemoved += 1
         }
         try syncDirectory()
     }
@@ -100,7 +100,7 @@ extension PartitionLog {
                 mustRebuildEpochs = true
             }
         } catch .corruptFile(let path, _) {
-            opening.filesMended.append(path)
+            recoveryReport.repairedFiles.append(path)
             mustRebuildEpochs = true
         } catch {
             throw error
@@ -115,9 +115,9 @@ extension PartitionLog {
         for segment in segments where segment.size > 0 {
             try segment.visit { () throws(LogError) in
                 var scanner = BatchScanner(
-                    try segment.file(), from: 0, to: segment.size, window: LogLimit.scanWindow)
+                    try segment.file(), from: 0, to: segment.size, window: LogLimits.scanWindow)
                 while let header = try scanner.header() {
-                    noteEpoch(of: header)
+                    updateEpochCache(of: header)
                     scanner.skip(header)
                 }
             }
@@ -133,7 +133,7 @@ extension PartitionLog {
     /// - A `.swap` file is the output of a completed compaction and replaces its source segments. If a `.cleaned` file
     ///   exists at or below its offset, the compaction was incomplete or withdrawn, and the `.swap` file is removed.
     /// - An index without a log file is removed.
-    func sweep(_ names: [String]) throws(LogError) -> Set<SegmentFileName> {
+    func removeLeftoverFiles(_ names: [String]) throws(LogError) -> Set<SegmentFileName> {
         var files: Set<SegmentFileName> = []
         var (swaps, cleaned): ([SegmentFileName], [SegmentFileName]) = ([], [])
         for name in names {
@@ -141,12 +141,12 @@ extension PartitionLog {
                 files.insert(file)
             } else if let swap = Self.leftover(name, ".swap") {
                 swaps.append(swap)
-            } else if let unfinished = Self.leftover(name, ".cleaned") {
-                cleaned.append(unfinished)
+            } else if let partialOutput = Self.leftover(name, ".cleaned") {
+                cleaned.append(partialOutput)
             } else if name.hasSuffix(".deleted") || name.hasSuffix(".cleaned")
                 || name.hasSuffix(AtomicFile.temporarySuffix)
             {
-                try mend(removing: name)
+                try removeLeftover(removing: name)
             }
         }
         let lowestCleaned = cleaned.map(\.offset).min() ?? Offset(.max)
@@ -155,7 +155,7 @@ extension PartitionLog {
         let bases = Set(files.filter { $0.kind == .log }.map(\.offset))
         let orphans = files.filter { $0.kind != .producerSnapshot && !bases.contains($0.offset) }
         for orphan in orphans.sorted(by: { $0.description < $1.description }) {
-            try mend(removing: orphan.description)
+            try removeLeftover(removing: orphan.description)
             files.remove(orphan)
         }
         return files
@@ -165,10 +165,10 @@ extension PartitionLog {
         name.hasSuffix(suffix) ? SegmentFileName(String(name.dropLast(suffix.count))) : nil
     }
 
-    private func mend(removing name: String) throws(LogError) {
+    private func removeLeftover(removing name: String) throws(LogError) {
         try removeIfPresent(PathName.join(directory, name))
-        opening.filesMended.append(name)
-        flushing.directoryChanges += 1
+        recoveryReport.repairedFiles.append(name)
+        flushState.directoryChanges += 1
     }
 
     /// Removes the files of an incomplete compaction. The `.cleaned` files are removed last, because without them the
@@ -176,9 +176,9 @@ extension PartitionLog {
     private func drop(
         _ swaps: [SegmentFileName], _ cleaned: [SegmentFileName]
     ) throws(LogError) {
-        for swap in swaps { try mend(removing: "\(swap).swap") }
+        for swap in swaps { try removeLeftover(removing: "\(swap).swap") }
         if !swaps.isEmpty { try syncDirectory() }
-        for name in cleaned { try mend(removing: "\(name).cleaned") }
+        for name in cleaned { try removeLeftover(removing: "\(name).cleaned") }
     }
 
     /// Completes interrupted swaps. Removes the source segments, renames the log files, and then renames the indexes,
@@ -193,16 +193,16 @@ extension PartitionLog {
                 $0.kind != .producerSnapshot && $0.offset >= swap.offset && $0.offset < end
             }
             for file in replaced.sorted(by: { $0.description < $1.description }) {
-                try mend(removing: file.description)
+                try removeLeftover(removing: file.description)
                 files.remove(file)
             }
         }
         if !logs.isEmpty { try syncDirectory() }
-        try putInPlace(logs, &files)
-        try putInPlace(swaps.filter { $0.kind != .log }, &files)
+        try completeSwap(logs, &files)
+        try completeSwap(swaps.filter { $0.kind != .log }, &files)
     }
 
-    private func putInPlace(
+    private func completeSwap(
         _ swaps: [SegmentFileName], _ files: inout Set<SegmentFileName>
     ) throws(LogError) {
         for swap in swaps {
@@ -210,7 +210,7 @@ extension PartitionLog {
             try onDisk { () throws(FileError) in
                 try fileSystem.rename(target + ".swap", to: target)
             }
-            opening.filesMended.append(swap.description)
+            recoveryReport.repairedFiles.append(swap.description)
             files.insert(swap)
         }
         if !swaps.isEmpty { try syncDirectory() }
@@ -221,7 +221,7 @@ extension PartitionLog {
         let path = PathName.join(directory, swap.description + ".swap")
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
         var scanner = BatchScanner(
-            file, from: 0, to: Int(try file.sizeOnDisk()), window: LogLimit.headerWindow)
+            file, from: 0, to: Int(try file.sizeOnDisk()), window: LogLimits.headerWindow)
         var end = swap.offset.next
         while let header = try scanner.header() {
             end = max(end, header.nextOffset)

@@ -72,21 +72,21 @@ extension PartitionLog {
             if closed.isOnDisk {
                 // Create the new file before removing the old one, so that a file name always records the log end
                 // offset.
-                try make(next)
+                try createSegmentFile(next)
                 try removeFiles(of: closed)
             }
             segments[segments.count - 1] = next
             return
         }
         // Sync the directory, so that a crash cannot keep the new segment but lose the previous one.
-        if flushing.directorySynced < flushing.directoryChanges { try syncDirectory() }
+        if flushState.directorySynced < flushState.directoryChanges { try syncDirectory() }
         // Sync a pending truncation too. Otherwise truncated batches could reappear before the new segment.
-        if let file = closed.openLogFile, flushing.isWaiting(file) {
+        if let file = closed.openLogFile, flushState.isWaiting(file) {
             try syncing { () throws(FileError) in try file.sync() }
         }
         let files = try closed.seal()
         try takeProducerSnapshot(at: closed.nextOffset)
-        flushing.note(files, upTo: closed.nextOffset)
+        flushState.addUnsynced(files, upTo: closed.nextOffset)
         closed.nextOffset = base
         segments.append(next)
     }

@@ -12,7 +12,7 @@ internal import Records
 /// Until that write, a marker file in the log's directory explains why the log ends below its recovery point. Without
 /// the marker, startup would conclude that the broker has lost synced data.
 extension PartitionLog {
-    static let cutMark = ".martlet_cut"
+    static let truncationMarker = ".martlet_cut"
 
     /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed.
     ///
@@ -23,7 +23,7 @@ extension PartitionLog {
         precondition(offset >= .zero, "the offset must not be negative")
         guard offset < logEndOffset else {
             // An epoch without records that starts here may still belong to the divergent history.
-            if epochs.truncateEnd(at: offset) { flushing.epochsChanged += 1 }
+            if epochs.truncateEnd(at: offset) { flushState.epochsChanged += 1 }
             return false
         }
         guard offset >= segments[0].baseOffset else {
@@ -31,7 +31,7 @@ extension PartitionLog {
             return true
         }
         try endCleaning()
-        try markCut(from: offset)
+        try writeTruncationMarker(from: offset)
         // Delete the newest segment first, so that a crash midway leaves no offset gap.
         let last = segmentIndex(for: offset)
         let removed = segments.count - 1 > last
@@ -41,8 +41,8 @@ extension PartitionLog {
         }
         if removed { try syncDirectory() }
         try active.truncate(to: offset)
-        cutBookkeeping(to: logEndOffset)
-        if let file = active.openLogFile { flushing.note([file], upTo: logEndOffset) }
+        updateStateAfterTruncation(to: logEndOffset)
+        if let file = active.openLogFile { flushState.addUnsynced([file], upTo: logEndOffset) }
         try truncateProducers(to: logEndOffset, now: now)
         return true
     }
@@ -53,27 +53,27 @@ extension PartitionLog {
         try checkOpen()
         precondition(offset >= .zero, "the offset must not be negative")
         try endCleaning()
-        try settleRemovals()
-        try markCut(from: min(offset, logStartOffset))
+        try completePendingRenames()
+        try writeTruncationMarker(from: min(offset, logStartOffset))
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
         // The empty segment's file name preserves the start offset across a restart. It is therefore created before the
         // old segments are removed, unless one of them has the same name.
-        let hasNamesake = segments.contains { $0.isOnDisk && $0.baseOffset == offset }
+        let hasSameBaseOffset = segments.contains { $0.isOnDisk && $0.baseOffset == offset }
         let wasOnDisk = isOnDisk
         let isWanted = wasOnDisk || offset > .zero
-        if isWanted, !hasNamesake { try make(segment) }
+        if isWanted, !hasSameBaseOffset { try createSegmentFile(segment) }
         for old in segments.reversed() where old.isOnDisk { try removeFiles(of: old) }
-        if hasNamesake { try make(segment) }
+        if hasSameBaseOffset { try createSegmentFile(segment) }
         segments = [segment]
         logStartOffset = offset
         cleanedUpTo = .zero
         durableOffset = isDirectoryDurable ? offset : .zero
         recoveryPoint = durableOffset
         epochs.removeAll()
-        flushing.generation += 1
-        if wasOnDisk { flushing.forgetAll() }
-        flushing.epochsChanged += 1
+        flushState.generation += 1
+        if wasOnDisk { flushState.removeAllUnsynced() }
+        flushState.epochsChanged += 1
         try removeSnapshots()
         producers?.truncateFully(at: offset)
         guard isOnDisk, isDirectoryDurable else { return }
@@ -81,11 +81,11 @@ extension PartitionLog {
         try syncDirectory()
     }
 
-    private func markCut(from offset: Offset) throws(LogError) {
-        guard isOnDisk, offset < recoveryPointSaved else { return }
-        isCutMarked = true
+    private func writeTruncationMarker(from offset: Offset) throws(LogError) {
+        guard isOnDisk, offset < maxCheckpointedRecoveryPoint else { return }
+        hasTruncationMarker = true
         do throws(FileError) {
-            try fileSystem.leaveMark(Self.cutMark, in: directory)
+            try fileSystem.createMarkerFile(Self.truncationMarker, in: directory)
         } catch {
             // Truncation must work on a full disk. At worst, the missing marker causes a false report of data loss.
             guard error.kind == .noSpace else { throw .file(error) }
@@ -93,34 +93,34 @@ extension PartitionLog {
     }
 
     /// Removes the truncation marker, if there is one, once the lowered recovery point has been checkpointed.
-    public func unmarkCut() throws(LogError) {
-        guard isCutMarked, isOnDisk, !isRecoveryPointLowered else { return }
-        try removeIfPresent(PathName.join(directory, Self.cutMark))
-        isCutMarked = false
-        flushing.directoryChanges += 1
+    public func removeTruncationMarker() throws(LogError) {
+        guard hasTruncationMarker, isOnDisk, !isRecoveryPointLowered else { return }
+        try removeIfPresent(PathName.join(directory, Self.truncationMarker))
+        hasTruncationMarker = false
+        flushState.directoryChanges += 1
     }
 
-    private func cutBookkeeping(to end: Offset) {
+    private func updateStateAfterTruncation(to end: Offset) {
         logStartOffset = min(logStartOffset, end)
         cleanedUpTo = min(cleanedUpTo, end)
         durableOffset = min(durableOffset, end)
         if recoveryPoint > end { recoveryPoint = end }
-        flushing.generation += 1
-        flushing.isCutUnsynced = true
-        flushing.clip(to: end)
-        if epochs.truncateEnd(at: end) { flushing.epochsChanged += 1 }
+        flushState.generation += 1
+        flushState.isTruncationUnsynced = true
+        flushState.clip(to: end)
+        if epochs.truncateEnd(at: end) { flushState.epochsChanged += 1 }
     }
 
     func syncDirectory() throws(LogError) {
         let directory = directory
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
-        flushing.directorySynced = flushing.directoryChanges
+        flushState.directorySynced = flushState.directoryChanges
     }
 
     /// Removes a segment's files, ignoring those that do not exist.
     func removeFiles(of segment: Segment) throws(LogError) {
         segment.release()
-        flushing.directoryChanges += 1
+        flushState.directoryChanges += 1
         // Remove the log file last. After a crash, startup rebuilds missing indexes and removes orphaned ones.
         for kind in segment.fileKinds.reversed() { try removeIfPresent(segment.path(kind)) }
     }
@@ -152,6 +152,6 @@ extension Segment {
         if position == 0 { firstTimestamp = nil }
         try measureTail()
         nextOffset = end
-        recents.note(end, at: position)
+        recents.record(end, at: position)
     }
 }

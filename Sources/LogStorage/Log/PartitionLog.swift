@@ -37,7 +37,7 @@ public final class PartitionLog {
     var segments: [Segment]
     var epochs = LeaderEpochCache()
     /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
-    public internal(set) var producers: ProducerTable?
+    public internal(set) var producers: ProducerStateTable?
     /// Offsets of the producer snapshots on the disk, ascending.
     var snapshots: [Offset] = []
 
@@ -50,7 +50,7 @@ public final class PartitionLog {
     public internal(set) var recoveryPoint: Offset
 
     /// A summary of what was found and repaired while the log was opened.
-    public internal(set) var opening = LogOpening()
+    public internal(set) var recoveryReport = LogRecoveryReport()
     /// True if the leader epoch checkpoint is missing or corrupt, so that opening the log must rebuild the epochs.
     var mustRebuildEpochs = false
 
@@ -58,21 +58,21 @@ public final class PartitionLog {
     var openingProgress: ((Int) -> Void)?
 
     /// The highest recovery point that the checkpoint file may contain, as reported by the owner.
-    public internal(set) var recoveryPointSaved: Offset
+    public internal(set) var maxCheckpointedRecoveryPoint: Offset
     /// The lowest recovery point that the checkpoint file may contain. No recovery verifies segments below it.
-    public internal(set) var recoveryPointKept: Offset
-    /// True if the directory may contain the truncation marker `cutMark`.
-    var isCutMarked = false
-    /// The offset in the copy marker, or nil if the directory has none. See `markCopy`.
+    public internal(set) var minCheckpointedRecoveryPoint: Offset
+    /// True if the directory may contain the truncation marker `truncationMarker`.
+    var hasTruncationMarker = false
+    /// The offset in the copy marker, or nil if the directory has none. See `writeCopyMarker`.
     var copiedUpTo: Offset?
 
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
     /// The running compaction or repair.
-    var cleaning: CleaningJob?
+    var cleaning: SegmentRewriteJob?
 
     var state: State
-    var flushing = FlushState()
+    var flushState = FlushState()
     /// Deleted segments whose files may not have been renamed yet.
     var removals: [SegmentRemoval] = []
 
@@ -99,13 +99,13 @@ public final class PartitionLog {
         logStartOffset = start
         durableOffset = start
         recoveryPoint = start
-        recoveryPointSaved = start
-        recoveryPointKept = start
+        maxCheckpointedRecoveryPoint = start
+        minCheckpointedRecoveryPoint = start
         segments = [
             Segment(at: start, in: directory, on: fileSystem, isOnDisk: false, now: now)
         ]
         if configuration.tracksProducers {
-            producers = ProducerTable(expiration: configuration.producerExpiration, at: start)
+            producers = ProducerStateTable(expiration: configuration.producerExpiration, at: start)
         }
     }
 
@@ -118,7 +118,7 @@ public final class PartitionLog {
     public var logEndOffset: Offset { active.nextOffset }
 
     /// The offset below which every record is either durable or deleted.
-    public var keptEnd: Offset {
+    public var durableEndOffset: Offset {
         // The log start offset counts only if the directory is durable, because it would be lost with the directory.
         isDirectoryDurable ? max(durableOffset, logStartOffset) : durableOffset
     }
@@ -161,27 +161,27 @@ public final class PartitionLog {
 
     /// True if a truncation lowered the recovery point below the checkpointed value. The owner must then write the
     /// checkpoint file before the next append.
-    public var isRecoveryPointLowered: Bool { recoveryPoint < recoveryPointSaved }
+    public var isRecoveryPointLowered: Bool { recoveryPoint < maxCheckpointedRecoveryPoint }
 
     /// Records that the owner has written `offset` to the recovery point checkpoint.
     public func recoveryPointWritten(_ offset: Offset) {
-        recoveryPointSaved = offset
-        recoveryPointKept = offset
+        maxCheckpointedRecoveryPoint = offset
+        minCheckpointedRecoveryPoint = offset
     }
 
     /// Returns the recovery point for a checkpoint write. Until the write completes, the log assumes that the file may
     /// contain either this value or the previous one.
-    public func recoveryPointTaken() -> Offset {
-        recoveryPointSaved = max(recoveryPointSaved, recoveryPoint)
-        recoveryPointKept = min(recoveryPointKept, recoveryPoint)
+    public func beginRecoveryPointCheckpoint() -> Offset {
+        maxCheckpointedRecoveryPoint = max(maxCheckpointedRecoveryPoint, recoveryPoint)
+        minCheckpointedRecoveryPoint = min(minCheckpointedRecoveryPoint, recoveryPoint)
         return recoveryPoint
     }
 
     /// Records that the checkpointed value is unknown, because the file may have an entry from an earlier log with the
     /// same name.
-    public func recoveryPointUnknown() {
-        recoveryPointSaved = Offset(.max)
-        recoveryPointKept = .zero
+    public func markRecoveryPointUnknown() {
+        maxCheckpointedRecoveryPoint = Offset(.max)
+        minCheckpointedRecoveryPoint = .zero
     }
 
     /// True if the log is closed and rejects reads and appends.

@@ -5,7 +5,7 @@ internal import Synchronization
 /// `file.delete.delay.ms`, or immediately if the disk is too full for the rename. Both steps block on disk I/O and
 /// belong on a background thread.
 ///
-/// The log also runs the renames itself before it creates files with the same names (`settleRemovals`). A lock ensures
+/// The log also runs the renames itself before it creates files with the same names (`completePendingRenames`). A lock ensures
 /// that each rename happens once and in order.
 public final class SegmentRemoval: Sendable {
     private struct Names {
@@ -17,16 +17,16 @@ public final class SegmentRemoval: Sendable {
     static let suffix = ".deleted"
 
     /// The files to sync before the first rename. They have their own lock, because an event loop may wait for `names`.
-    private let heirs: Mutex<FlushTicket?>
+    private let filesToSync: Mutex<FlushRequest?>
     private let names: Mutex<Names>
     private let isDone = Atomic<Bool>(false)
     /// The initial number of paths. Some of the files may never have existed.
     public let count: Int
 
-    /// - Parameter heirs: the files to sync before the first file is renamed.
-    init(renaming paths: [String], after heirs: FlushTicket? = nil) {
+    /// - Parameter filesToSync: the files to sync before the first file is renamed.
+    init(renaming paths: [String], after filesToSync: FlushRequest? = nil) {
         count = paths.count
-        self.heirs = Mutex(heirs)
+        self.filesToSync = Mutex(filesToSync)
         names = Mutex(Names(waiting: paths[...]))
     }
 
@@ -38,21 +38,21 @@ public final class SegmentRemoval: Sendable {
     /// After any error other than `noSpace` or `notFound`, the log directory must be treated as failed.
     public func rename(on fileSystem: any FileSystem) throws(FileError) {
         guard !isRenamed else { return }
-        let failure = heirs.withLock { heirs -> FileError? in
+        let failure = filesToSync.withLock { filesToSync -> FileError? in
             do throws(FileError) {
-                try heirs?.sync(on: fileSystem)
-                heirs = nil
+                try filesToSync?.sync(on: fileSystem)
+                filesToSync = nil
                 return nil
             } catch {
-                return error.ofSync
+                return error.asSyncFailure
             }
         }
         if let failure { throw failure }
-        try renameWithoutHeirs(on: fileSystem)
+        try renameWithoutSync(on: fileSystem)
     }
 
-    /// Like `rename`, but without syncing `heirs` first. Used when the whole log is deleted.
-    func renameWithoutHeirs(on fileSystem: any FileSystem) throws(FileError) {
+    /// Like `rename`, but without syncing `filesToSync` first. Used when the whole log is deleted.
+    func renameWithoutSync(on fileSystem: any FileSystem) throws(FileError) {
         let failure = names.withLock { names -> FileError? in
             while let path = names.waiting.first {
                 do throws(FileError) {

@@ -42,7 +42,7 @@ public struct SnapshotStore: Sendable {
     }
 
     /// Removes incomplete (`.part`) and `.deleted` snapshots. Call this at startup, before any snapshot is written.
-    public func sweep() throws(LogError) {
+    public func removeLeftoverFiles() throws(LogError) {
         guard fileSystem.exists(directory) else { return }
         let directory = directory
         for entry in try onDisk({ () throws(FileError) in try fileSystem.list(directory) }) {
@@ -100,12 +100,12 @@ public struct SnapshotStore: Sendable {
     /// Removes the snapshots older than `id` and returns their ids. Open readers remain usable.
     @discardableResult
     public func removeAll(before id: OffsetAndEpoch) throws(LogError) -> [OffsetAndEpoch] {
-        let gone = try list().filter { $0.offset < id.offset }
-        for old in gone {
+        let removed = try list().filter { $0.offset < id.offset }
+        for old in removed {
             let path = path(old)
             try onDisk { () throws(FileError) in try fileSystem.remove(path) }
         }
-        return gone
+        return removed
     }
 
     // MARK: Vote and epoch

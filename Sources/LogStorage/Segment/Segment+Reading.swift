@@ -36,7 +36,7 @@ extension Segment {
     /// batch boundary or lies beyond that batch.
     private func walk(from start: Int, to offset: Offset) throws(LogError) -> Int? {
         var scanner = BatchScanner(
-            try file(), from: start, to: size, window: LogLimit.headerWindow)
+            try file(), from: start, to: size, window: LogLimits.headerWindow)
         var reached: Offset?
         while let header = try scanner.header() {
             if reached == nil, start > 0, header.baseOffset > offset { return nil }
@@ -63,18 +63,18 @@ extension Segment {
             entry.position < end
         {
             if let header = try header(at: entry.position), header.lastOffset == entry.offset {
-                hints.note(header.baseOffset...header.lastOffset, at: entry.position)
+                hints.record(header.baseOffset...header.lastOffset, at: entry.position)
                 return (entry.position, header.baseOffset)
             }
         }
         var scanner = BatchScanner(
-            try file(), from: start, to: end, window: LogLimit.headerWindow)
+            try file(), from: start, to: end, window: LogLimits.headerWindow)
         while let header = try scanner.header() {
             if scanner.position + header.sizeInBytes > furthest {
                 if scanner.position == start, minOneBatch {
                     return (start + header.sizeInBytes, header.nextOffset)
                 }
-                hints.note(header.baseOffset...header.lastOffset, at: scanner.position)
+                hints.record(header.baseOffset...header.lastOffset, at: scanner.position)
                 return (scanner.position, header.baseOffset)
             }
             scanner.skip(header)

@@ -6,9 +6,9 @@ internal import Records
 /// Opening a segment's files, either without verification or with batch-by-batch recovery.
 extension Segment {
     /// The result of verifying a segment.
-    struct Checked {
+    struct VerificationResult {
         /// The number of invalid bytes to truncate at the end. `fault` is the reason why they are invalid.
-        let cutOff: Int
+        let bytesToTruncate: Int
         let fault: RecordBatchError?
     }
 
@@ -35,7 +35,7 @@ extension Segment {
             try rebuildIndexes(below: nextOffset, settings.indexIntervalBytes)
         }
         defer { release() }
-        try cutStaleTail(at: nextOffset)
+        try truncateStaleTail(at: nextOffset)
         self.nextOffset = nextOffset
         do throws(LogError) {
             try transactionIndex.preload(for: baseOffset..<nextOffset)
@@ -49,13 +49,13 @@ extension Segment {
     /// Removes stale batches at or above `end`, the next segment's base offset. They remain if the log was truncated
     /// and rolled, and a power failure then lost the truncation. Stale batches always follow a batch that ends exactly
     /// at `end`. In any other case an offset is corrupt, which is left for the scrubber to detect.
-    private func cutStaleTail(at end: Offset) throws(LogError) {
+    private func truncateStaleTail(at end: Offset) throws(LogError) {
         var scanner = BatchScanner(
             try file(), from: offsetIndex.last?.position ?? 0, to: size,
-            window: LogLimit.headerWindow)
+            window: LogLimits.headerWindow)
         var reached = baseOffset
         while let header = try scanner.header(), header.baseOffset < end {
-            noteTimestamp(of: header)
+            updateMaxTimestamp(of: header)
             reached = header.nextOffset
             scanner.skip(header)
         }
@@ -77,7 +77,7 @@ extension Segment {
             guard Self.isIndexFault(error) else { throw error }
             return false
         }
-        recents.note(nextOffset, at: size)
+        recents.record(nextOffset, at: size)
         return true
     }
 
@@ -89,11 +89,11 @@ extension Segment {
         nextOffset = baseOffset
         var scanner = BatchScanner(
             try file(), from: offsetIndex.last?.position ?? 0, to: size,
-            window: LogLimit.headerWindow)
+            window: LogLimits.headerWindow)
         while let header = try scanner.header() {
             guard header.baseOffset >= nextOffset, fits(header) else { return false }
             nextOffset = header.nextOffset
-            noteTimestamp(of: header)
+            updateMaxTimestamp(of: header)
             scanner.skip(header)
         }
         return scanner.fault == nil
@@ -103,11 +103,11 @@ extension Segment {
     /// entries. Calls `visit` for each valid batch. The caller truncates the invalid remainder.
     func check(
         upTo fileSize: Int, _ settings: LogConfiguration, visit: (RecordBatchHeader) -> Void
-    ) throws(LogError) -> Checked {
+    ) throws(LogError) -> VerificationResult {
         let file = try file()
         let begin = Int64(size)
-        defer { file.noteChecked(begin..<Int64(size)) }
-        var scanner = BatchScanner(file, from: size, to: fileSize, window: LogLimit.scanWindow)
+        defer { file.markVerified(begin..<Int64(size)) }
+        var scanner = BatchScanner(file, from: size, to: fileSize, window: LogLimits.scanWindow)
         var fault: RecordBatchError?
         var epoch = LeaderEpoch.none
         while let header = try scanner.header() {
@@ -130,9 +130,9 @@ extension Segment {
             visit(header)
             scanner.skip(header)
         }
-        let cutOff = fileSize - size
-        if cutOff > 0 { try OldMessage.refuse(in: file, at: size) }
-        return Checked(cutOff: cutOff, fault: fault ?? scanner.fault)
+        let bytesToTruncate = fileSize - size
+        if bytesToTruncate > 0 { try LegacyMessageDetector.rejectIfPresent(in: file, at: size) }
+        return VerificationResult(bytesToTruncate: bytesToTruncate, fault: fault ?? scanner.fault)
     }
 
     /// Keeps the corrupt batch at which `check` stopped, if all of it lies below `synced` and so cannot be a torn
@@ -144,27 +144,27 @@ extension Segment {
     /// - Parameter next: The base offset of the next segment, or nil for the active segment.
     /// - Returns: The header of the kept batch. Nil if the log must be truncated here. A corrupt transaction marker is
     ///   never kept, because aborted records could then be read as committed.
-    func passOverDamage(
+    func skipCorruptBatch(
         upTo fileSize: Int, next: Offset?, synced: Offset
     ) throws(LogError) -> RecordBatchHeader? {
         var scanner = BatchScanner(
-            try file(), from: size, to: fileSize, window: LogLimit.headerWindow)
-        guard let damaged = try scanner.header(), !damaged.isControl else { return nil }
-        scanner.skip(damaged)
+            try file(), from: size, to: fileSize, window: LogLimits.headerWindow)
+        guard let corruptHeader = try scanner.header(), !corruptHeader.isControl else { return nil }
+        scanner.skip(corruptHeader)
         var end = scanner.position == fileSize ? next : try scanner.header()?.baseOffset
-        if end == nil, next == nil, damaged.baseOffset < synced {
+        if end == nil, next == nil, corruptHeader.baseOffset < synced {
             // One corrupt field does not hide the end: the header stores it as a delta and as a count.
             let isLastSynced =
-                damaged.nextOffset == synced
-                || synced - damaged.baseOffset == Int64(damaged.recordCount)
+                corruptHeader.nextOffset == synced
+                || synced - corruptHeader.baseOffset == Int64(corruptHeader.recordCount)
             if isLastSynced { end = synced }
         }
-        guard let end, end > damaged.baseOffset, end <= min(synced, next ?? synced) else {
+        guard let end, end > corruptHeader.baseOffset, end <= min(synced, next ?? synced) else {
             return nil
         }
         size = scanner.position
         nextOffset = end
-        return damaged
+        return corruptHeader
     }
 
     /// Rewinds the segment to the last index entry at or below `offset` that matches the log file, or to the start if
@@ -219,7 +219,7 @@ extension Segment {
         size = 0
         nextOffset = baseOffset
         var scanner = BatchScanner(
-            try file(), from: 0, to: end, window: LogLimit.scanWindow)
+            try file(), from: 0, to: end, window: LogLimits.scanWindow)
         while let header = try scanner.header() {
             guard header.baseOffset >= nextOffset, header.baseOffset < limit, fits(header) else {
                 break

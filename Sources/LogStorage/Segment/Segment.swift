@@ -37,8 +37,8 @@ final class Segment {
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
 
-    var recents = RecentBoundaries()
-    var hints = ReadHints()
+    var recents = RecentBatchPositions()
+    var hints = ReadPositionCache()
 
     /// Whether there is a `.log` file.
     private(set) var isOnDisk: Bool
@@ -48,7 +48,7 @@ final class Segment {
     /// The last attempt to write index entries failed.
     private(set) var isIndexUnwritable = false
     /// True if a failed write left bytes beyond `size`.
-    private var isTailDamaged = false
+    private var hasPartialWrite = false
 
     /// Creates the in-memory segment without any I/O. With `isOnDisk`, the caller then loads the existing files with
     /// `openSealed`, `openLast` or `resume`.
@@ -83,7 +83,7 @@ final class Segment {
         if let openFile { return openFile }
         let path = path(.log)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
-        file.watchDisk()
+        file.trackUnverifiedReads()
         openFile = file
         return file
     }
@@ -96,25 +96,25 @@ final class Segment {
         guard !isOnDisk else { return }
         let path = path(.log)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .replace) }
-        file.watchDisk()
+        file.trackUnverifiedReads()
         openFile = file
         isOnDisk = true
     }
 
     /// Creates a sealed segment for newly written files from the metadata that their writer collected.
     convenience init(
-        _ facts: SealedFacts, in directory: String, on fileSystem: any FileSystem, now: Timestamp
+        _ segmentInfo: SealedSegmentInfo, in directory: String, on fileSystem: any FileSystem, now: Timestamp
     ) {
         self.init(
-            at: facts.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
-        size = facts.size
-        nextOffset = facts.nextOffset
-        maxTimestamp = facts.maxTimestamp
-        offsetOfMaxTimestamp = facts.offsetOfMaxTimestamp
-        firstTimestamp = facts.firstTimestamp
-        offsetIndex.adopt(count: facts.offsetEntries, last: facts.lastOffsetEntry)
-        timeIndex.adopt(count: facts.timeEntries, last: facts.lastTimeEntry)
-        transactionIndex.adopt(facts.aborted)
+            at: segmentInfo.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
+        size = segmentInfo.size
+        nextOffset = segmentInfo.nextOffset
+        maxTimestamp = segmentInfo.maxTimestamp
+        offsetOfMaxTimestamp = segmentInfo.offsetOfMaxTimestamp
+        firstTimestamp = segmentInfo.firstTimestamp
+        offsetIndex.adopt(count: segmentInfo.offsetEntries, last: segmentInfo.lastOffsetEntry)
+        timeIndex.adopt(count: segmentInfo.timeEntries, last: segmentInfo.lastTimeEntry)
+        transactionIndex.adopt(segmentInfo.aborted)
     }
 
     // MARK: Appending
@@ -127,7 +127,7 @@ final class Segment {
     ) throws(LogError) {
         precondition(isOnDisk, "the segment file must be created before an append")
         let file = try file()
-        if isTailDamaged { try repairTail(file) }
+        if hasPartialWrite { try repairTail(file) }
         let bytes = batches.reduce(0) { $0 + $1.sizeInBytes }
         if settings.reservesAhead {
             reserve(file, upTo: size + bytes, settings)
@@ -146,19 +146,19 @@ final class Segment {
     private func undoWrite(_ file: any File) {
         do throws(FileError) {
             try file.truncate(to: Int64(size))
-            isTailDamaged = false
+            hasPartialWrite = false
         } catch {
-            isTailDamaged = true
+            hasPartialWrite = true
         }
     }
 
-    /// Retries truncating the partial data of a failed write. Throws `damagedTail` if that fails.
+    /// Retries truncating the partial data of a failed write. Throws `partialWrite` if that fails.
     private func repairTail(_ file: any File) throws(LogError) {
         do throws(FileError) {
             try file.truncate(to: Int64(size))
-            isTailDamaged = false
+            hasPartialWrite = false
         } catch {
-            throw .damagedTail(path: file.path)
+            throw .partialWrite(path: file.path)
         }
     }
 
@@ -166,21 +166,21 @@ final class Segment {
     func account(for batch: RecordBatchHeader, _ indexIntervalBytes: Int) {
         precondition(batch.baseOffset >= nextOffset, "batch offsets must ascend")
         precondition(batch.lastOffset - baseOffset <= Int64(Int32.max), "relative offsets must fit 31 bits")
-        noteTimestamp(of: batch)
+        updateMaxTimestamp(of: batch)
         if size == 0 { firstTimestamp = batch.maxTimestamp }
         if bytesSinceIndexEntry > indexIntervalBytes {
             offsetIndex.append(offset: batch.lastOffset, position: size)
             timeIndex.append(maxTimestamp, offset: offsetOfMaxTimestamp)
             bytesSinceIndexEntry = 0
         }
-        if size == 0 || batch.baseOffset > nextOffset { recents.note(batch.baseOffset, at: size) }
+        if size == 0 || batch.baseOffset > nextOffset { recents.record(batch.baseOffset, at: size) }
         size += batch.sizeInBytes
         bytesSinceIndexEntry += batch.sizeInBytes
         nextOffset = batch.nextOffset
-        recents.note(nextOffset, at: size)
+        recents.record(nextOffset, at: size)
     }
 
-    func noteTimestamp(of batch: RecordBatchHeader) {
+    func updateMaxTimestamp(of batch: RecordBatchHeader) {
         guard batch.maxTimestamp > maxTimestamp else { return }
         maxTimestamp = batch.maxTimestamp
         offsetOfMaxTimestamp = batch.lastOffset
@@ -188,8 +188,8 @@ final class Segment {
 
     /// Preallocates disk blocks ahead of appends. Failures are ignored, because the write itself reports a full disk.
     private func reserve(_ file: any File, upTo end: Int, _ settings: LogConfiguration) {
-        guard end > reserved, settings.preallocates || end >= LogLimit.reserveFrom else { return }
-        let step = settings.preallocates ? settings.segmentBytes : min(end, LogLimit.reserveStepMax)
+        guard end > reserved, settings.preallocates || end >= LogLimits.reserveFrom else { return }
+        let step = settings.preallocates ? settings.segmentBytes : min(end, LogLimits.reserveStepMax)
         let target = min(max(settings.segmentBytes, end), end + step)
         do throws(FileError) {
             try file.preallocate(upTo: Int64(target))
@@ -207,7 +207,7 @@ final class Segment {
         guard isOnDisk else { return [] }
         let file = try file()
         timeIndex.append(maxTimestamp, offset: offsetOfMaxTimestamp)
-        if isTailDamaged { try repairTail(file) }
+        if hasPartialWrite { try repairTail(file) }
         if reserved > size, reserved != .max {
             let end = Int64(size)
             try onDisk { () throws(FileError) in try file.truncate(to: end) }
@@ -223,7 +223,7 @@ final class Segment {
     /// batches are already written. The entries then stay in memory, where lookups still find them, and the next append
     /// retries. `seal` reports a persistent failure.
     func writeIndexes() {
-        guard offsetIndex.pendingCount >= LogLimit.pendingIndexEntries else { return }
+        guard offsetIndex.pendingCount >= LogLimits.pendingIndexEntries else { return }
         do throws(LogError) {
             try offsetIndex.write()
             try timeIndex.write()
@@ -238,7 +238,7 @@ final class Segment {
         guard isOnDisk else { return [] }
         var files: [any File] = []
         if let file = try transactionIndex.write() { files.append(file) }
-        if let first = offsetIndex.firstPending, size - first.position >= LogLimit.snapshotInterval
+        if let first = offsetIndex.firstPending, size - first.position >= LogLimits.snapshotInterval
         {
             // Recovery starts at an index entry on disk. For a short tail, rescanning is cheaper than syncing the
             // indexes.
@@ -275,7 +275,7 @@ final class Segment {
     func truncateFile(to size: Int) throws(LogError) {
         let file = try file()
         try onDisk { () throws(FileError) in try file.truncate(to: Int64(size)) }
-        isTailDamaged = false
+        hasPartialWrite = false
         reserved = 0
     }
 }

@@ -138,27 +138,27 @@ struct SparseIndex<Element: IndexEntry> {
 
     /// Reads all entries in the file without validating them. Throws `corruptFile` or `.file`.
     mutating func entriesOnDisk() throws(LogError) -> [Element] {
-        let room = try store.load()
-        let bytes = try store.read(0..<room)
-        return (0..<room).map { Element(bytes, at: $0 * Element.size, base: baseOffset) }
+        let entryCount = try store.load()
+        let bytes = try store.read(0..<entryCount)
+        return (0..<entryCount).map { Element(bytes, at: $0 * Element.size, base: baseOffset) }
     }
 
     /// Loads the index of a sealed segment, checking only the file size and the last entry. Trailing zeros, which a
     /// killed Kafka broker leaves, are ignored. Throws `corruptFile` or `.file`.
     mutating func load() throws(LogError) {
-        let room = try store.load()
-        let newest = try entry(before: room)
+        let entryCount = try store.load()
+        let newest = try entry(before: entryCount)
         if let newest, !newest.isPlausibleEnd(after: baseOffset) { return try loadChecked() }
         last = newest
     }
 
     /// Like `load`, but verifies that all entries ascend. Used for segments that were active when the process stopped.
     mutating func loadChecked() throws(LogError) {
-        let room = try store.load()
-        let bytes = try store.read(0..<room)
+        let entryCount = try store.load()
+        let bytes = try store.read(0..<entryCount)
         var previous: Element?
         var kept = 0
-        while kept < room {
+        while kept < entryCount {
             let entry = Element(bytes, at: kept * Element.size, base: baseOffset)
             if entry.isPadding(after: baseOffset) { break }
             guard entry.ascends(from: previous, base: baseOffset) else { break }

@@ -22,10 +22,10 @@ struct TransactionIndex {
     /// Loads the file, so that corruption is detected at startup and appends need no disk read. Throws `corruptFile` if
     /// a marker offset is outside `range`.
     mutating func preload(for range: Range<Offset>) throws(LogError) {
-        let isAstray = try all().contains {
+        let hasEntryOutOfRange = try all().contains {
             !range.contains($0.lastOffset) || $0.lastStableOffset > $0.lastOffset.next
         }
-        guard isAstray else { return }
+        guard hasEntryOutOfRange else { return }
         entries = nil
         throw .corruptFile(path: store.path, reason: "an entry is outside the segment's offset range")
     }
@@ -98,18 +98,18 @@ struct TransactionIndex {
     }
 
     private mutating func load() throws(LogError) -> [AbortedTransaction] {
-        let room: Int
+        let entryCount: Int
         do throws(LogError) {
-            room = try store.load()
+            entryCount = try store.load()
         } catch .file(let error) where error.kind == .notFound {
             return []
         } catch {
             throw error
         }
-        var reader = ByteReader(try store.read(0..<room))
+        var reader = ByteReader(try store.read(0..<entryCount))
         var entries: [AbortedTransaction] = []
-        entries.reserveCapacity(room)
-        for _ in 0..<room {
+        entries.reserveCapacity(entryCount)
+        for _ in 0..<entryCount {
             let entry: AbortedTransaction
             do throws(DecodeError) {
                 entry = try AbortedTransaction(from: &reader)

@@ -36,7 +36,7 @@ public struct VoterHistory: Equatable, Sendable {
     }
 
     /// The previous voter set.
-    var votersBefore: VoterSet { sets.dropLast().last?.value ?? configured }
+    var previousVoters: VoterSet { sets.dropLast().last?.value ?? configured }
 
     /// The offset of the current voter set, or `.none` if it was not written to this log.
     public var latestOffset: Offset { sets.last?.offset ?? .none }
@@ -48,13 +48,13 @@ public struct VoterHistory: Equatable, Sendable {
             kraftVersion: versions.last { $0.offset < end }?.value)
     }
 
-    public mutating func wrote(_ voters: VoterSet, at offset: Offset) {
+    public mutating func record(_ voters: VoterSet, at offset: Offset) {
         precondition(
             sets.last.map { $0.offset < offset } ?? true, "voter sets must be added in offset order")
         sets.append(Entry(offset: offset, value: voters))
     }
 
-    public mutating func wrote(kraftVersion: Int16, at offset: Offset) {
+    public mutating func record(kraftVersion: Int16, at offset: Offset) {
         precondition(
             versions.last.map { $0.offset < offset } ?? true,
             "kraft.version levels must be added in offset order")
@@ -63,7 +63,7 @@ public struct VoterHistory: Equatable, Sendable {
 
     /// Replaces the history with the contents of a snapshot that ends at `end`. The bootstrap snapshot (end 0) leaves
     /// the voter set marked as not yet written to the log.
-    public mutating func replaced(by snapshot: SnapshotMembership, endingAt end: Offset) {
+    public mutating func replace(by snapshot: SnapshotMembership, endingAt end: Offset) {
         let offset = end == .zero ? Offset.none : end - 1
         sets = snapshot.voters.map { [Entry(offset: offset, value: $0)] } ?? []
         versions = snapshot.kraftVersion.map { [Entry(offset: offset, value: $0)] } ?? []
@@ -75,7 +75,7 @@ public struct VoterHistory: Equatable, Sendable {
     }
 
     /// Drops entries that were superseded below the new log start offset. Truncation can never restore them.
-    mutating func forget(below start: Offset) {
+    mutating func removeEntries(below start: Offset) {
         while sets.count > 1, sets[1].offset < start { sets.removeFirst() }
         while versions.count > 1, versions[1].offset < start { versions.removeFirst() }
     }

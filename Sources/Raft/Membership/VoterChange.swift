@@ -7,7 +7,7 @@ import Model
 struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
         /// The leader is waiting for the new voter's ApiVersions response.
-        case asking(ReplicaKey, endpoints: [VoterSet.Endpoint])
+        case awaitingApiVersions(ReplicaKey, endpoints: [VoterSet.Endpoint])
         case proposed(Raft.VotersRecord)
         /// The driver is appending the record.
         case writing

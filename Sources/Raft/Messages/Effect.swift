@@ -40,22 +40,22 @@ extension Raft {
         /// Append this voter set in the leader's term, then call `appended`, or `votersNotAppended` if the disk is
         /// full.
         case appendVoters(VotersRecord)
-        /// Validate and append fetched batches, then call `appended` or `fetchedRecordsRefused`. The batches must start
+        /// Validate and append fetched batches, then call `appended` or `fetchedRecordsRejected`. The batches must start
         /// at the log end offset, and their epochs must not exceed the term.
         case appendFetched(SharedBytes, at: Offset, term: Term)
         case truncate(to: Offset)
-        /// Create the file for a snapshot that will arrive in chunks. Call `snapshotRefused` if the disk has no space
+        /// Create the file for a snapshot that will arrive in chunks. Call `snapshotRejected` if the disk has no space
         /// for the file or for a chunk.
         case beginSnapshot(OffsetAndEpoch)
         case writeSnapshot(OffsetAndEpoch, position: Int64, SharedBytes)
         /// The download is complete. Fsync and rename the file, delete the whole log, then call `snapshotInstalled`, or
-        /// `snapshotRefused` if the snapshot is corrupt.
+        /// `snapshotRejected` if the snapshot is corrupt.
         case installSnapshot(OffsetAndEpoch, size: Int64)
         /// Delete a partially downloaded snapshot.
         case abandonSnapshot(OffsetAndEpoch)
         case highWatermarkAdvanced(to: Offset)
-        /// The replica has caught up after losing log data. Later restarts no longer need to pass `hasForgotten`.
-        case remembers
+        /// The replica has caught up after losing log data. Later restarts no longer need to pass `hasLostLogData`.
+        case lostLogDataRecovered
         case leadershipChanged(LeaderAndTerm)
         /// Write an entry to the process log.
         case report(Report)

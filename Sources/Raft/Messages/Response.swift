@@ -9,11 +9,11 @@ extension Raft {
         case endEpoch(EpochResponse)
         case fetch(FetchResponse)
         case fetchSnapshot(FetchSnapshotResponse)
-        case change(ChangeResponse)
+        case change(VoterChangeResponse)
         case features(FeaturesResponse)
 
         /// The current term and leader as known to the responding node. Every Raft response includes them.
-        public struct Standing: Hashable, Sendable {
+        public struct KnownLeader: Hashable, Sendable {
             public let term: Term
             public let leader: BrokerID?
             public let address: QuorumAddress?
@@ -27,12 +27,12 @@ extension Raft {
 
         public struct VoteResponse: Equatable, Sendable {
             public let error: ErrorCode
-            public let standing: Standing
+            public let knownLeader: KnownLeader
             public let isGranted: Bool
 
-            public init(error: ErrorCode = .none, standing: Standing, isGranted: Bool = false) {
+            public init(error: ErrorCode = .none, knownLeader: KnownLeader, isGranted: Bool = false) {
                 self.error = error
-                self.standing = standing
+                self.knownLeader = knownLeader
                 self.isGranted = isGranted
             }
         }
@@ -40,17 +40,17 @@ extension Raft {
         /// The response to BeginQuorumEpoch and EndQuorumEpoch.
         public struct EpochResponse: Equatable, Sendable {
             public let error: ErrorCode
-            public let standing: Standing
+            public let knownLeader: KnownLeader
 
-            public init(error: ErrorCode = .none, standing: Standing) {
+            public init(error: ErrorCode = .none, knownLeader: KnownLeader) {
                 self.error = error
-                self.standing = standing
+                self.knownLeader = knownLeader
             }
         }
 
         public struct FetchResponse: Equatable, Sendable {
             public let error: ErrorCode
-            public let standing: Standing
+            public let knownLeader: KnownLeader
             /// The leader's high watermark, or `.none` while it is unknown.
             public let highWatermark: Offset
             public let logStart: Offset
@@ -69,11 +69,11 @@ extension Raft {
             }
 
             public init(
-                error: ErrorCode = .none, standing: Standing, highWatermark: Offset = .none,
+                error: ErrorCode = .none, knownLeader: KnownLeader, highWatermark: Offset = .none,
                 logStart: Offset = .none, outcome: Outcome = .records(.empty)
             ) {
                 self.error = error
-                self.standing = standing
+                self.knownLeader = knownLeader
                 self.highWatermark = highWatermark
                 self.logStart = logStart
                 self.outcome = outcome
@@ -82,7 +82,7 @@ extension Raft {
 
         public struct FetchSnapshotResponse: Equatable, Sendable {
             public let error: ErrorCode
-            public let standing: Standing
+            public let knownLeader: KnownLeader
             public let id: OffsetAndEpoch
             /// The total size of the snapshot in bytes.
             public let size: Int64
@@ -92,11 +92,11 @@ extension Raft {
             public let bytes: SharedBytes
 
             public init(
-                error: ErrorCode = .none, standing: Standing, id: OffsetAndEpoch, size: Int64 = 0,
+                error: ErrorCode = .none, knownLeader: KnownLeader, id: OffsetAndEpoch, size: Int64 = 0,
                 position: Int64 = 0, bytes: SharedBytes = .empty
             ) {
                 self.error = error
-                self.standing = standing
+                self.knownLeader = knownLeader
                 self.id = id
                 self.size = size
                 self.position = position
@@ -104,25 +104,25 @@ extension Raft {
             }
         }
 
-        public var standing: Standing {
+        public var knownLeader: KnownLeader {
             switch self {
-            case .vote(let answer): answer.standing
-            case .beginEpoch(let answer), .endEpoch(let answer): answer.standing
-            case .fetch(let answer): answer.standing
-            case .fetchSnapshot(let answer): answer.standing
-            case .change(let answer): answer.standing
-            case .features: Standing(term: .zero, leader: nil)
+            case .vote(let response): response.knownLeader
+            case .beginEpoch(let response), .endEpoch(let response): response.knownLeader
+            case .fetch(let response): response.knownLeader
+            case .fetchSnapshot(let response): response.knownLeader
+            case .change(let response): response.knownLeader
+            case .features: KnownLeader(term: .zero, leader: nil)
             }
         }
 
         public var error: ErrorCode {
             switch self {
-            case .vote(let answer): answer.error
-            case .beginEpoch(let answer), .endEpoch(let answer): answer.error
-            case .fetch(let answer): answer.error
-            case .fetchSnapshot(let answer): answer.error
-            case .change(let answer): answer.error
-            case .features(let answer): answer.error
+            case .vote(let response): response.error
+            case .beginEpoch(let response), .endEpoch(let response): response.error
+            case .fetch(let response): response.error
+            case .fetchSnapshot(let response): response.error
+            case .change(let response): response.error
+            case .features(let response): response.error
             }
         }
     }

@@ -44,15 +44,15 @@ extension Raft.Request {
 
 extension Raft.Response {
     /// The response to AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter.
-    public struct ChangeResponse: Equatable, Sendable {
+    public struct VoterChangeResponse: Equatable, Sendable {
         public let error: ErrorCode
         public let message: String?
-        public let standing: Standing
+        public let knownLeader: KnownLeader
 
-        public init(error: ErrorCode = .none, message: String? = nil, standing: Standing) {
+        public init(error: ErrorCode = .none, message: String? = nil, knownLeader: KnownLeader) {
             self.error = error
             self.message = message
-            self.standing = standing
+            self.knownLeader = knownLeader
         }
     }
 
@@ -62,14 +62,14 @@ extension Raft.Response {
         /// The supported levels of `kraft.version`, or nil if the node does not list the feature.
         public let kraftVersions: ClosedRange<Int16>?
         /// Whether the listener supports the Vote API. A broker listener does not.
-        public let takesVotes: Bool
+        public let supportsVoteAPI: Bool
 
         public init(
-            error: ErrorCode = .none, kraftVersions: ClosedRange<Int16>?, takesVotes: Bool
+            error: ErrorCode = .none, kraftVersions: ClosedRange<Int16>?, supportsVoteAPI: Bool
         ) {
             self.error = error
             self.kraftVersions = kraftVersions
-            self.takesVotes = takesVotes
+            self.supportsVoteAPI = supportsVoteAPI
         }
     }
 }

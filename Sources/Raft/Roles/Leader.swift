@@ -19,16 +19,16 @@ struct Leader: Equatable, Sendable {
     var lastQuorumContact: Instant?
     var beginDeadline: Instant
     /// The voters that still need a BeginQuorumEpoch request.
-    var untold: [BrokerID]
-    var parked: [ParkedFetch] = []
+    var unacknowledgedVoters: [BrokerID]
+    var delayedFetches: [DelayedFetch] = []
     /// The voter set change in progress. Only one is allowed at a time.
     var change: VoterChange?
     /// The UpdateRaftVoter details of the voters of a static quorum, in ascending order of id. They stay in memory
     /// until raising kraft.version writes them to the log (KIP-853).
-    var announced: [VoterSet.Voter] = []
+    var voterUpdates: [VoterSet.Voter] = []
 
     /// A delayed Fetch that had no data to return. It waits for an append, a high watermark advance or its deadline.
-    struct ParkedFetch: Equatable, Sendable {
+    struct DelayedFetch: Equatable, Sendable {
         let token: Raft.RequestToken
         let request: Raft.Request.FetchRequest
         let deadline: Instant

@@ -70,13 +70,13 @@ struct Prospective: Equatable, Sendable {
     var leader: BrokerID?
     var leaderAddress: QuorumAddress?
     var voted: ReplicaKey?
-    var ballots: Ballots
+    var tally: VoteTally
     var electionDeadline: Instant
 }
 
 /// The state of a voter that has incremented the term, voted for itself and is requesting votes.
 struct Candidate: Equatable, Sendable {
-    var ballots: Ballots
+    var tally: VoteTally
     var electionDeadline: Instant
 }
 
@@ -91,15 +91,15 @@ struct Follower: Equatable, Sendable {
     var hasFetched = false
     /// Whether the connection to the leader was lost and no response has arrived since. If so, the next Fetch requests
     /// an immediate response.
-    var isSuspicious = false
+    var suspectsLeaderFailure = false
     /// When the follower next checks whether to send UpdateRaftVoter or an auto-join request.
     var voterRequestDue: Instant
     /// Whether the leader of a static quorum has acknowledged this voter's UpdateRaftVoter.
-    var isAnnounced = false
+    var isVoterUpdateAcknowledged = false
     /// Whether the driver is appending fetched records. No other Fetch is sent in the meantime.
     var isAppending = false
     /// The high watermark from the Fetch response whose records are being appended.
-    var toldHighWatermark = Offset.none
+    var reportedHighWatermark = Offset.none
     /// The snapshot download in progress.
     var download: Download?
 
@@ -123,19 +123,19 @@ struct Resigned: Equatable, Sendable {
 }
 
 /// The votes granted and rejected in one election or pre-vote. Kafka's counterpart is `EpochElection`.
-struct Ballots: Equatable, Sendable {
+struct VoteTally: Equatable, Sendable {
     private(set) var granted: [ReplicaKey]
-    private(set) var refused: [BrokerID] = []
+    private(set) var rejected: [BrokerID] = []
 
     init(own: ReplicaKey) { granted = [own] }
 
-    func hasAnswer(from id: BrokerID) -> Bool {
-        granted.contains { $0.id == id } || refused.contains(id)
+    func hasResponse(from id: BrokerID) -> Bool {
+        granted.contains { $0.id == id } || rejected.contains(id)
     }
 
     mutating func count(_ voter: ReplicaKey, isGranted: Bool) {
-        guard !hasAnswer(from: voter.id) else { return }
-        if isGranted { granted.append(voter) } else { refused.append(voter.id) }
+        guard !hasResponse(from: voter.id) else { return }
+        if isGranted { granted.append(voter) } else { rejected.append(voter.id) }
     }
 
     /// Returns whether a majority of the current voters granted the vote. The set may have changed during the election.
@@ -144,6 +144,6 @@ struct Ballots: Equatable, Sendable {
     }
 
     func isLost(in voters: VoterSet) -> Bool {
-        voters.voters.count - refused.count(where: { voters[$0] != nil }) < voters.majority
+        voters.voters.count - rejected.count(where: { voters[$0] != nil }) < voters.majority
     }
 }

@@ -29,7 +29,7 @@ extension ElectionState {
 
     /// Decodes either data version. Unknown fields are ignored.
     public init(decoding text: String) throws(FileError) {
-        var fields = FlatJSON(text)
+        var fields = QuorumStateJSONParser(text)
         let values = try fields.object()
         let version = try values.integer("data_version")
         guard version == 0 || version == 1 else { throw .unsupportedVersion(version) }
@@ -68,7 +68,7 @@ struct JSONFields {
 
 /// A minimal JSON parser for `quorum-state`. It reads an object's integers and strings, and skips other values.
 /// Malformed input throws an error and never traps.
-struct FlatJSON {
+struct QuorumStateJSONParser {
     private let bytes: [UInt8]
     private var at = 0
     /// The maximum nesting depth of arrays and objects.

@@ -2,17 +2,17 @@ internal import Model
 
 /// The committed part of a log, as read from the leader that committed it. All replicas are compared against it.
 struct CommittedLog {
-    private var prints: [BatchPrint] = []
+    private var fingerprints: [BatchFingerprint] = []
     /// The individual records of a compacted log, whose batches the cleaner may rewrite. Nil for other logs.
     private var records: CommittedRecords?
 
     /// The highest log start offset of any replica. Data below it is neither required nor compared.
     var start = Offset.zero
-    var end: Offset { max(prints.last?.nextOffset ?? .zero, unseenEnd) }
+    var end: Offset { max(fingerprints.last?.nextOffset ?? .zero, unseenEnd) }
     /// Records below this offset were deleted in the same turn that committed them, so the checker never read them.
     var unseenEnd = Offset.zero
     /// Epoch of the last batch.
-    var lastEpoch: LeaderEpoch? { prints.last?.leaderEpoch }
+    var lastEpoch: LeaderEpoch? { fingerprints.last?.leaderEpoch }
 
     /// The offset up to which each leader committed, by leader epoch.
     private var ends: [(epoch: LeaderEpoch, end: Offset)] = []
@@ -27,9 +27,9 @@ struct CommittedLog {
     ///
     /// - Parameter moreRecords: The records in those batches, if the log is compacted.
     mutating func append(
-        _ more: [BatchPrint], in epoch: LeaderEpoch, records moreRecords: [RecordPrint]? = nil
+        _ more: [BatchFingerprint], in epoch: LeaderEpoch, records moreRecords: [RecordFingerprint]? = nil
     ) {
-        prints += more
+        fingerprints += more
         if let moreRecords {
             records = records ?? CommittedRecords()
             records?.append(moreRecords)
@@ -40,28 +40,28 @@ struct CommittedLog {
 
     /// Discards batches from `offset` onward. Batches committed without an fsync can legitimately be lost.
     mutating func forget(from offset: Offset) {
-        prints.removeLast(prints.count - prints.firstIndex(endingAfter: offset))
+        fingerprints.removeLast(fingerprints.count - fingerprints.firstIndex(endingAfter: offset))
         ends = ends.map { ($0.epoch, min($0.end, end)) }
     }
 
     /// Describes how `log` differs from the committed batches in `range`. Returns nil if they match.
-    func difference(from log: DiskLog, in range: Range<Offset>) -> String? {
+    func difference(from log: OnDiskLogView, in range: Range<Offset>) -> String? {
         let (from, to) = (max(range.lowerBound, start), min(range.upperBound, end))
         guard from < to else { return nil }
         let wanted = from..<to
         if let records { return records.difference(from: log, in: wanted) }
-        let found = log.prints(in: wanted)
+        let found = log.fingerprints(in: wanted)
         // Batches below the log's own start offset were replaced by a snapshot.
-        var index = prints.firstIndex(endingAfter: max(wanted.lowerBound, log.start))
+        var index = fingerprints.firstIndex(endingAfter: max(wanted.lowerBound, log.start))
         for print in found {
-            guard index < prints.count, prints[index] == print else {
-                let committed = index < prints.count ? prints[index].description : "nothing"
+            guard index < fingerprints.count, fingerprints[index] == print else {
+                let committed = index < fingerprints.count ? fingerprints[index].description : "nothing"
                 return "\(print.description) where \(committed) is committed"
             }
             index += 1
         }
-        guard index == prints.count || prints[index].baseOffset >= wanted.upperBound else {
-            return "the log ends before the committed batch \(prints[index].description)"
+        guard index == fingerprints.count || fingerprints[index].baseOffset >= wanted.upperBound else {
+            return "the log ends before the committed batch \(fingerprints[index].description)"
         }
         return nil
     }

@@ -3,7 +3,7 @@ internal import Model
 internal import Records
 
 /// A fingerprint that identifies one record of a log.
-struct RecordPrint: Equatable {
+struct RecordFingerprint: Equatable {
     let offset: Offset
     let key: SharedBytes?
     /// The record's value, or nil for a tombstone.
@@ -13,16 +13,16 @@ struct RecordPrint: Equatable {
 /// The committed records of a compacted log. A replica must retain the latest record of each key, and every record that
 /// it retains must be unchanged.
 struct CommittedRecords {
-    private var records: [RecordPrint] = []
+    private var records: [RecordFingerprint] = []
     private var newest: [SharedBytes: Offset] = [:]
 
-    mutating func append(_ more: [RecordPrint]) {
+    mutating func append(_ more: [RecordFingerprint]) {
         records += more
         for record in more { if let key = record.key { newest[key] = record.offset } }
     }
 
     /// Describes why `log` is not a valid compaction of the committed records in `range`. Returns nil if it is valid.
-    func difference(from log: DiskLog, in range: Range<Offset>) -> String? {
+    func difference(from log: OnDiskLogView, in range: Range<Offset>) -> String? {
         let found = log.records(in: range)
         guard log.compactedEnd >= range.upperBound else {
             return "the log ends at \(log.compactedEnd.rawValue), before \(range.upperBound.rawValue)"
@@ -45,7 +45,7 @@ struct CommittedRecords {
         return nil
     }
 
-    private func isSuperseded(_ record: RecordPrint) -> Bool {
+    private func isSuperseded(_ record: RecordFingerprint) -> Bool {
         record.key.flatMap { newest[$0] }.map { $0 > record.offset } ?? false
     }
 

@@ -23,9 +23,9 @@ extension SimulatedAdmin {
             listener.port = $0.port
             return listener
         }
-        begin("add voter \(voter.voterID)", request, attemptsMax: attemptsMax) { answer in
+        perform("add voter \(voter.voterID)", request, attemptsMax: attemptsMax) { response in
             // DUPLICATE_VOTER means that an earlier attempt succeeded and its response was lost.
-            answer.errorCode == .duplicateVoter ? .none : answer.errorCode
+            response.errorCode == .duplicateVoter ? .none : response.errorCode
         }
     }
 
@@ -36,13 +36,13 @@ extension SimulatedAdmin {
         request.clusterID = nil
         request.voterID = voter.voterID
         request.voterDirectoryID = voter.voterDirectoryID
-        begin(
+        perform(
             "remove voter \(voter.voterID)", request, to: node.map { .node($0) } ?? .any,
             attemptsMax: attemptsMax
-        ) { answer in
+        ) { response in
             // VOTER_NOT_FOUND: an earlier attempt succeeded. INVALID_REQUEST: the last voter cannot be removed.
-            answer.errorCode == .voterNotFound || answer.errorCode == .invalidRequest
-                ? .none : answer.errorCode
+            response.errorCode == .voterNotFound || response.errorCode == .invalidRequest
+                ? .none : response.errorCode
         }
     }
 }

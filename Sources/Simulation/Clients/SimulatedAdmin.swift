@@ -9,13 +9,13 @@ internal import WireMessages
 /// response was lost.
 public final class SimulatedAdmin: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
-    private static let pause = Duration.milliseconds(200)
+    private static let retryBackoff = Duration.milliseconds(200)
     private static let serverTimeout: Int32 = 5_000
 
     private let host: SimulatedClientHost
     private let timeline: Timeline
     private var driver: ClientDriver?
-    private var openCount = 0
+    private var pendingCount = 0
     /// The number of requests sent, including retries.
     private(set) var attemptCount = 0
     /// The topics that this client has created and not deleted.
@@ -27,7 +27,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     /// True if no operation is pending.
-    public var isIdle: Bool { openCount == 0 }
+    public var isIdle: Bool { pendingCount == 0 }
 
     // MARK: Operations
 
@@ -50,8 +50,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         var request = CreateTopicsRequest()
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
-        begin("create \(name)", request, to: node.map { .node($0) } ?? .any) { [self] answer in
-            let error = answer.topics.first?.errorCode ?? .unknownServerError
+        perform("create \(name)", request, to: node.map { .node($0) } ?? .any) { [self] response in
+            let error = response.topics.first?.errorCode ?? .unknownServerError
             guard error == .none || error == .topicAlreadyExists else { return error }
             topics.insert(name)
             then()
@@ -66,8 +66,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
         request.topicNames = [name]
-        begin("delete \(name)", request) { [self] answer in
-            let error = answer.responses.first?.errorCode ?? .unknownServerError
+        perform("delete \(name)", request) { [self] response in
+            let error = response.responses.first?.errorCode ?? .unknownServerError
             guard error == .none || error == .unknownTopicOrPartition else { return error }
             topics.remove(name)
             then()
@@ -76,7 +76,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     /// Increases a topic's partition count to `count`.
-    public func raisePartitions(of name: Identifier, to count: Int32) {
+    public func createPartitions(of name: Identifier, to count: Int32) {
         var topic = CreatePartitionsRequest.CreatePartitionsTopic()
         topic.name = name
         topic.count = count
@@ -84,8 +84,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         var request = CreatePartitionsRequest()
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
-        begin("expand \(name) to \(count) partitions", request) { answer in
-            let error = answer.results.first?.errorCode ?? .unknownServerError
+        perform("expand \(name) to \(count) partitions", request) { response in
+            let error = response.results.first?.errorCode ?? .unknownServerError
             // Stop if an earlier attempt succeeded and its response was lost, or if the topic was deleted.
             return error == .invalidPartitions || error == .unknownTopicOrPartition ? .none : error
         }
@@ -104,8 +104,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         entry.configs = [config]
         var request = IncrementalAlterConfigsRequest()
         request.resources = [entry]
-        begin("set \(setting)=\(value) of \(name)", request) { answer in
-            let error = answer.responses.first?.errorCode ?? .unknownServerError
+        perform("set \(setting)=\(value) of \(name)", request) { response in
+            let error = response.responses.first?.errorCode ?? .unknownServerError
             return error == .unknownTopicOrPartition ? .none : error
         }
     }
@@ -116,26 +116,26 @@ public final class SimulatedAdmin: @unchecked Sendable {
         request.electionType = 0
         request.timeoutMs = Self.serverTimeout
         request.topicPartitions = nil
-        begin("elect preferred leaders", request) { $0.errorCode }
+        perform("elect preferred leaders", request) { $0.errorCode }
     }
 
     /// Reassigns a partition to `replicas`.
     public func assign(
-        _ replicas: [BrokerID], to place: TopicPartition, then: @escaping () -> Void = {}
+        _ replicas: [BrokerID], to topicPartition: TopicPartition, then: @escaping () -> Void = {}
     ) {
         var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
-        partition.partitionIndex = place.partition
+        partition.partitionIndex = topicPartition.partition
         partition.replicas = replicas.map(\.rawValue)
         var topic = AlterPartitionReassignmentsRequest.ReassignableTopic()
-        topic.name = place.topic
+        topic.name = topicPartition.topic
         topic.partitions = [partition]
         var request = AlterPartitionReassignmentsRequest()
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
-        begin("assign \(place) to \(replicas.map(\.rawValue))", request) { answer in
-            guard answer.errorCode == .none else { return answer.errorCode }
+        perform("assign \(topicPartition) to \(replicas.map(\.rawValue))", request) { response in
+            guard response.errorCode == .none else { return response.errorCode }
             let error =
-                answer.responses.first?.partitions.first?.errorCode ?? .unknownServerError
+                response.responses.first?.partitions.first?.errorCode ?? .unknownServerError
             if error == .none { then() }
             return error
         }
@@ -143,110 +143,110 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Moves a broker's replica to another of its log directories. The request is not retried, even if the broker has
     /// no such replica or cannot move it now.
-    public func move(_ place: TopicPartition, of broker: BrokerID, to directory: String) {
+    public func move(_ topicPartition: TopicPartition, of broker: BrokerID, to directory: String) {
         var topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic()
-        topic.name = place.topic
-        topic.partitions = [place.partition]
+        topic.name = topicPartition.topic
+        topic.partitions = [topicPartition.partition]
         var target = AlterReplicaLogDirsRequest.AlterReplicaLogDir()
         target.path = directory
         target.topics = [topic]
         var request = AlterReplicaLogDirsRequest()
         request.dirs = [target]
-        begin(
-            "move \(place) of \(broker.rawValue) into \(directory)", request, to: .node(broker),
+        perform(
+            "move \(topicPartition) of \(broker.rawValue) into \(directory)", request, to: .node(broker),
             attemptsMax: 1
         ) { _ in .none }
     }
 
     /// Asks the partition's leader to delete the records below `offset`. The request is not retried.
-    func deleteRecords(of place: TopicPartition, upTo offset: Offset, on leader: BrokerID) {
+    func deleteRecords(of topicPartition: TopicPartition, upTo offset: Offset, on leader: BrokerID) {
         var partition = DeleteRecordsRequest.DeleteRecordsPartition()
-        partition.partitionIndex = place.partition
+        partition.partitionIndex = topicPartition.partition
         partition.offset = offset.rawValue
         var topic = DeleteRecordsRequest.DeleteRecordsTopic()
-        topic.name = place.topic
+        topic.name = topicPartition.topic
         topic.partitions = [partition]
         var request = DeleteRecordsRequest()
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
-        begin(
-            "delete records below \(offset.rawValue) of \(place)", request, to: .node(leader),
+        perform(
+            "delete records below \(offset.rawValue) of \(topicPartition)", request, to: .node(leader),
             attemptsMax: 1
         ) { _ in .none }
     }
 
-    /// Sends InitProducerId to `broker`, as a new producer does, and calls `taken` with the returned id.
-    func takeProducerID(of broker: BrokerID, taken: @escaping (Int64) -> Void) {
+    /// Sends InitProducerId to `broker`, as a new producer does, and calls `onSuccess` with the returned id.
+    func initProducerID(of broker: BrokerID, onSuccess: @escaping (Int64) -> Void) {
         var request = InitProducerIdRequest()
         request.transactionalID = nil
-        begin("request a producer id", request, to: .node(broker), attemptsMax: 3) { answer in
-            if answer.errorCode == .none { taken(answer.producerID) }
-            return answer.errorCode
+        perform("request a producer id", request, to: .node(broker), attemptsMax: 3) { response in
+            if response.errorCode == .none { onSuccess(response.producerID) }
+            return response.errorCode
         }
     }
 
     // MARK: Sending and retrying
 
     /// Sends `request` and retries until `judge` returns `.none` or `attemptsMax` attempts have been made.
-    func begin<Request: RequestMessage>(
-        _ wish: String, _ request: Request, to destination: Destination = .any,
-        attemptsMax: Int = .max, judge: @escaping (Request.Response) -> ErrorCode
+    func perform<Request: RequestMessage>(
+        _ operation: String, _ request: Request, to destination: RequestDestination = .any,
+        attemptsMax: Int = .max, handler: @escaping (Request.Response) -> ErrorCode
     ) {
-        openCount += 1
-        let judge = Judge(judge)
+        pendingCount += 1
+        let handler = ResponseHandler(handler)
         host.run { [self] in
             if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
-            timeline.add("admin: \(wish)")
-            ask(wish, request, to: destination, attemptsLeft: attemptsMax, judge)
+            timeline.add("admin: \(operation)")
+            sendAttempt(operation, request, to: destination, attemptsLeft: attemptsMax, handler)
         }
     }
 
     /// A wrapper that passes a non-`Sendable` closure to a loop on the same thread.
-    private struct Judge<Response>: @unchecked Sendable {
+    private struct ResponseHandler<Response>: @unchecked Sendable {
         // SAFETY: The whole simulation runs on a single thread.
-        let judge: (Response) -> ErrorCode
+        let errorCode: (Response) -> ErrorCode
 
-        init(_ judge: @escaping (Response) -> ErrorCode) { self.judge = judge }
+        init(_ errorCode: @escaping (Response) -> ErrorCode) { self.errorCode = errorCode }
     }
 
-    private func ask<Request: RequestMessage>(
-        _ wish: String, _ request: Request, to destination: Destination, attemptsLeft: Int,
-        _ judge: Judge<Request.Response>
+    private func sendAttempt<Request: RequestMessage>(
+        _ operation: String, _ request: Request, to destination: RequestDestination, attemptsLeft: Int,
+        _ handler: ResponseHandler<Request.Response>
     ) {
         attemptCount += 1
         driver?.call(OutgoingRequest(request), to: destination) { [weak self] result in
             guard let self else { return }
-            if let answer: Request.Response = Self.answer(result) {
-                let error = judge.judge(answer)
+            if let response: Request.Response = Self.decodedResponse(result) {
+                let error = handler.errorCode(response)
                 guard error != .none else {
-                    timeline.add("admin: done: \(wish)")
-                    openCount -= 1
+                    timeline.add("admin: done: \(operation)")
+                    pendingCount -= 1
                     return
                 }
-                timeline.add("admin: \(wish): \(error)")
+                timeline.add("admin: \(operation): \(error)")
             } else {
-                timeline.add("admin: \(wish): \(result)")
+                timeline.add("admin: \(operation): \(result)")
             }
             guard attemptsLeft > 1 else {
-                openCount -= 1
+                pendingCount -= 1
                 return
             }
             let loop = host.runtime.loop
-            loop.arm(at: loop.now + Self.pause) { [weak self] in
-                self?.ask(
-                    wish, request, to: destination, attemptsLeft: attemptsLeft - 1, judge)
+            loop.scheduleTimer(at: loop.now + Self.retryBackoff) { [weak self] in
+                self?.sendAttempt(
+                    operation, request, to: destination, attemptsLeft: attemptsLeft - 1, handler)
             }
         }
     }
 
     /// Decodes the response. Returns nil if the request failed or the response is malformed.
-    static func answer<Response: ResponseMessage>(
-        _ result: Result<CallAnswer, ClientError>
+    static func decodedResponse<Response: ResponseMessage>(
+        _ result: Result<CallResponse, ClientError>
     ) -> Response? {
-        guard case .success(let answer) = result else { return nil }
+        guard case .success(let response) = result else { return nil }
         do throws(DecodeError) {
-            var reader = ByteReader(answer.body)
-            return try Response(from: &reader, version: answer.version)
+            var reader = ByteReader(response.body)
+            return try Response(from: &reader, version: response.version)
         } catch {
             return nil
         }

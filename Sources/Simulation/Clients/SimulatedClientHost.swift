@@ -58,7 +58,7 @@ extension ConsumerConfiguration {
     static var fromBeginning: ConsumerConfiguration {
         var configuration = ConsumerConfiguration()
         configuration.offsetReset = .earliest
-        configuration.createsTopics = false
+        configuration.allowsAutoTopicCreation = false
         return configuration
     }
 }

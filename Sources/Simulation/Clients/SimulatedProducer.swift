@@ -4,25 +4,25 @@ internal import Model
 internal import Ports
 
 /// A producer that sends numbered records to a topic's partitions in round-robin order and stores each result in the
-/// `History`.
+/// `ProduceConsumeHistory`.
 public final class SimulatedProducer: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
     /// The limit on records in flight. A tick sends nothing while the limit is reached.
-    static let underWayMax = 200
+    static let inFlightMax = 200
 
     private let host: SimulatedClientHost
     private let configuration: ProducerConfiguration
     private let number: Int
     private let topic: Identifier
     private let partitionCount: Int32
-    private let history: History
+    private let history: ProduceConsumeHistory
     private let padding: SharedBytes?
     private let timeline: Timeline
     private var driver: ClientDriver?
     private var indices: [Int]
     private var nextPartition: Int32 = 0
-    private var underWay: [UInt64: History.Value] = [:]
+    private var inFlight: [UInt64: ProduceConsumeHistory.Value] = [:]
     private var nextToken: UInt64 = 0
     private var isSending = false
     /// Called for each acknowledged record, before the history is updated.
@@ -43,11 +43,11 @@ public final class SimulatedProducer: @unchecked Sendable {
         self.timeline = timeline
         indices = Array(repeating: 0, count: Int(partitionCount))
         configuration = kind.configuration
-        history.noteProducer(number, kind)
+        history.registerProducer(number, kind)
     }
 
     /// True if no records are in flight.
-    public var isIdle: Bool { underWay.isEmpty }
+    public var isIdle: Bool { inFlight.isEmpty }
 
     /// Starts sending between one and `burstMax` records to the next partition every `interval`.
     public func start(every interval: Duration, burstMax: Int = 1) {
@@ -66,18 +66,18 @@ public final class SimulatedProducer: @unchecked Sendable {
 
     private func tick(_ interval: Duration, _ burstMax: Int) {
         guard isSending, let driver else { return }
-        if underWay.count < Self.underWayMax {
-            let count = burstMax > 1 ? host.time.draw(1...burstMax) : 1
+        if inFlight.count < Self.inFlightMax {
+            let count = burstMax > 1 ? host.time.randomInt(1...burstMax) : 1
             for _ in 0..<count { send(to: nextPartition, driver) }
             nextPartition = (nextPartition + 1) % partitionCount
         }
-        host.runtime.loop.arm(at: host.runtime.loop.now + interval) { [weak self] in
+        host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + interval) { [weak self] in
             self?.tick(interval, burstMax)
         }
     }
 
     private func send(to partition: Int32, _ driver: ClientDriver) {
-        let value = History.Value(
+        let value = ProduceConsumeHistory.Value(
             producer: number, partition: partition, index: indices[Int(partition)])
         let key =
             history.keyNumber(of: value.index).map { SharedBytes(utf8: "\(number)/\($0)") }
@@ -86,28 +86,28 @@ public final class SimulatedProducer: @unchecked Sendable {
             topic: topic, partition: partition, key: key,
             value: SharedBytes(utf8: value.description))
         do throws(ClientError) {
-            guard try driver.send(record, token: nextToken) == .taken else { return }
+            guard try driver.send(record, token: nextToken) == .appended else { return }
             indices[Int(partition)] += 1
-            history.noteSent(value)
-            underWay[nextToken] = value
+            history.recordSent(value)
+            inFlight[nextToken] = value
             nextToken += 1
         } catch {
             timeline.add("producer \(number) cannot send \(value): \(error)")
         }
     }
 
-    private func delivered(_ delivery: Delivery) {
+    private func delivered(_ delivery: DeliveryReport) {
         for (index, token) in delivery.tokens.enumerated() {
-            guard let value = underWay.removeValue(forKey: token) else { continue }
+            guard let value = inFlight.removeValue(forKey: token) else { continue }
             switch delivery.outcome {
             case .written(let base, _):
                 let offset = base == .none ? base : base + Int64(index)
                 if offset != .none { acknowledged(offset, delivery.partition) }
-                history.noteAcknowledged(
+                history.recordAcknowledged(
                     value, at: offset, of: delivery.partition, now: host.runtime.loop.now)
             case .failed(let error):
                 timeline.add("producer \(number): \(value) failed: \(error)")
-                history.noteFailed()
+                history.recordFailure()
             }
         }
     }

@@ -5,34 +5,34 @@ public import Model
 public final class Workload {
     public let topic: Identifier
     public let partitionCount: Int32
-    public let history: History
+    public let history: ProduceConsumeHistory
     /// The size of the dummy key that pads each record.
     let paddingBytes: Int
     private let cluster: SimulatedCluster
     public let admin: SimulatedAdmin
     private let settings: [(name: String, value: String)]
     private var producers: [SimulatedProducer] = []
-    private var reader: SimulatedReader?
+    private var reader: SimulatedConsumer?
     /// The extra consumer that rereads the topic from the start.
-    private var latecomer: SimulatedReader?
+    private var rereader: SimulatedConsumer?
 
     /// - Parameters:
     ///   - settings: The topic's configuration.
     ///   - isVolatile: True if the topic does not fsync before it acknowledges, so it has no durability guarantee.
     ///   - paddingBytes: The padding of each record, used to make records span several sectors.
-    ///   - losesOld: True if old records may be deleted.
-    ///   - keyCount: The number of keys if the topic is compacted (see `History.keyCount`).
+    ///   - allowsRetention: True if old records may be deleted.
+    ///   - keyCount: The number of keys if the topic is compacted (see `ProduceConsumeHistory.keyCount`).
     public init(
         on cluster: SimulatedCluster, topic: Identifier = "orders", partitionCount: Int32 = 3,
         settings: [(name: String, value: String)] = [], isVolatile: Bool = false,
-        keyCount: Int? = nil, losesOld: Bool = false, paddingBytes: Int = 0
+        keyCount: Int? = nil, allowsRetention: Bool = false, paddingBytes: Int = 0
     ) {
         self.paddingBytes = paddingBytes
         self.cluster = cluster
         self.topic = topic
         self.partitionCount = partitionCount
         self.settings = settings
-        history = History(isVolatile: isVolatile, keyCount: keyCount, losesOld: losesOld) {
+        history = ProduceConsumeHistory(isVolatile: isVolatile, keyCount: keyCount, allowsRetention: allowsRetention) {
             [checker = cluster.checker] in
             checker.report($0, $1)
         }
@@ -49,21 +49,21 @@ public final class Workload {
         through node: BrokerID? = nil, within limit: Duration = .seconds(10)
     ) -> Bool {
         admin.createTopic(topic, partitionCount: partitionCount, settings: settings, through: node)
-        return cluster.time.pass(atMost: limit) { admin.topics.contains(topic) }
+        return cluster.time.advance(atMost: limit) { admin.topics.contains(topic) }
     }
 
     /// Starts `count` producers that each send between one and `burstMax` records every `interval`.
     public func start(
         _ count: Int, every interval: Duration = .milliseconds(5), burstMax: Int = 1,
-        kind: ProducerKind = .exact
+        kind: ProducerKind = .idempotent
     ) {
         for _ in 0..<count {
             let producer = SimulatedProducer(
                 on: cluster.makeClient(), number: producers.count, kind: kind, of: self,
                 timeline: cluster.timeline)
-            if kind.isKept, !history.isVolatile {
-                producer.acknowledged = { [checker = cluster.checker] offset, place in
-                    checker.acknowledged(offset, of: place)
+            if kind.guaranteesDurability, !history.isVolatile {
+                producer.acknowledged = { [checker = cluster.checker] offset, topicPartition in
+                    checker.checkAcknowledged(offset, of: topicPartition)
                 }
             }
             producers.append(producer)
@@ -74,9 +74,9 @@ public final class Workload {
     /// Starts a consumer that tails the topic. It fetches from the replica in `rack` if there is one.
     public func startReading(in rack: Identifier = "") {
         let reader = makeReader(in: rack)
-        reader.onRecord = { [history, checker = cluster.checker] text, offset, place in
-            checker.wasRead(offset, of: place)
-            history.noteRead(text, at: offset, of: place, givenUp: checker.highestStart(of: place))
+        reader.onRecord = { [history, checker = cluster.checker] text, offset, topicPartition in
+            checker.checkConsumed(offset, of: topicPartition)
+            history.recordRead(text, at: offset, of: topicPartition, highestLogStart: checker.highestStart(of: topicPartition))
         }
         self.reader = reader
         reader.start()
@@ -84,22 +84,22 @@ public final class Workload {
 
     /// Starts an extra consumer at the earliest offset, and closes the previous extra consumer.
     public func readAgain() {
-        latecomer?.close()
+        rereader?.close()
         let reader = makeReader()
-        reader.onRecord = { [history] text, offset, place in
-            history.noteReadAgain(text, at: offset, of: place)
+        reader.onRecord = { [history] text, offset, topicPartition in
+            history.recordReread(text, at: offset, of: topicPartition)
         }
-        latecomer = reader
+        rereader = reader
         reader.start()
     }
 
     func makeReader(
         in rack: Identifier = "", isolation: IsolationLevel = .readUncommitted
-    ) -> SimulatedReader {
-        let reader = SimulatedReader(
+    ) -> SimulatedConsumer {
+        let reader = SimulatedConsumer(
             on: cluster.makeClient(), topic: topic, partitionCount: partitionCount, rack: rack,
             isolation: isolation, timeline: cluster.timeline)
-        reader.onDamage = { [checker = cluster.checker] in checker.report(.damageIsNotSent, $0) }
+        reader.onCorruptBatch = { [checker = cluster.checker] in checker.report(.damageIsNotSent, $0) }
         return reader
     }
 
@@ -112,26 +112,26 @@ public final class Workload {
     /// Stops sending and waits for the records in flight. Returns false if they do not complete within `limit`.
     public func stop(within limit: Duration = .seconds(90)) -> Bool {
         stopSending()
-        return cluster.time.pass(atMost: limit) { isIdle }
+        return cluster.time.advance(atMost: limit) { isIdle }
     }
 
     /// Reads the whole topic and reports any violations to the cluster's checker.
     public func check(within limit: Duration = .seconds(30)) {
         let last = makeReader()
         last.start()
-        let isRead = cluster.time.pass(atMost: limit) {
+        let isRead = cluster.time.advance(atMost: limit) {
             last.hasReached(history) && reader?.hasReached(history) != false
         }
         guard !cluster.time.isHalted else { return }
         if !isRead {
             cluster.checker.report(
-                .comesBack, "\(topic): some acknowledged records could not be read")
+                .clusterRecovers, "\(topic): some acknowledged records could not be read")
         }
         // Wait for unacknowledged records, which may follow the last acknowledged one.
-        cluster.time.pass(.seconds(1))
+        cluster.time.advance(.seconds(1))
         reader?.close()
-        latecomer?.close()
-        history.judge(last.records)
+        rereader?.close()
+        history.verify(last.records)
         last.close()
     }
 }

@@ -9,24 +9,24 @@ public final class SimulatedCluster {
     public let time: VirtualTime
     public let network: SimulatedNetwork
     public let timeline: Timeline
-    public let checker: Checker
+    public let checker: InvariantChecker
     public let nodes: [SimulatedNode]
     private var random: PRNG
     private var clientCount = 0
 
-    public let plan: ClusterPlan
+    public let plan: ClusterSpec
 
     /// Creates a cluster of combined nodes that are formatted but not started.
     ///
     /// - Parameter settings: Lines of `server.properties` for all nodes.
     public convenience init(seed: UInt64, nodeCount: Int = 3, settings: [String] = []) {
-        var plan = ClusterPlan.combined(nodeCount)
+        var plan = ClusterSpec.combined(nodeCount)
         plan.settings = settings
         self.init(seed: seed, plan)
     }
 
     /// Creates a cluster whose nodes are formatted but not started.
-    public init(seed: UInt64, _ plan: ClusterPlan) {
+    public init(seed: UInt64, _ plan: ClusterSpec) {
         self.seed = seed
         self.plan = plan
         var random = PRNG(seed: seed)
@@ -36,10 +36,10 @@ public final class SimulatedCluster {
         self.network = network
         let timeline = Timeline(time)
         self.timeline = timeline
-        let checker = Checker(timeline)
+        let checker = InvariantChecker(timeline)
         self.checker = checker
-        checker.voters(plan.controllers.count)
-        network.tap = checker
+        checker.setVoterCount(plan.controllers.count)
+        network.observer = checker
         nodes = plan.members.map { member in
             SimulatedNode(
                 member, of: plan, configuration: Self.configuration(of: member, in: plan),
@@ -47,12 +47,12 @@ public final class SimulatedCluster {
         }
         self.random = random
         let voters =
-            plan.keepsVotersInLog ? nodes.filter(\.role.isController).map(\.asVoter) : []
+            plan.hasDynamicQuorum ? nodes.filter(\.role.isController).map(\.asVoter) : []
         for node in nodes { node.format(clusterID: Self.clusterID, voters: voters) }
     }
 
     private static func configuration(
-        of member: ClusterPlan.Member, in plan: ClusterPlan
+        of member: ClusterSpec.Member, in plan: ClusterSpec
     ) -> NodeConfiguration {
         do {
             let properties = try Properties(
@@ -78,8 +78,8 @@ public final class SimulatedCluster {
     public var controller: SimulatedNode? { nodes.first { $0.isRunning && $0.isController } }
 
     /// Advances time until all nodes serve clients. Returns false if that does not happen within `limit`.
-    public func allServe(within limit: Duration) -> Bool {
-        time.pass(atMost: limit) { nodes.allSatisfy { $0.isServing } }
+    public func waitUntilAllServing(within limit: Duration) -> Bool {
+        time.advance(atMost: limit) { nodes.allSatisfy { $0.isServing } }
     }
 
     // MARK: Links
@@ -107,5 +107,5 @@ public final class SimulatedCluster {
             servers: nodes.filter(\.role.isBroker).map { ($0.host, SimulatedNode.brokerPort) })
     }
 
-    public func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
+    public func randomInt(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
 }

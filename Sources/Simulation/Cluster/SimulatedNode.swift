@@ -17,7 +17,7 @@ public final class SimulatedNode: @unchecked Sendable {
     static let controllerPort: UInt16 = 9093
 
     public let id: BrokerID
-    public let role: ClusterPlan.Role
+    public let role: ClusterSpec.Role
     public let disk: SimulatedDisk
     /// The host's wall clock.
     public let clock = WallClock()
@@ -28,11 +28,11 @@ public final class SimulatedNode: @unchecked Sendable {
     private let configuration: NodeConfiguration
     private let network: SimulatedNetwork
     private let time: VirtualTime
-    private let checker: Checker
+    private let checker: InvariantChecker
     private let timeline: Timeline
     private var entropy: PRNG
     /// The number of the current process incarnation, starting at 1.
-    private(set) var life = 0
+    private(set) var incarnation = 0
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
     /// The server and loops of each incarnation.
@@ -43,8 +43,8 @@ public final class SimulatedNode: @unchecked Sendable {
     public private(set) var failure: String?
 
     init(
-        _ member: ClusterPlan.Member, of plan: ClusterPlan, configuration: NodeConfiguration,
-        network: SimulatedNetwork, seed: UInt64, checker: Checker, timeline: Timeline
+        _ member: ClusterSpec.Member, of plan: ClusterSpec, configuration: NodeConfiguration,
+        network: SimulatedNetwork, seed: UInt64, checker: InvariantChecker, timeline: Timeline
     ) {
         directories = plan.directories
         hasListenerLoop = plan.hasControllerListenerLoop && member.role.isController
@@ -59,7 +59,7 @@ public final class SimulatedNode: @unchecked Sendable {
         disk = SimulatedDisk(time: network.time, seed: random.next())
         directoryID = DirectoryID(UUID.random { random.next() })
         entropy = random
-        checker.watch(id, disk, directoryID, directories)
+        checker.register(id, disk, directoryID, directories)
     }
 
     static func host(of id: BrokerID) -> String { "10.0.0.\(id.rawValue)" }
@@ -92,11 +92,11 @@ public final class SimulatedNode: @unchecked Sendable {
             try fileSystem.createDirectory(Self.dataDirectory, withParents: true)
             try fileSystem.syncDirectory("/")
             try SnapshotStore.writeBootstrap(
-                try FirstRecords.bytes(now: time.wallTime), in: Self.dataDirectory, on: fileSystem)
+                try BootstrapSnapshots.bytes(now: time.wallTime), in: Self.dataDirectory, on: fileSystem)
             if !voters.isEmpty {
                 let store = SnapshotStore(in: Self.dataDirectory, on: fileSystem)
                 var writer = try store.create(OffsetAndEpoch(offset: .zero, epoch: .zero))
-                try writer.append(try FirstRecords.voters(voters, now: time.wallTime))
+                try writer.append(try BootstrapSnapshots.voters(voters, now: time.wallTime))
                 try writer.freeze()
                 try fileSystem.syncDirectory(Self.dataDirectory)
             }
@@ -140,7 +140,7 @@ public final class SimulatedNode: @unchecked Sendable {
         disk.recover()
         if !keepsDirectoryID { directoryID = DirectoryID(UUID.random { entropy.next() }) }
         timeline.add("node \(id.rawValue) has an empty disk")
-        checker.diskExchanged(id, former, for: disk, directoryID)
+        checker.diskReplaced(id, former, for: disk, directoryID)
         format(clusterID: SimulatedCluster.clusterID, voters: [])
     }
 
@@ -149,7 +149,7 @@ public final class SimulatedNode: @unchecked Sendable {
     /// Starts the process. The node serves clients later, once it has joined the cluster.
     public func start() {
         guard !isRunning else { return }
-        life += 1
+        incarnation += 1
         failure = nil
         network.hostStarted(host)
         let process = SimulatedProcess(host: host, time: time, clock: clock)
@@ -160,16 +160,16 @@ public final class SimulatedNode: @unchecked Sendable {
         }
         let dataLoops = Array(loops[..<Self.dataLoops])
         let metadataLoop = loops[Self.dataLoops]
-        let world = World(
+        let world = NodeEnvironment(
             fileSystem: SimulatedFileSystem(disk, process),
             transport: SimulatedTransport(network, process),
             entropy: SimulatedEntropy(seed: entropy.next()), dataLoops: dataLoops,
             metadataLoop: metadataLoop, controllerListenerLoop: hasListenerLoop ? loops.last : nil)
-        timeline.add("node \(id.rawValue) starts, incarnation \(life)")
+        timeline.add("node \(id.rawValue) starts, incarnation \(incarnation)")
         do throws(StartError) {
             let server = try BrokerServer.start(
                 configuration, world: world, logging: logging(), metrics: Metrics(),
-                facts: { nil },
+                processStats: { nil },
                 serving: { [weak self] in self?.isServing = true },
                 failed: { [weak self] cause in self?.failed(process, cause) })
             servers.append((server, loops))
@@ -188,13 +188,13 @@ public final class SimulatedNode: @unchecked Sendable {
     /// Releases the resources of all incarnations at the end of the simulation.
     func end() {
         for (server, loops) in servers {
-            for loop in loops { _ = time.run(as: loop) { server.letGo(on: loop) } }
+            for loop in loops { _ = time.run(as: loop) { server.breakReferenceCycles(on: loop) } }
         }
         servers = []
     }
 
     private func loopNumber(_ index: Int) -> UInt64 {
-        UInt64(id.rawValue) * 1_000_000 + UInt64(life) * 10 + UInt64(index)
+        UInt64(id.rawValue) * 1_000_000 + UInt64(incarnation) * 10 + UInt64(index)
     }
 
     private func logging() -> Logging {
@@ -210,49 +210,49 @@ public final class SimulatedNode: @unchecked Sendable {
     private func watch(
         _ server: BrokerServer, _ dataLoops: [SimulatedLoop], _ metadataLoop: SimulatedLoop
     ) {
-        let life = Checker.Life(node: id, number: life)
-        metadataLoop.afterTurn = { [unowned self] in look(at: server, life) }
-        for loop in dataLoops { watch(server, loop, life) }
+        let incarnation = InvariantChecker.Incarnation(node: id, number: incarnation)
+        metadataLoop.afterTurn = { [unowned self] in observeMetadataLoop(at: server, incarnation) }
+        for loop in dataLoops { watch(server, loop, incarnation) }
     }
 
-    private func look(at server: BrokerServer, _ life: Checker.Life) {
-        let facts = server.quorumFacts
-        if self.life == life.number, isRunning { isController = facts.isLeader }
-        checker.observe(facts, of: life) { server.quorumVoters }
-        if facts.isLeader, let wrong = server.wrongDecision {
+    private func observeMetadataLoop(at server: BrokerServer, _ incarnation: InvariantChecker.Incarnation) {
+        let status = server.quorumStatus
+        if self.incarnation == incarnation.number, isRunning { isController = status.isLeader }
+        checker.observe(status, of: incarnation) { server.quorumVoters }
+        if status.isLeader, let wrong = server.controllerValidationError {
             checker.report(.decisionsAreSound, "node \(id.rawValue): \(wrong)")
         }
         guard metadata?.position.lastOffset != server.metadataOffset else { return }
         let image = server.metadataImage
         metadata = image
-        checker.observe(image, of: life.node)
+        checker.observe(image, of: incarnation.node)
     }
 
-    private func watch(_ server: BrokerServer, _ loop: SimulatedLoop, _ life: Checker.Life) {
+    private func watch(_ server: BrokerServer, _ loop: SimulatedLoop, _ incarnation: InvariantChecker.Incarnation) {
         // The last observed state of each replica, in the loop's iteration order. Unchanged replicas are skipped.
-        var seen: [ReplicaGlance] = []
+        var seen: [ReplicaFingerprint] = []
         loop.afterTurn = { [checker, disk] in
-            guard let standing = server.standingFacts(on: loop) else { return }
-            if standing.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
-                checker.report(.soundNodesRun, "node \(life.node.rawValue) took a healthy directory offline")
+            guard let brokerStatus = server.shardStatus(on: loop) else { return }
+            if brokerStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
+                checker.report(.healthyNodesKeepRunning, "node \(incarnation.node.rawValue) took a healthy directory offline")
             }
-            let isSuspect = checker.observe(standing, of: life.node) {
-                server.standingImage(on: loop)
+            let isSuspect = checker.observe(brokerStatus, of: incarnation.node) {
+                server.shardImage(on: loop)
             }
             var index = 0
-            server.forEachReplica(on: loop) { glance, facts in
+            server.forEachReplica(on: loop) { summary, status in
                 defer { index += 1 }
                 // If the power failed in this turn, check only leaders. A leader may already have exposed its high
                 // watermark. A follower has not, and its disk has just lost some of the data below it.
-                guard glance.isLeader || loop.process.isAlive else { return }
-                if isSuspect { checker.checkLease(facts(), of: life.node) }
+                guard summary.isLeader || loop.process.isAlive else { return }
+                if isSuspect { checker.checkLease(status(), of: incarnation.node) }
                 if index < seen.count {
-                    guard seen[index] != glance else { return }
-                    seen[index] = glance
+                    guard seen[index] != summary else { return }
+                    seen[index] = summary
                 } else if index == seen.count {
-                    seen.append(glance)
+                    seen.append(summary)
                 }
-                checker.observe(facts(), of: life)
+                checker.observe(status(), of: incarnation)
             }
         }
     }
@@ -261,7 +261,7 @@ public final class SimulatedNode: @unchecked Sendable {
         guard process.isAlive else { return }
         timeline.add("node \(id.rawValue) fails: \(cause)")
         if !disk.hasFailed {
-            checker.report(.soundNodesRun, "node \(id.rawValue) exited: \(cause)")
+            checker.report(.healthyNodesKeepRunning, "node \(id.rawValue) exited: \(cause)")
         }
         failure = cause
         process.end()
@@ -269,7 +269,7 @@ public final class SimulatedNode: @unchecked Sendable {
     }
 
     private func ended() {
-        disk.forgetPowerFailure()
+        disk.cancelPowerFailure()
         process = nil
         isServing = false
         isController = false

@@ -12,8 +12,8 @@ final class DiskFile {
     static let sectorBytes = 512
 
     let number: UInt64
-    private(set) var content = Extents()
-    private var durable = Extents() { didSet { durableVersion += 1 } }
+    private(set) var content = FileExtents()
+    private var durable = FileExtents() { didSet { durableVersion += 1 } }
     /// Incremented whenever the durable content changes.
     private(set) var durableVersion = 0
     private var changes: [Change] = []
@@ -54,7 +54,7 @@ final class DiskFile {
     }
 
     /// Resizes the file and makes its current content durable, to simulate a modification from outside the broker.
-    func settle(at size: Int) {
+    func resizeDurably(at size: Int) {
         content.resize(to: size)
         durable = content
         dirtyFrom = 0
@@ -64,7 +64,7 @@ final class DiskFile {
     }
 
     /// The content that is guaranteed to survive a power loss.
-    var durableContent: Extents { durable }
+    var durableContent: FileExtents { durable }
 
     /// True if the file has no unsynced changes.
     var isDurable: Bool { changes.isEmpty }
@@ -72,13 +72,13 @@ final class DiskFile {
     // MARK: Change tracking
 
     /// Returns the lowest offset modified since the previous call, or `Int.max` if none was. Supports one reader only.
-    func takeDirt() -> Int {
+    func takeDirtyOffset() -> Int {
         defer { dirtyFrom = .max }
         return dirtyFrom
     }
 
-    /// Like `takeDirt`, but for the durable content.
-    func takeDurableDirt() -> Int {
+    /// Like `takeDirtyOffset`, but for the durable content.
+    func takeDurableDirtyOffset() -> Int {
         defer { durablyDirtyFrom = .max }
         return durablyDirtyFrom
     }
@@ -87,7 +87,7 @@ final class DiskFile {
 
     /// A snapshot taken when an fsync starts. It is the content that the fsync will make durable.
     struct Mark {
-        fileprivate let content: Extents
+        fileprivate let content: FileExtents
         fileprivate let changes: Int
     }
 
@@ -109,7 +109,7 @@ final class DiskFile {
 
     /// Returns the file as found after a power loss. Of the unsynced changes it keeps none, all, a random subset of
     /// sectors, or a prefix that ends in a torn write.
-    func survivor(_ random: inout PRNG) -> DiskFile {
+    func afterPowerLoss(_ random: inout PRNG) -> DiskFile {
         let file = DiskFile(number: number)
         var left = durable
         if !changes.isEmpty {
@@ -126,7 +126,7 @@ final class DiskFile {
         return file
     }
 
-    private func keepSectors(_ left: inout Extents, _ random: inout PRNG) {
+    private func keepSectors(_ left: inout FileExtents, _ random: inout PRNG) {
         for change in changes {
             switch change {
             case .resized(let size):
@@ -134,25 +134,25 @@ final class DiskFile {
                 guard random.below(2) == 0 else { return }
                 left.resize(to: size)
             case .wrote(let bytes, let offset):
-                var place = 0
-                while place < bytes.count {
-                    let toBoundary = Self.sectorBytes - (offset + place) % Self.sectorBytes
-                    let end = min(bytes.count, place + toBoundary)
-                    if random.below(2) == 0 { left.write(bytes[place..<end], at: offset + place) }
-                    place = end
+                var position = 0
+                while position < bytes.count {
+                    let toBoundary = Self.sectorBytes - (offset + position) % Self.sectorBytes
+                    let end = min(bytes.count, position + toBoundary)
+                    if random.below(2) == 0 { left.write(bytes[position..<end], at: offset + position) }
+                    position = end
                 }
             }
         }
     }
 
-    private func keepPrefix(_ left: inout Extents, _ random: inout PRNG) {
+    private func keepPrefix(_ left: inout FileExtents, _ random: inout PRNG) {
         let whole = random.below(changes.count)
         for change in changes[..<whole] { apply(change, to: &left) }
         guard case .wrote(let bytes, let offset) = changes[whole] else { return }
         left.write(bytes[0..<random.below(bytes.count + 1)], at: offset)
     }
 
-    private func apply(_ change: Change, to extents: inout Extents) {
+    private func apply(_ change: Change, to extents: inout FileExtents) {
         switch change {
         case .wrote(let bytes, let offset): extents.write(bytes, at: offset)
         case .resized(let size): extents.resize(to: size)
@@ -166,8 +166,8 @@ final class DiskDirectory {
     private(set) var entries: [String: DiskEntry] = [:]
     private(set) var durable: [String: DiskEntry] = [:]
     /// The log segment files among `entries` and among `durable`, respectively.
-    private(set) var segments = SegmentNames()
-    private(set) var durableSegments = SegmentNames()
+    private(set) var segments = SegmentFileIndex()
+    private(set) var durableSegments = SegmentFileIndex()
 
     init(number: UInt64) { self.number = number }
 
@@ -206,7 +206,7 @@ enum DiskEntry {
 }
 
 /// An atomic change of directory entries. A rename is a single change, so a power loss keeps all of it or none of it.
-struct NameChange {
+struct DirectoryEntryChange {
     struct Name {
         let directory: DiskDirectory
         let name: String

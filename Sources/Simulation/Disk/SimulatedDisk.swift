@@ -23,42 +23,42 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// or removed.
     private var directories: [String: DiskDirectory] = [:]
     private var nextNumber: UInt64 = 1
-    private var nameChanges: [NameChange] = []
+    private var nameChanges: [DirectoryEntryChange] = []
     private var locks: [String: SimulatedProcess] = [:]
 
     /// The range of fsync latencies in microseconds. One fsync in forty takes thirty times as long.
-    public var syncLength = usualSyncLength
-    private static let usualSyncLength = 60...600
+    public var syncLatency = defaultSyncLatency
+    private static let defaultSyncLatency = 60...600
     /// Added to the length of every sync.
-    public var extraSyncLength = Duration.zero
+    public var extraSyncLatency = Duration.zero
     /// No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero
     /// If true, writes fail with `ENOSPC`.
-    public var isFull = false { didSet { noteFault() } }
+    public var isFull = false { didSet { updateFailureFlag() } }
     /// The number of times that a file on this disk was corrupted by fault injection.
-    var damageCount = 0
+    var corruptionCount = 0
     /// If true, every fsync fails with an I/O error.
-    public var failsSyncs = false { didSet { noteFault() } }
+    public var failsSyncs = false { didSet { updateFailureFlag() } }
     /// Directories in which fsync fails while other directories work. This simulates one failing disk among several.
-    public var failingDirectories: Set<String> = [] { didSet { noteFault() } }
+    public var failingDirectories: Set<String> = [] { didSet { updateFailureFlag() } }
     /// Directories in which all reads and writes fail.
-    public var deadDirectories: Set<String> = [] { didSet { noteFault() } }
+    public var deadDirectories: Set<String> = [] { didSet { updateFailureFlag() } }
     /// The fault that currently breaks the atomic replacement of small files, if any.
-    public var replacementFault: ReplacementFault? { didSet { noteFault() } }
+    public var replacementFault: FileReplacementFault? { didSet { updateFailureFlag() } }
     /// The file descriptor availability reported to the node. Opening a file succeeds regardless of this value.
-    public var descriptorSupply = DescriptorSupply.ample
+    public var descriptorSupply = FileDescriptorPressure.ample
     /// The number of the process's flusher thread that hangs, and the time at which it continues.
     private var hanging: (thread: Int, until: Instant) = (0, .zero)
     /// If true, fsync reports success without making anything durable.
-    public var liesAboutSyncs = false { didSet { noteFault() } }
+    public var ignoresSyncs = false { didSet { updateFailureFlag() } }
     /// True if the disk has had a fault since the host's current process started. The process may then take it offline.
     private(set) var hasFailed = false
 
     /// The number of disk operations that still complete before the scheduled power loss.
     private var operationsLeft: Int?
-    private var whenPowerFails: (() -> Void)?
+    private var onPowerFailure: (() -> Void)?
     /// The directory tree that survives, captured when the power failed in the middle of an event.
-    private var survivors: DiskDirectory?
+    private var survivingTree: DiskDirectory?
 
     public init(time: VirtualTime, seed: UInt64) {
         self.time = time
@@ -70,10 +70,10 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// Clears all faults and cancels any scheduled power loss.
     public func recover() {
         operationsLeft = nil
-        whenPowerFails = nil
+        onPowerFailure = nil
         stalledUntil = min(stalledUntil, time.now)
-        syncLength = Self.usualSyncLength
-        extraSyncLength = .zero
+        syncLatency = Self.defaultSyncLatency
+        extraSyncLatency = .zero
         isFull = false
         failsSyncs = false
         failingDirectories = []
@@ -81,19 +81,19 @@ public final class SimulatedDisk: @unchecked Sendable {
         replacementFault = nil
         descriptorSupply = .ample
         hanging.until = min(hanging.until, time.now)
-        liesAboutSyncs = false
+        ignoresSyncs = false
     }
 
     /// Blocks all fsyncs for `length`.
     public func stall(for length: Duration) {
         stalledUntil = time.now + length
-        noteFault()
+        updateFailureFlag()
     }
 
     /// Blocks one flusher thread for `length` while the other threads continue.
     public func hang(thread: Int, for length: Duration) {
         hanging = (thread, time.now + length)
-        noteFault()
+        updateFailureFlag()
     }
 
     /// Returns the time until which `thread` is blocked.
@@ -102,54 +102,54 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// True while fsyncs are stalled or a flusher thread is blocked.
     var isHanging: Bool { max(stalledUntil, hanging.until) > time.now }
 
-    private func noteFault() {
-        let isWell =
-            !isFull && !failsSyncs && !liesAboutSyncs && failingDirectories.isEmpty
+    private func updateFailureFlag() {
+        let isHealthy =
+            !isFull && !failsSyncs && !ignoresSyncs && failingDirectories.isEmpty
             && deadDirectories.isEmpty && replacementFault == nil
-        if !isWell || isHanging { hasFailed = true }
+        if !isHealthy || isHanging { hasFailed = true }
     }
 
     /// Resets `hasFailed` for a new process on the host. It stays true if the process could find earlier corruption.
     func processStarts() {
-        hasFailed = damageCount > 0
-        noteFault()
+        hasFailed = corruptionCount > 0
+        updateFailureFlag()
     }
 
     /// Schedules a power loss after `count` more operations. `then` must end the host's processes immediately.
     public func losePower(afterOperations count: Int, then: @escaping () -> Void) {
         operationsLeft = count
-        whenPowerFails = then
+        onPowerFailure = then
     }
 
     /// Simulates a power loss. Data that is not durable is lost wholly or partly.
     public func losePower() {
         operationsLeft = nil
-        whenPowerFails = nil
-        root = survivors ?? survive()
-        survivors = nil
+        onPowerFailure = nil
+        root = survivingTree ?? treeAfterPowerLoss()
+        survivingTree = nil
         nameChanges = []
         locks = [:]
     }
 
     /// Cancels a scheduled power loss because its target process has ended. This also discards any captured surviving
     /// state, so that a later power loss does not restore it.
-    public func forgetPowerFailure() {
+    public func cancelPowerFailure() {
         operationsLeft = nil
-        whenPowerFails = nil
-        survivors = nil
+        onPowerFailure = nil
+        survivingTree = nil
     }
 
     /// Counts one disk operation and triggers the scheduled power loss if it is due.
-    func noteOperation() {
+    func countOperation() {
         guard let left = operationsLeft else { return }
         guard left == 0 else {
             operationsLeft = left - 1
             return
         }
         operationsLeft = nil
-        survivors = survive()
-        whenPowerFails?()
-        whenPowerFails = nil
+        survivingTree = treeAfterPowerLoss()
+        onPowerFailure?()
+        onPowerFailure = nil
     }
 
     /// Replaces the disk with an empty one. No process may be running on the host.
@@ -157,46 +157,46 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// - Returns: The removed disk, for inspection.
     @discardableResult
     public func wipe() -> SimulatedDisk {
-        forgetPowerFailure()
+        cancelPowerFailure()
         let former = SimulatedDisk(time: time, seed: 0)
         former.root = root
         root = DiskDirectory(number: 0)
         nameChanges = []
         locks = [:]
-        time.trace.note(.fault, 1, at: time.now)
+        time.trace.record(.fault, 1, at: time.now)
         return former
     }
 
-    private func survive() -> DiskDirectory {
+    private func treeAfterPowerLoss() -> DiskDirectory {
         let mode = random.below(3)
         let prefix = nameChanges.isEmpty ? 0 : random.below(nameChanges.count + 1)
         // A journal orders the changes within a directory, so losing one change also loses the later ones there.
         var ended: [DiskDirectory] = []
         for (index, change) in nameChanges.enumerated() {
-            let isKept =
+            let survives =
                 switch mode {
                 case 0: false
                 case 1: index < prefix
                 default: !ended.contains { change.touches($0) } && random.below(4) > 0
                 }
-            if isKept {
+            if survives {
                 change.applyDurably()
             } else {
                 ended += [change.removed?.directory, change.added?.directory].compactMap { $0 }
             }
         }
-        let left = survivor(of: root)
-        time.trace.note(.loss, left.number, UInt64(mode), UInt64(prefix), at: time.now)
+        let left = afterPowerLoss(of: root)
+        time.trace.record(.loss, left.number, UInt64(mode), UInt64(prefix), at: time.now)
         return left
     }
 
-    private func survivor(of directory: DiskDirectory) -> DiskDirectory {
+    private func afterPowerLoss(of directory: DiskDirectory) -> DiskDirectory {
         var left: [String: DiskEntry] = [:]
         for (name, entry) in directory.durable.sorted(by: { $0.key < $1.key }) {
             let kept: DiskEntry =
                 switch entry {
-                case .file(let file): .file(file.survivor(&random))
-                case .directory(let inner): .directory(survivor(of: inner))
+                case .file(let file): .file(file.afterPowerLoss(&random))
+                case .directory(let inner): .directory(afterPowerLoss(of: inner))
                 }
             left[name] = kept
         }
@@ -206,9 +206,9 @@ public final class SimulatedDisk: @unchecked Sendable {
     // MARK: Syncs
 
     /// Returns a random latency for an fsync that starts now.
-    func drawSyncLength() -> Duration {
-        let length = time.microseconds(syncLength)
-        let whole = (time.draw(0...39) == 0 ? length * 30 : length) + extraSyncLength
+    func randomSyncLatency() -> Duration {
+        let length = time.microseconds(syncLatency)
+        let whole = (time.randomInt(0...39) == 0 ? length * 30 : length) + extraSyncLatency
         // Earlier fsyncs of the same work item have already waited for part of the stall.
         let present = time.now + time.lag
         return stalledUntil > present ? (stalledUntil - present) + whole : whole
@@ -225,7 +225,7 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     func entry(at path: String) -> DiskEntry? {
         guard !path.isEmpty, path != "/" else { return .directory(root) }
-        return place(of: path).flatMap { $0.directory.entries[$0.name] }
+        return location(of: path).flatMap { $0.directory.entries[$0.name] }
     }
 
     func directory(at path: String) -> DiskDirectory? {
@@ -236,30 +236,30 @@ public final class SimulatedDisk: @unchecked Sendable {
     }
 
     /// Returns the parent directory of `path` and its last component.
-    func place(of path: String) -> NameChange.Name? {
+    func location(of path: String) -> DirectoryEntryChange.Name? {
         guard let slash = path.utf8.lastIndex(of: UInt8(ascii: "/")) else { return nil }
         guard let parent = directory(at: String(path[..<slash])) else { return nil }
-        return NameChange.Name(
+        return DirectoryEntryChange.Name(
             directory: parent, name: String(path[path.utf8.index(after: slash)...]))
     }
 
     /// Applies a change to the visible directory entries. It becomes durable when the directory is fsynced.
-    func change(_ change: NameChange) {
+    func change(_ change: DirectoryEntryChange) {
         if case .directory = change.entry { directories = [:] }
         if let removed = change.removed { removed.directory.set(removed.name, nil) }
         if let added = change.added { added.directory.set(added.name, change.entry) }
         nameChanges.append(change)
-        time.trace.note(.directory, change.entry.number, at: time.now)
-        noteOperation()
+        time.trace.record(.directory, change.entry.number, at: time.now)
+        countOperation()
     }
 
     func synced(_ directory: DiskDirectory) {
-        guard !liesAboutSyncs else { return noteOperation() }
+        guard !ignoresSyncs else { return countOperation() }
         for change in nameChanges where change.touches(directory) { change.applyDurably() }
         nameChanges.removeAll { $0.touches(directory) }
         durableNamesVersion += 1
-        time.trace.note(.sync, directory.number, at: time.now)
-        noteOperation()
+        time.trace.record(.sync, directory.number, at: time.now)
+        countOperation()
     }
 
     // MARK: Locks

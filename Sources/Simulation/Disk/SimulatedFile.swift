@@ -42,12 +42,12 @@ final class SimulatedFile: File, @unchecked Sendable {
         for part in parts { writer.bytes(part) }
         let whole = writer.finish()
         let bytes = disk.isFull ? whole[0..<whole.count / 2] : whole
-        disk.time.trace.note(
+        disk.time.trace.record(
             .write, file.number, UInt64(offset), UInt64(bytes.crc32c(0..<bytes.count)),
             at: disk.time.now)
         if !bytes.isEmpty { file.write(bytes, at: Int(offset)) }
         file.lastWritten = system.process.wallTime
-        disk.noteOperation()
+        disk.countOperation()
         if disk.isFull { throw system.noSpace("pwrite", path) }
         try check("pwrite")
     }
@@ -55,7 +55,7 @@ final class SimulatedFile: File, @unchecked Sendable {
     func truncate(to size: Int64) throws(FileError) {
         try check("ftruncate")
         file.resize(to: Int(size))
-        disk.noteOperation()
+        disk.countOperation()
         try check("ftruncate")
     }
 
@@ -66,17 +66,17 @@ final class SimulatedFile: File, @unchecked Sendable {
 
     func sync() throws(FileError) {
         try check("fdatasync")
-        disk.time.spend(disk.drawSyncLength())
+        disk.time.spend(disk.randomSyncLatency())
         try finishSync(file.mark)
     }
 
     /// Completes an fsync that started at `mark`.
     func finishSync(_ mark: DiskFile.Mark) throws(FileError) {
         try system.failIfDiskFails("fdatasync", path)
-        disk.noteOperation()
+        disk.countOperation()
         try check("fdatasync")
-        if !disk.liesAboutSyncs { file.synced(mark) }
-        disk.time.trace.note(.sync, file.number, at: disk.time.now)
+        if !disk.ignoresSyncs { file.synced(mark) }
+        disk.time.trace.record(.sync, file.number, at: disk.time.now)
     }
 
     func isResident(at offset: Int64, count: Int) -> Bool { true }

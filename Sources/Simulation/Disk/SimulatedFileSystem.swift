@@ -22,7 +22,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
                 .failed, operation: operation, path: path, reason: "the process has ended")
         }
         if disk.deadDirectories.contain(path) { throw inputOutputError(operation, path) }
-        if let fault = disk.replacementFault, fault.strikes(operation, path) {
+        if let fault = disk.replacementFault, fault.applies(operation, path) {
             throw fault.step == .sync
                 ? inputOutputError(operation, path) : noSpace(operation, path)
         }
@@ -39,8 +39,8 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func open(_ path: String, _ mode: OpenMode) throws(FileError) -> any File {
         try check("open", path)
-        guard let place = disk.place(of: path) else { throw missing("open", path) }
-        switch place.directory.entries[place.name] {
+        guard let location = disk.location(of: path) else { throw missing("open", path) }
+        switch location.directory.entries[location.name] {
         case .directory:
             throw FileError(.failed, operation: "open", path: path, reason: "Is a directory")
         case .file(let found):
@@ -50,9 +50,9 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         case nil:
             guard mode == .create || mode == .replace else { throw missing("open", path) }
             guard !disk.isFull else { throw noSpace("open", path) }
-            let made = DiskFile(number: disk.makeNumber())
-            disk.change(NameChange(added: place, entry: .file(made)))
-            return SimulatedFile(path, made, self)
+            let created = DiskFile(number: disk.makeNumber())
+            disk.change(DirectoryEntryChange(added: location, entry: .file(created)))
+            return SimulatedFile(path, created, self)
         }
     }
 
@@ -72,7 +72,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func createDirectory(_ path: String, withParents: Bool) throws(FileError) {
         try check("mkdir", path)
-        guard withParents || disk.place(of: path) != nil else { throw missing("mkdir", path) }
+        guard withParents || disk.location(of: path) != nil else { throw missing("mkdir", path) }
         var walked = ""
         for name in SimulatedDisk.components(path) {
             walked += "/\(name)"
@@ -83,43 +83,43 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
                     .alreadyExists, operation: "mkdir", path: walked, reason: "File exists")
             case nil:
                 guard !disk.isFull else { throw noSpace("mkdir", walked) }
-                guard let place = disk.place(of: walked) else { throw missing("mkdir", walked) }
-                let made = DiskDirectory(number: disk.makeNumber())
-                disk.change(NameChange(added: place, entry: .directory(made)))
+                guard let location = disk.location(of: walked) else { throw missing("mkdir", walked) }
+                let created = DiskDirectory(number: disk.makeNumber())
+                disk.change(DirectoryEntryChange(added: location, entry: .directory(created)))
             }
         }
     }
 
     public func remove(_ path: String) throws(FileError) {
         try check("unlink", path)
-        guard let place = disk.place(of: path), let entry = place.directory.entries[place.name],
+        guard let location = disk.location(of: path), let entry = location.directory.entries[location.name],
             case .file = entry
         else { throw missing("unlink", path) }
-        disk.change(NameChange(removed: place, entry: entry))
+        disk.change(DirectoryEntryChange(removed: location, entry: entry))
     }
 
     public func removeTree(_ path: String) throws(FileError) {
         try check("rmdir", path)
-        guard let place = disk.place(of: path), let entry = place.directory.entries[place.name]
+        guard let location = disk.location(of: path), let entry = location.directory.entries[location.name]
         else { return }
         if case .directory(let directory) = entry {
             for name in directory.entries.keys.sorted() { try removeTree("\(path)/\(name)") }
         }
-        disk.change(NameChange(removed: place, entry: entry))
+        disk.change(DirectoryEntryChange(removed: location, entry: entry))
     }
 
     public func rename(_ from: String, to: String) throws(FileError) {
         try check("rename", from)
-        guard let source = disk.place(of: from), let entry = source.directory.entries[source.name],
-            let target = disk.place(of: to)
+        guard let source = disk.location(of: from), let entry = source.directory.entries[source.name],
+            let target = disk.location(of: to)
         else { throw missing("rename", from) }
-        disk.change(NameChange(removed: source, added: target, entry: entry))
+        disk.change(DirectoryEntryChange(removed: source, added: target, entry: entry))
     }
 
     public func syncDirectory(_ path: String) throws(FileError) {
         try check("fsync", path)
         guard let directory = disk.directory(at: path) else { throw missing("fsync", path) }
-        disk.time.spend(disk.drawSyncLength())
+        disk.time.spend(disk.randomSyncLatency())
         try failIfDiskFails("fsync", path)
         disk.synced(directory)
         try check("fsync", path)
@@ -134,7 +134,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         FileError(.failed, operation: operation, path: path, reason: "Input/output error")
     }
 
-    public var descriptorSupply: DescriptorSupply { disk.descriptorSupply }
+    public var descriptorPressure: FileDescriptorPressure { disk.descriptorSupply }
 
     public func lock(_ directory: String) throws(FileError) -> any DirectoryLock {
         try check("flock", directory)
@@ -146,7 +146,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         return Lock(directory, self)
     }
 
-    public func lastWritten(_ path: String) throws(FileError) -> Timestamp {
+    public func modificationTime(_ path: String) throws(FileError) -> Timestamp {
         try check("stat", path)
         guard let file = disk.file(at: path) else { throw missing("stat", path) }
         return file.lastWritten

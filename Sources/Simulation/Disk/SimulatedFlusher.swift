@@ -30,7 +30,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     var busySince: Instant? { queue.blockedSince }
 
     func sync(
-        _ files: [any File], paths: [SyncPath], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         guard process.isAlive else { return }
@@ -56,15 +56,15 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         guard let turn = queue.begin(at: time.now) else { return }
         guard !turn.requests.isEmpty else { return performWork(of: turn) }
         let marked = turn.requests.map { request in
-            request.files.map { (file: Self.own($0), mark: Self.own($0).file.mark) }
+            request.files.map { (file: Self.asSimulated($0), mark: Self.asSimulated($0).file.mark) }
         }
-        time.schedule(after: disk.drawSyncLength()) { self.finish(turn, marked) }
+        time.schedule(after: disk.randomSyncLatency()) { self.finish(turn, marked) }
     }
 
     /// The files of one request, each with its state at the start of the fsync.
     private typealias Marked = [(file: SimulatedFile, mark: DiskFile.Mark)]
 
-    private func finish(_ turn: FlushQueue.Turn, _ marked: [Marked]) {
+    private func finish(_ turn: FlushQueue.SyncBatch, _ marked: [Marked]) {
         guard process.mayRun(orLater: { [self] in finish(turn, marked) }) else { return }
         // A stall that began during the fsync delays its completion too.
         let stalledUntil = max(disk.stalledUntil, disk.hangsUntil(thread: thread))
@@ -77,12 +77,12 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
                 try begun.file.finishSync(begun.mark)
             }
         }
-        if turn.requests.allSatisfy(\.paths.isEmpty) { return tell(turn, ofFiles) }
+        if turn.requests.allSatisfy(\.paths.isEmpty) { return notifyCompletion(turn, ofFiles) }
         // Paths are synced after files, as on Linux. Each path's fsync covers what exists when it starts.
         let failures = zip(turn.requests, ofFiles).map { request, failure in
             failure ?? Self.firstFailure(of: request.paths, system.sync)
         }
-        time.schedule(after: disk.drawSyncLength()) { self.tell(turn, failures) }
+        time.schedule(after: disk.randomSyncLatency()) { self.notifyCompletion(turn, failures) }
     }
 
     private static func firstFailure<Item>(
@@ -96,8 +96,8 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         }
     }
 
-    private func tell(_ turn: FlushQueue.Turn, _ failures: [FileError?]) {
-        guard process.mayRun(orLater: { [self] in tell(turn, failures) }) else { return }
+    private func notifyCompletion(_ turn: FlushQueue.SyncBatch, _ failures: [FileError?]) {
+        guard process.mayRun(orLater: { [self] in notifyCompletion(turn, failures) }) else { return }
         for (request, failure) in zip(turn.requests, failures) {
             let completion = request.completion
             request.loop.post { completion(failure) }
@@ -105,10 +105,10 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         performWork(of: turn)
     }
 
-    private func performWork(of turn: FlushQueue.Turn) {
+    private func performWork(of turn: FlushQueue.SyncBatch) {
         guard let work = turn.work else { return end(turn) }
         guard process.mayRun(orLater: { [self] in performWork(of: turn) }) else { return }
-        queue.workBegins()
+        queue.markSyncsComplete()
         let hangsUntil = disk.hangsUntil(thread: thread)
         guard hangsUntil <= time.now else {
             time.schedule(at: hangsUntil) { self.performWork(of: turn) }
@@ -118,12 +118,12 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         time.schedule(after: spent + .microseconds(1)) { self.end(turn) }
     }
 
-    private func end(_ turn: FlushQueue.Turn) {
+    private func end(_ turn: FlushQueue.SyncBatch) {
         queue.end(turn)
         beginSoon()
     }
 
-    private static func own(_ file: any File) -> SimulatedFile {
+    private static func asSimulated(_ file: any File) -> SimulatedFile {
         guard let file = file as? SimulatedFile else {
             preconditionFailure("a simulated flusher requires a SimulatedFile")
         }

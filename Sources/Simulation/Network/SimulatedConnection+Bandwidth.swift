@@ -13,6 +13,6 @@ extension SimulatedConnection {
     }
 
     func lastReceiveTime() -> Instant? {
-        isPeerReached && remote?.throttledTransfer.contains(time.now) == true ? time.now : nil
+        isPeerReachable && remote?.throttledTransfer.contains(time.now) == true ? time.now : nil
     }
 }

@@ -30,7 +30,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     let options: SocketOptions
     let remoteHost: String
     let peer: String
-    private let home: SimulatedLoop
+    private let eventLoop: SimulatedLoop
     private(set) var number: UInt64 = 0
     /// The server port of the connection.
     private(set) var port: UInt16 = 0
@@ -49,39 +49,39 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var lastArrival = Instant.zero
     /// The period in which the peer receives a steady stream of bytes over a link with limited bandwidth.
     var throttledTransfer = Instant.zero..<Instant.zero
-    private var isFarewellLost = false
+    private var suppressesCloseNotification = false
     /// The number of packet arrivals blocked by a cut link.
-    private var heldUp = 0
+    private var blockedPacketCount = 0
 
     // Incoming.
     private var inbox: [SharedBytes] = []
     private var peerHasEnded = false
     private var isReading = true
     private var isReadPlanned = false
-    private var cutter: FrameCutter
+    private var frameDecoder: FrameDecoder
     /// The API key of the most recent request. Set only on the server side.
     private(set) var lastRequestKey: Int16?
     private var lastActivity = Instant.zero
 
     init(
-        _ network: SimulatedNetwork, _ process: SimulatedProcess, on home: SimulatedLoop,
+        _ network: SimulatedNetwork, _ process: SimulatedProcess, on eventLoop: SimulatedLoop,
         options: SocketOptions, remoteHost: String, peer: String, handler: (any ConnectionHandler)?
     ) {
         self.network = network
         self.process = process
-        self.home = home
+        self.eventLoop = eventLoop
         self.options = options
         self.remoteHost = remoteHost
         self.peer = peer
         self.handler = handler
         phase = .connecting
-        cutter = FrameCutter(options.framing)
+        frameDecoder = FrameDecoder(options.framing)
         number = network.register(self)
         process.opened(self)
     }
 
     var time: VirtualTime { network.time }
-    var loop: any Loop { home }
+    var loop: any EventLoop { eventLoop }
     var isClosed: Bool { phase == .closed }
     /// True if the endpoint is closed and has no packets in flight to the peer.
     var isDone: Bool { isClosed && inTransit.isEmpty }
@@ -91,7 +91,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     /// True if the remote host is up and the link works in both directions.
-    var isPeerReached: Bool {
+    var isPeerReachable: Bool {
         network.isRunning(remoteHost)
             && !network.isCut(from: process.host, to: remoteHost)
             && !network.isCut(from: remoteHost, to: process.host)
@@ -109,15 +109,15 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             failLater(.timedOut, "Connection timed out")
         }
         let delay = network.quality(from: process.host, to: remoteHost)?.connectDelay ?? .zero
-        guard delay > .zero else { return knock(at: address, again: .seconds(1)) }
-        time.schedule(after: delay) { self.knock(at: address, again: .seconds(1)) }
+        guard delay > .zero else { return attemptConnect(at: address, retryAfter: .seconds(1)) }
+        time.schedule(after: delay) { self.attemptConnect(at: address, retryAfter: .seconds(1)) }
     }
 
-    private func knock(at address: SimulatedNetwork.Address, again pause: Duration) {
+    private func attemptConnect(at address: SimulatedNetwork.Address, retryAfter backoff: Duration) {
         time.schedule(after: time.lag + network.packetDelay()) { [self] in
             guard phase == .connecting, process.isAlive else { return }
-            guard isPeerReached else {
-                time.schedule(after: pause) { self.knock(at: address, again: pause * 2) }
+            guard isPeerReachable else {
+                time.schedule(after: backoff) { self.attemptConnect(at: address, retryAfter: backoff * 2) }
                 return
             }
             guard let listener = network.listener(at: address) else {
@@ -127,17 +127,17 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
                 }
                 return
             }
-            let other = listener.take(
-                from: self, peer: "\(process.host):\(network.takePort())")
+            let other = listener.acceptConnection(
+                from: self, peer: "\(process.host):\(network.allocatePort())")
             remote = other
             other.transmit(.established)
-            if network.isDoubled() { listener.takeGhost(of: self) }
+            if network.shouldDuplicateConnection() { listener.acceptDuplicate(of: self) }
         }
     }
 
     /// Opens the server side of a duplicated connection attempt. The client has no matching socket, so its kernel
     /// resets the connection.
-    func acceptedGhost() {
+    func acceptedDuplicate() {
         phase = .open
         time.schedule(after: network.packetDelay() + network.packetDelay()) { [self] in
             guard process.isAlive, !isClosed else { return }
@@ -156,27 +156,27 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// Starts serving an accepted connection with the process's handler. A nil handler rejects the connection.
     func begin(_ handler: (any ConnectionHandler)?) {
         guard !isClosed else {
-            handler.map { tellClosed($0, .failed(error(.reset, "Connection reset by peer"))) }
+            handler.map { notifyClosed($0, .failed(error(.reset, "Connection reset by peer"))) }
             return
         }
         guard let handler else { return close(discarding: true) }
         self.handler = handler
         startIdleTimer()
-        startAsking()
+        startKeepalive()
         readLater()
         if !queue.isEmpty || peerHasEnded { planFlush() }
     }
 
     // MARK: Sending
 
-    func send(_ pieces: [OutgoingPiece]) {
+    func send(_ pieces: [OutgoingChunk]) {
         guard phase == .connecting || phase == .open else { return }
         for piece in pieces {
             switch piece {
             case .bytes(let bytes):
                 // Copy, because the sender may reuse its buffer and the receiver modifies batches in place.
                 queue.append(bytes.detached())
-                if !isAccepted { network.whenRequestLeaves?(bytes, self) }
+                if !isAccepted { network.onRequestSent?(bytes, self) }
             case .file(let file, let offset, let count, let check):
                 do throws(FileError) {
                     let bytes = try file.read(at: offset, count: count)
@@ -185,7 +185,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
                             .failed(error(.failed, "\(file.path) is shorter than the region to send")))
                     }
                     // The simulator does not model the page cache, so it verifies every file region.
-                    if let check, check.wholeBytes(bytes) == nil {
+                    if let check, check.validPrefixLength(bytes) == nil {
                         return finish(.failed(error(.failed, "\(file.path) is corrupt")))
                     }
                     queue.append(bytes)
@@ -201,10 +201,10 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private func planFlush() {
         guard !isFlushPlanned else { return }
         isFlushPlanned = true
-        if home.isCurrent {
-            home.atEndOfTurn { self.flush() }
+        if eventLoop.isCurrent {
+            eventLoop.atEndOfTurn { self.flush() }
         } else {
-            home.deliver { self.flush() }
+            eventLoop.deliver { self.flush() }
         }
     }
 
@@ -261,30 +261,30 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// Delivers the oldest in-flight packet to the peer, unless the link is cut or a host has no power.
     private func arrive() {
         guard !inTransit.isEmpty else { return }
-        guard !network.isDark(process.host) else { return }
+        guard !network.isPoweredOff(process.host) else { return }
         guard !network.isCut(from: process.host, to: remoteHost),
-            !network.isDark(remoteHost)
+            !network.isPoweredOff(remoteHost)
         else {
-            heldUp += 1
-            if heldUp == 1 { giveUpLater() }
+            blockedPacketCount += 1
+            if blockedPacketCount == 1 { scheduleRetransmissionTimeout() }
             return
         }
         let packet = inTransit.removeFirst()
-        guard let remote, !remote.isClosed else { return bounce() }
-        remote.take(packet)
+        guard let remote, !remote.isClosed else { return sendReset() }
+        remote.receive(packet)
     }
 
     /// Simulates the RST that the remote kernel sends for a connection that it does not know.
-    private func bounce() {
+    private func sendReset() {
         guard !isClosed, !network.isCut(from: remoteHost, to: process.host) else { return }
         time.schedule(after: network.packetDelay()) {
             self.finishLater(.failed(self.error(.reset, "Connection reset by peer")))
         }
     }
 
-    private func giveUpLater() {
-        time.schedule(after: SimulatedNetwork.giveUp) { [self] in
-            guard heldUp > 0, !isClosed else { return }
+    private func scheduleRetransmissionTimeout() {
+        time.schedule(after: SimulatedNetwork.retransmissionLimit) { [self] in
+            guard blockedPacketCount > 0, !isClosed else { return }
             finishLater(.failed(error(.timedOut, "Connection timed out")))
         }
     }
@@ -292,10 +292,10 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// Called when a link between the two hosts is restored. Delivers the blocked packets, or resets the connection
     /// with a probability of one in three.
     func linkHealed() {
-        guard heldUp > 0 else { return }
-        let count = heldUp
-        heldUp = 0
-        guard time.draw(0...2) > 0 else {
+        guard blockedPacketCount > 0 else { return }
+        let count = blockedPacketCount
+        blockedPacketCount = 0
+        guard time.randomInt(0...2) > 0 else {
             inTransit = [.reset]
             time.schedule(after: network.packetDelay()) { self.arrive() }
             finishLater(.failed(error(.reset, "Connection reset by peer")))
@@ -308,38 +308,38 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     /// Closes this endpoint without notifying the peer, which leaves a half-open connection.
-    func vanish() {
+    func closeSilently() {
         guard phase == .open || phase == .finishing, process.isAlive else { return }
         inTransit = []
-        isFarewellLost = true
+        suppressesCloseNotification = true
         finishLater(.failed(error(.reset, "Connection reset by peer")))
     }
 
     /// Resets the connection after a short delay, because the remote host restarted and no longer knows it.
-    func peerForgot() {
+    func resetAfterPeerRestart() {
         guard phase == .open || phase == .finishing, remote?.process.isAlive != true else { return }
-        time.schedule(after: network.packetDelay() + .milliseconds(time.draw(0...200))) {
+        time.schedule(after: network.packetDelay() + .milliseconds(time.randomInt(0...200))) {
             self.finishLater(.failed(self.error(.reset, "Connection reset by peer")))
         }
     }
 
     // MARK: Receiving
 
-    private func take(_ packet: Packet) {
+    private func receive(_ packet: Packet) {
         guard process.isAlive, phase != .closed else { return }
         switch packet {
         case .established:
-            home.deliver {
+            eventLoop.deliver {
                 guard self.phase == .connecting else { return }
                 self.phase = .open
                 self.startIdleTimer()
-                self.startAsking()
+                self.startKeepalive()
                 self.handler?.connected(self)
                 if !self.queue.isEmpty { self.planFlush() }
                 self.readLater()
             }
         case .data(let bytes):
-            time.trace.note(
+            time.trace.record(
                 .arrival, number, UInt64(bytes.count), UInt64(bytes.crc32c(0..<bytes.count)),
                 at: time.now)
             lastActivity = time.now
@@ -362,7 +362,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private func readLater() {
         guard !isReadPlanned else { return }
         isReadPlanned = true
-        home.deliver {
+        eventLoop.deliver {
             self.isReadPlanned = false
             self.read()
         }
@@ -373,9 +373,9 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         while phase == .open, isReading, !inbox.isEmpty {
             let bytes = inbox.removeFirst()
             remote?.acknowledged(bytes.count)
-            do throws(FrameCutter.InvalidLength) {
-                let frames = try cutter.take(bytes)
-                for frame in frames { tell(frame) }
+            do throws(FrameDecoder.InvalidLength) {
+                let frames = try frameDecoder.decode(bytes)
+                for frame in frames { notifyObserver(frame) }
                 if !frames.isEmpty { handler?.received(frames, on: self) }
             } catch {
                 return finish(.invalidFrame(length: error.length))
@@ -384,23 +384,23 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         if peerHasEnded, inbox.isEmpty, phase == .open { planFlush() }
     }
 
-    private func tell(_ frame: SharedBytes) {
-        guard let tap = network.tap else { return }
+    private func notifyObserver(_ frame: SharedBytes) {
+        guard let observer = network.observer else { return }
         if isAccepted {
             if frame.count >= 2 { lastRequestKey = frame.integer(at: 0) }
             guard let remote else { return }
-            tap.requestArrived(
+            observer.requestArrived(
                 frame, at: process.host, port: port, connection: remote.number)
         } else {
-            tap.answerArrived(frame, from: remoteHost, port: port, connection: number)
+            observer.responseArrived(frame, from: remoteHost, port: port, connection: number)
         }
     }
 
-    private func tellEnd() {
-        guard let tap = network.tap, let number = isAccepted ? remote?.number : self.number else {
+    private func notifyObserverOfClose() {
+        guard let observer = network.observer, let number = isAccepted ? remote?.number : self.number else {
             return
         }
-        tap.connectionEnded(number)
+        observer.connectionEnded(number)
     }
 
     private func acknowledged(_ count: Int) {
@@ -418,7 +418,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     private func startIdleTimer() {
         lastActivity = time.now
-        guard let limit = options.idleLimit else { return }
+        guard let limit = options.idleTimeout else { return }
         watchIdleness(limit)
     }
 
@@ -452,7 +452,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     private func finishLater(_ reason: CloseReason) {
-        home.deliver { self.finish(reason) }
+        eventLoop.deliver { self.finish(reason) }
     }
 
     /// Closes the endpoint and releases its buffers. Notifies the peer, and the handler at the end of this turn. Must
@@ -464,20 +464,20 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         process.closed(self)
         queue = []
         unsentByteCount = 0
-        if wasOpen, !isFarewellLost { transmit(inbox.isEmpty ? .end : .reset) }
-        if wasOpen { tellEnd() }
+        if wasOpen, !suppressesCloseNotification { transmit(inbox.isEmpty ? .end : .reset) }
+        if wasOpen { notifyObserverOfClose() }
         inbox = []
         guard let handler else { return }
         self.handler = nil
-        tellClosed(handler, reason)
+        notifyClosed(handler, reason)
     }
 
-    private func tellClosed(_ handler: any ConnectionHandler, _ reason: CloseReason) {
-        home.atEndOfTurn { handler.closed(self, reason) }
+    private func notifyClosed(_ handler: any ConnectionHandler, _ reason: CloseReason) {
+        eventLoop.atEndOfTurn { handler.closed(self, reason) }
     }
 
     /// Drops the reference to the peer once nothing is left to send. The peer may still send to this endpoint.
-    func forgotten() { remote = nil }
+    func releasePeer() { remote = nil }
 
     /// Closes the endpoint after its process ended. The kernel notifies the peer unless the host has lost power.
     func processEnded() {
@@ -489,7 +489,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         handler = nil
         if wasOpen, network.isRunning(process.host) {
             transmit(inbox.isEmpty ? .end : .reset)
-            tellEnd()
+            notifyObserverOfClose()
         }
         if !network.isRunning(process.host) { inTransit = [] }
         inbox = []

@@ -30,15 +30,15 @@ final class SimulatedListener: Listener, @unchecked Sendable {
     func close() { network.remove(self, at: address) }
 
     /// Accepts a connection in the kernel. The process is notified on one of its loops.
-    func take(from client: SimulatedConnection, peer: String) -> SimulatedConnection {
+    func acceptConnection(from client: SimulatedConnection, peer: String) -> SimulatedConnection {
         let connection = make(from: client, peer: peer)
         connection.accepted(from: client)
         return connection
     }
 
     /// Accepts a duplicate of the client's connection attempt.
-    func takeGhost(of client: SimulatedConnection) {
-        make(from: client, peer: "\(client.process.host):\(network.takePort())").acceptedGhost()
+    func acceptDuplicate(of client: SimulatedConnection) {
+        make(from: client, peer: "\(client.process.host):\(network.allocatePort())").acceptedDuplicate()
     }
 
     private func make(from client: SimulatedConnection, peer: String) -> SimulatedConnection {

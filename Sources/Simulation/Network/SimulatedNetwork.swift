@@ -7,7 +7,7 @@ internal import Wire
 ///
 /// A link is one direction between two hosts. A cut link delivers nothing, and sent packets wait as if the kernel were
 /// retransmitting them. When the link is healed, each blocked connection randomly resumes or is reset. A connection
-/// that is blocked for longer than `giveUp` times out at the sender.
+/// that is blocked for longer than `retransmissionLimit` times out at the sender.
 public final class SimulatedNetwork: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -18,7 +18,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     }
 
     /// The latency and packet loss of a link.
-    public struct Quality: Sendable {
+    public struct LinkQuality: Sendable {
         /// The latency added to each packet.
         public var extraDelay = Duration.zero
         /// One packet in this many is lost and retransmitted by the kernel. Zero disables packet loss.
@@ -46,37 +46,37 @@ public final class SimulatedNetwork: @unchecked Sendable {
     }
 
     /// How long the kernel retransmits unacknowledged data before the connection times out.
-    static let giveUp = Duration.seconds(15)
+    static let retransmissionLimit = Duration.seconds(15)
     /// The initial retransmission timeout.
     static let retransmission = Duration.milliseconds(200)
 
     let time: VirtualTime
     private var hosts: Set<String> = []
     /// Hosts that have lost power. The set is almost always empty, which makes the common check fast.
-    private var dark: Set<String> = []
+    private var poweredOffHosts: Set<String> = []
     private var listeners: [Address: SimulatedListener] = [:]
     private var cuts: Set<Link> = []
-    private var qualities: [Link: Quality] = [:]
+    private var qualities: [Link: LinkQuality] = [:]
     private var connections: [SimulatedConnection] = []
     private var nextConnection: UInt64 = 0
     private var nextPort: UInt16 = 30_000
     /// The range of packet latencies in microseconds. One packet in fifty takes ten times as long.
     public var delay = 30...400
     /// One connection attempt in this many reaches the listener twice. Zero disables duplication.
-    public var doubledConnectionOneIn = 0
+    public var duplicateConnectionOneIn = 0
 
     public init(time: VirtualTime) { self.time = time }
 
     /// An observer of every frame that arrives.
-    var tap: (any NetworkTap)?
+    var observer: (any NetworkObserver)?
     /// Called with the bytes that the client side of a connection sends, before they are transmitted.
-    var whenRequestLeaves: ((SharedBytes, SimulatedConnection) -> Void)?
+    var onRequestSent: ((SharedBytes, SimulatedConnection) -> Void)?
 
     // MARK: Links
 
     func packetDelay() -> Duration {
         let length = time.microseconds(delay)
-        return time.draw(0...49) == 0 ? length * 10 : length
+        return time.randomInt(0...49) == 0 ? length * 10 : length
     }
 
     /// Returns a random packet latency for a link, including its extra delay and any retransmissions.
@@ -86,21 +86,21 @@ public final class SimulatedNetwork: @unchecked Sendable {
             return length
         }
         length += quality.extraDelay
-        var pause = Self.retransmission
-        while quality.lossOneIn > 0, pause < Self.giveUp, time.draw(1...quality.lossOneIn) == 1 {
-            length += pause
-            pause = pause * 2
+        var backoff = Self.retransmission
+        while quality.lossOneIn > 0, backoff < Self.retransmissionLimit, time.randomInt(1...quality.lossOneIn) == 1 {
+            length += backoff
+            backoff = backoff * 2
         }
         return length
     }
 
     /// Returns the quality of a degraded link, or nil.
-    func quality(from: String, to: String) -> Quality? {
+    func quality(from: String, to: String) -> LinkQuality? {
         qualities.isEmpty ? nil : qualities[Link(from: from, to: to)]
     }
 
     /// Makes a link slow or lossy until `healAll` is called.
-    public func degrade(from: String, to: String, _ quality: Quality) {
+    public func degrade(from: String, to: String, _ quality: LinkQuality) {
         qualities[Link(from: from, to: to)] = quality
     }
 
@@ -109,7 +109,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public func breakSilently(at host: String, to other: String) {
         for connection in connections
         where connection.process.host == host && connection.remoteHost == other {
-            connection.vanish()
+            connection.closeSilently()
         }
     }
 
@@ -118,7 +118,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public func delayOne(from host: String, to other: String, by length: Duration) {
         let candidates = connections(from: host, to: other)
         guard !candidates.isEmpty else { return }
-        candidates[time.draw(0...candidates.count - 1)].delay(until: time.now + length)
+        candidates[time.randomInt(0...candidates.count - 1)].delay(until: time.now + length)
     }
 
     /// Delays the responses on all connections that `other` has opened to `port` on `host`. Connections opened later
@@ -126,7 +126,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     ///
     /// - Parameter key: If set, only connections whose most recent request has this API key are delayed.
     func delayAll(
-        from host: String, to other: String, port: UInt16, answering key: ApiKey? = nil,
+        from host: String, to other: String, port: UInt16, respondingTo key: ApiKey? = nil,
         by length: Duration
     ) {
         for connection in connections(from: host, to: other)
@@ -152,7 +152,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public func healAll() {
         cuts = []
         qualities = [:]
-        forget()
+        removeClosedConnections()
         for connection in connections { connection.linkHealed() }
     }
 
@@ -160,61 +160,61 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public func heal(_ a: String, _ b: String) {
         cuts.remove(Link(from: a, to: b))
         cuts.remove(Link(from: b, to: a))
-        forget()
+        removeClosedConnections()
         for connection in connections where connection.isBetween(a, b) { connection.linkHealed() }
     }
 
-    private func forget() {
-        for connection in connections where connection.isDone { connection.forgotten() }
+    private func removeClosedConnections() {
+        for connection in connections where connection.isDone { connection.releasePeer() }
         connections.removeAll { $0.isDone }
     }
 
     /// Releases all connections, listeners and hooks at the end of the simulation.
     func end() {
-        for connection in connections { connection.forgotten() }
+        for connection in connections { connection.releasePeer() }
         connections = []
         listeners = [:]
-        tap = nil
-        whenRequestLeaves = nil
+        observer = nil
+        onRequestSent = nil
     }
 
     // MARK: Hosts
 
     func isRunning(_ host: String) -> Bool { hosts.contains(host) }
     /// Returns whether the host has lost power and has not been started again.
-    func isDark(_ host: String) -> Bool { !dark.isEmpty && dark.contains(host) }
+    func isPoweredOff(_ host: String) -> Bool { !poweredOffHosts.isEmpty && poweredOffHosts.contains(host) }
     func isKnown(_ host: String) -> Bool { host.hasPrefix("10.") }
 
     /// Powers the host on. Its peers' stale connections are reset shortly afterwards, whereas real TCP would reset them
     /// on their next use.
     public func hostStarted(_ host: String) {
         hosts.insert(host)
-        dark.remove(host)
+        poweredOffHosts.remove(host)
         for connection in connections where connection.remoteHost == host {
-            connection.peerForgot()
+            connection.resetAfterPeerRestart()
         }
     }
 
     /// Powers the host off. It sends no more packets, not even a FIN or RST.
     public func hostStopped(_ host: String) {
         hosts.remove(host)
-        dark.insert(host)
+        poweredOffHosts.insert(host)
     }
 
     // MARK: Connections
 
     func register(_ connection: SimulatedConnection) -> UInt64 {
-        if connections.count > 256 { forget() }
+        if connections.count > 256 { removeClosedConnections() }
         connections.append(connection)
         nextConnection += 1
         return nextConnection
     }
 
-    func isDoubled() -> Bool {
-        doubledConnectionOneIn > 0 && time.draw(1...doubledConnectionOneIn) == 1
+    func shouldDuplicateConnection() -> Bool {
+        duplicateConnectionOneIn > 0 && time.randomInt(1...duplicateConnectionOneIn) == 1
     }
 
-    func takePort() -> UInt16 {
+    func allocatePort() -> UInt16 {
         nextPort = nextPort == 60_000 ? 30_000 : nextPort + 1
         return nextPort
     }
@@ -235,11 +235,11 @@ public final class SimulatedNetwork: @unchecked Sendable {
 }
 
 /// An observer that sees each frame after it arrives and before the receiver handles it.
-protocol NetworkTap: AnyObject {
+protocol NetworkObserver: AnyObject {
     /// Called when a request arrives at `host`. `connection` is the number of the client's endpoint.
     func requestArrived(_ frame: SharedBytes, at host: String, port: UInt16, connection: UInt64)
     /// Called when a response from `host` arrives at a client.
-    func answerArrived(_ frame: SharedBytes, from host: String, port: UInt16, connection: UInt64)
+    func responseArrived(_ frame: SharedBytes, from host: String, port: UInt16, connection: UInt64)
     /// Called when an endpoint of the connection closes on a host that still has power.
     func connectionEnded(_ connection: UInt64)
 }

@@ -13,20 +13,20 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
     }
 
     public func listen(
-        host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
+        host: String, port: UInt16, options: SocketOptions, loops: [any EventLoop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener {
-        let own = host.isEmpty || host == "0.0.0.0" ? process.host : host
+        let localHost = host.isEmpty || host == "0.0.0.0" ? process.host : host
         let address = SimulatedNetwork.Address(
-            host: own, port: port == 0 ? network.takePort() : port)
-        guard own == process.host else {
+            host: localHost, port: port == 0 ? network.allocatePort() : port)
+        guard localHost == process.host else {
             throw NetworkError(
                 .addressNotAvailable, operation: "listen", address: "\(address)",
                 reason: "Cannot assign requested address")
         }
         let listener = SimulatedListener(
             address, network: network, process: process, options: options,
-            loops: loops.map(Self.own), accept: accept)
+            loops: loops.map(Self.asSimulated), accept: accept)
         guard network.add(listener, at: address) else {
             throw NetworkError(
                 .addressInUse, operation: "listen", address: "\(address)",
@@ -37,12 +37,12 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
     }
 
     public func connect(
-        host: String, port: UInt16, options: SocketOptions, on loop: any Loop,
+        host: String, port: UInt16, options: SocketOptions, on loop: any EventLoop,
         handler: any ConnectionHandler
     ) -> any Connection {
         let address = SimulatedNetwork.Address(host: host, port: port)
         let connection = SimulatedConnection(
-            network, process, on: Self.own(loop), options: options, remoteHost: host,
+            network, process, on: Self.asSimulated(loop), options: options, remoteHost: host,
             peer: "\(address)", handler: handler)
         connection.beginConnecting(to: address, until: network.time.now + options.connectTimeout)
         return connection
@@ -57,12 +57,12 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
     private final class SimulatedTLSContext: TLSContext {
         var subject: String? { nil }
 
-        func renew(
-            _ settings: TLSSettings, isTrial: Bool, done: @escaping @Sendable (TLSRenewal) -> Void
+        func reload(
+            _ settings: TLSSettings, validateOnly: Bool, done: @escaping @Sendable (TLSReloadResult) -> Void
         ) { done(.unchanged) }
     }
 
-    private static func own(_ loop: any Loop) -> SimulatedLoop {
+    private static func asSimulated(_ loop: any EventLoop) -> SimulatedLoop {
         guard let loop = loop as? SimulatedLoop else {
             preconditionFailure("a simulated transport requires a SimulatedLoop")
         }

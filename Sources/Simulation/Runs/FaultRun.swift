@@ -17,11 +17,11 @@ public final class FaultRun {
     }
 
     /// The time after the last fault within which all nodes must serve clients.
-    static let recoveryMax = Duration.seconds(30)
+    static let recoveryTimeout = Duration.seconds(30)
     /// How long to wait before concluding that no replica can take over a leaderless partition.
-    static let decisionMax = Duration.seconds(3)
+    static let leaderlessWaitMax = Duration.seconds(3)
     /// The time allowed for in-flight requests to complete after recovery.
-    static let settlingMax = Duration.seconds(90)
+    static let convergenceTimeout = Duration.seconds(90)
 
     /// The maximum number of records that a producer sends at once. Bursts need a third as many requests as single
     /// records.
@@ -34,39 +34,39 @@ public final class FaultRun {
     /// The topics with their clients. The first one has the strongest guarantees.
     public let workloads: [Workload]
     /// The workload whose topic has `retention.bytes=0`. Nil in most runs.
-    private let leaflets: Workload?
+    private let zeroRetentionWorkload: Workload?
     private let size: Size
-    private let traits: WorldTraits
-    private let nemesis: Nemesis
-    private let chores: Chores
+    private let features: FaultRunFeatures
+    private let faultInjector: FaultInjector
+    private let adminWorkload: AdminWorkload
     /// The admin workload that changes the voter set. Nil in most runs.
-    private let voterChores: VoterChores?
-    private let probe: EpochProbe
-    private let endProbe: EndProbe
-    private let leaseProbe: LeaseProbe
+    private let voterChangeWorkload: VoterChangeWorkload?
+    private let probe: LeaderEpochProbe
+    private let latestOffsetProbe: LatestOffsetProbe
+    private let staleLeaderProbe: StaleLeaderProbe
 
-    /// - Parameter records: Whether to record the timeline.
-    public init(seed: UInt64, _ size: Size = Size(), records: Bool = true) {
+    /// - Parameter recordsTimeline: Whether to record the timeline.
+    public init(seed: UInt64, _ size: Size = Size(), recordsTimeline: Bool = true) {
         var random = PRNG(seed: ~seed)
         self.size = size
         var plan = Self.drawPlan(&random)
-        let traits = WorldTraits(of: seed)
-        self.traits = traits
-        plan.settings += traits.settings
-        plan.readsNearby = traits.readsNearby
-        if traits.hasTwoDirectories {
+        let features = FaultRunFeatures(of: seed)
+        self.features = features
+        plan.settings += features.settings
+        plan.fetchesFromFollowers = features.fetchesFromFollowers
+        if features.hasTwoDirectories {
             plan.directoryCount = 2
             // With dedicated controllers, the quorum can still fence brokers as they fail one after another.
             if plan.members.count == 3 {
-                plan.members = ClusterPlan.separate(controllers: 3, brokers: 3).members
+                plan.members = ClusterSpec.separate(controllers: 3, brokers: 3).members
             }
         }
-        if let count = size.nodeCount { plan.members = ClusterPlan.combined(count).members }
-        let changesVoters = traits.changesVoters && plan.controllers.count >= 3
-        if changesVoters { plan.keepsVotersInLog = true }
+        if let count = size.nodeCount { plan.members = ClusterSpec.combined(count).members }
+        let changesVoters = features.changesVoters && plan.controllers.count >= 3
+        if changesVoters { plan.hasDynamicQuorum = true }
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster
-        cluster.timeline.isRecording = records
+        cluster.timeline.isRecording = recordsTimeline
         cluster.time.eventsMax =
             Self.eventsPerSecondMax * Int(size.faultTime.components.seconds + 60)
         // Use small segments, so that logs roll, truncations cross segment boundaries and recovery is partial.
@@ -74,91 +74,91 @@ public final class FaultRun {
             Workload(
                 on: cluster, topic: "orders", partitionCount: 3,
                 settings: [
-                    ("internal.segment.bytes", traits.segmentBytes),
+                    ("internal.segment.bytes", features.segmentBytes),
                     ("index.interval.bytes", "512"),
-                ], paddingBytes: traits.paddingBytes),
+                ], paddingBytes: features.paddingBytes),
             Workload(
                 on: cluster, topic: "events", partitionCount: 2,
-                settings: traits.forgets ? [("internal.segment.bytes", traits.segmentBytes)] : [],
-                paddingBytes: traits.paddingBytes),
+                settings: features.flipsBits ? [("internal.segment.bytes", features.segmentBytes)] : [],
+                paddingBytes: features.paddingBytes),
             Workload(on: cluster, topic: "guesses", partitionCount: 1, isVolatile: true),
         ]
-        if traits.compacts { workloads.append(Self.ledger(on: cluster, traits)) }
-        let journal = traits.retains ? Self.journal(on: cluster) : nil
-        if let journal { workloads.append(journal) }
-        leaflets = traits.empties ? Self.leaflets(on: cluster) : nil
-        if let leaflets { workloads.append(leaflets) }
+        if features.compacts { workloads.append(Self.compactedWorkload(on: cluster, features)) }
+        let retentionWorkload = features.hasRetention ? Self.retentionWorkload(on: cluster) : nil
+        if let retentionWorkload { workloads.append(retentionWorkload) }
+        zeroRetentionWorkload = features.hasZeroRetention ? Self.zeroRetentionWorkload(on: cluster) : nil
+        if let zeroRetentionWorkload { workloads.append(zeroRetentionWorkload) }
         self.workloads = workloads
-        nemesis = Nemesis(
-            of: cluster, precious: workloads[..<2].flatMap(\.partitions),
-            fragile: traits.forgets ? workloads[..<2].flatMap(\.partitions) : [], traits)
-        chores = Chores(
-            on: cluster, tunable: "guesses", guarded: Array(workloads[..<2]), trimmed: journal,
-            moving: traits.reassigns ? workloads.flatMap(\.partitions) : [],
-            movingWithin: traits.hasTwoDirectories ? workloads.flatMap(\.partitions) : [])
-        chores.changesMinimumsUnheard = traits.troublesISRs
+        faultInjector = FaultInjector(
+            of: cluster, durablePartitions: workloads[..<2].flatMap(\.partitions),
+            corruptiblePartitions: features.flipsBits ? workloads[..<2].flatMap(\.partitions) : [], features)
+        adminWorkload = AdminWorkload(
+            on: cluster, tunable: "guesses", guarded: Array(workloads[..<2]), trimmed: retentionWorkload,
+            moving: features.reassigns ? workloads.flatMap(\.partitions) : [],
+            movingBetweenDirectories: features.hasTwoDirectories ? workloads.flatMap(\.partitions) : [])
+        adminWorkload.lowersMinISRWhileLeaderPaused = features.targetsISRChanges
         // In half of the cases, a consumer reads the corrupt batch before the scrubber finds it.
-        nemesis.whenBitFlips = { [cluster, workloads] place in
-            guard cluster.draw(0...1) == 0 else { return }
-            workloads.first { $0.topic == place.topic }?.readAgain()
+        faultInjector.onBitFlip = { [cluster, workloads] topicPartition in
+            guard cluster.randomInt(0...1) == 0 else { return }
+            workloads.first { $0.topic == topicPartition.topic }?.readAgain()
         }
-        voterChores = changesVoters ? VoterChores(on: cluster) : nil
-        if let voterChores {
+        voterChangeWorkload = changesVoters ? VoterChangeWorkload(on: cluster) : nil
+        if let voterChangeWorkload {
             // One voter may be removed, and a delayed request may remove a second one.
-            cluster.checker.voters(plan.controllers.count - 2)
-            nemesis.mayExchangeVoter = { voterChores.allVote }
-            nemesis.whenLeaderIsCutOff = { voterChores.leaderCutOff($0) }
+            cluster.checker.setVoterCount(plan.controllers.count - 2)
+            faultInjector.mayReplaceVoterDisk = { voterChangeWorkload.areAllControllersVoters }
+            faultInjector.onLeaderIsolated = { voterChangeWorkload.leaderCutOff($0) }
         }
-        probe = EpochProbe(on: cluster.makeClient()) { [checker = cluster.checker] in
+        probe = LeaderEpochProbe(on: cluster.makeClient()) { [checker = cluster.checker] in
             checker.report(.epochsAreFenced, $0)
         }
-        endProbe = EndProbe(on: cluster)
-        leaseProbe = LeaseProbe(on: cluster, history: workloads[0].history)
-        cluster.checker.whenBroken = { [time = cluster.time] in time.halt() }
+        latestOffsetProbe = LatestOffsetProbe(on: cluster)
+        staleLeaderProbe = StaleLeaderProbe(on: cluster, history: workloads[0].history)
+        cluster.checker.onViolation = { [time = cluster.time] in time.halt() }
     }
 
     /// Returns a workload whose topic is compacted continuously.
-    private static func ledger(on cluster: SimulatedCluster, _ traits: WorldTraits) -> Workload {
+    private static func compactedWorkload(on cluster: SimulatedCluster, _ features: FaultRunFeatures) -> Workload {
         Workload(
             on: cluster, topic: "ledger", partitionCount: 2,
             settings: [
                 ("cleanup.policy", "compact"),
-                ("internal.segment.bytes", traits.compactedSegmentBytes),
+                ("internal.segment.bytes", features.compactedSegmentBytes),
                 ("min.cleanable.dirty.ratio", "0.01"), ("index.interval.bytes", "512"),
             ], keyCount: 7)
     }
 
     /// Returns a workload whose topic has a small `retention.bytes`, so old segments are deleted continuously.
-    private static func journal(on cluster: SimulatedCluster) -> Workload {
+    private static func retentionWorkload(on cluster: SimulatedCluster) -> Workload {
         let kept = 8_192
-        cluster.checker.keeps(kept, of: "journal")
+        cluster.checker.setRetentionBytes(kept, of: "journal")
         return Workload(
             on: cluster, topic: "journal", partitionCount: 2,
             settings: [
                 ("retention.bytes", "\(kept)"), ("internal.segment.bytes", "2048"),
                 ("index.interval.bytes", "512"),
-            ], losesOld: true)
+            ], allowsRetention: true)
     }
 
     /// Returns a workload whose topic has `retention.bytes=0`.
-    private static func leaflets(on cluster: SimulatedCluster) -> Workload {
-        cluster.checker.keeps(0, of: "leaflets")
+    private static func zeroRetentionWorkload(on cluster: SimulatedCluster) -> Workload {
+        cluster.checker.setRetentionBytes(0, of: "leaflets")
         return Workload(
             on: cluster, topic: "leaflets", partitionCount: 2,
-            settings: [("retention.bytes", "0")], losesOld: true)
+            settings: [("retention.bytes", "0")], allowsRetention: true)
     }
 
     /// Chooses a topology. Half of the seeds get three combined nodes, and the rest get more nodes or dedicated
     /// controllers.
-    private static func drawPlan(_ random: inout PRNG) -> ClusterPlan {
-        var plan: ClusterPlan =
+    private static func drawPlan(_ random: inout PRNG) -> ClusterSpec {
+        var plan: ClusterSpec =
             switch random.below(8) {
             case 0...3: .combined(3)
             case 4: .combined(4)
             case 5, 6: .combined(5)
             default: .separate(controllers: 3, brokers: 3)
             }
-        plan.keepsVotersInLog = random.below(2) == 0
+        plan.hasDynamicQuorum = random.below(2) == 0
         // Create metadata snapshots and roll metadata segments within seconds instead of hours.
         plan.settings = [
             "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.below(4))",
@@ -176,9 +176,9 @@ public final class FaultRun {
         let first = cluster.checker.violations.first.map { "FAILED \($0.rule)" }
         let acknowledged = workloads.reduce(0) { $0 + $1.history.acknowledgedCount }
         let sent = workloads.reduce(0) { $0 + $1.history.sentCount }
-        return "\(first ?? "ok"), \(cluster.plan.description)\(traits.description), "
+        return "\(first ?? "ok"), \(cluster.plan.description)\(features.description), "
             + "\(cluster.time.eventCount) events in \(cluster.timeline.elapsed) s, "
-            + "\(nemesis.faultCount) faults, \(cluster.checker.leaderCount) terms, "
+            + "\(faultInjector.faultCount) faults, \(cluster.checker.leaderCount) terms, "
             + "\(acknowledged)/\(sent) acknowledged, trace "
             + String(cluster.time.trace.hash, radix: 16)
     }
@@ -186,81 +186,81 @@ public final class FaultRun {
     // MARK: Running
 
     /// Runs the seed to completion or to the first violation.
-    public func play() {
+    public func execute() {
         if begin() {
-            if traits.cutsOffLeader {
-                CutOffLeaderCheck(of: workloads[0], on: cluster).run(
-                    checksReads: !traits.readsNearby)
+            if features.isolatesLeader {
+                IsolatedLeaderCheck(of: workloads[0], on: cluster).run(
+                    checksReads: !features.fetchesFromFollowers)
             }
-            disturb()
+            injectFaults()
             recover()
         }
-        if cluster.time.hasSpun {
-            cluster.checker.report(.ends, "the event limit was exceeded, which indicates a busy loop")
+        if cluster.time.hasExceededEventLimit {
+            cluster.checker.report(.noBusyLoop, "the event limit was exceeded, which indicates a busy loop")
         }
     }
 
     private func begin() -> Bool {
         cluster.start()
-        guard cluster.allServe(within: .seconds(10)) else {
-            cluster.checker.report(.comesBack, "the nodes did not start serving in time")
+        guard cluster.waitUntilAllServing(within: .seconds(10)) else {
+            cluster.checker.report(.clusterRecovers, "the nodes did not start serving in time")
             return false
         }
         for workload in workloads {
             guard workload.createTopic() else {
-                cluster.checker.report(.comesBack, "topic \(workload.topic) could not be created")
+                cluster.checker.report(.clusterRecovers, "topic \(workload.topic) could not be created")
                 return false
             }
             let near = cluster.nodes.filter(\.role.isBroker)
             workload.startReading(
-                in: traits.readsNearby
-                    ? ClusterPlan.rack(of: near[cluster.draw(0...near.count - 1)].id) : "")
+                in: features.fetchesFromFollowers
+                    ? ClusterSpec.rack(of: near[cluster.randomInt(0...near.count - 1)].id) : "")
         }
         // A higher load would take longer without finding bugs sooner. See docs/testing.md.
-        workloads[0].start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .exact)
-        workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .repeating)
-        workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .quick)
-        workloads[2].start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .exact)
-        workloads[2].start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .blind)
-        leaflets?.start(1, every: .milliseconds(900), kind: .exact)
-        for workload in workloads[3...] where workload !== leaflets {
-            workload.start(1, every: .milliseconds(90), burstMax: Self.burstMax, kind: .exact)
-            workload.start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .repeating)
+        workloads[0].start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .idempotent)
+        workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .atLeastOnce)
+        workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .acksOne)
+        workloads[2].start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .idempotent)
+        workloads[2].start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .acksZero)
+        zeroRetentionWorkload?.start(1, every: .milliseconds(900), kind: .idempotent)
+        for workload in workloads[3...] where workload !== zeroRetentionWorkload {
+            workload.start(1, every: .milliseconds(90), burstMax: Self.burstMax, kind: .idempotent)
+            workload.start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .atLeastOnce)
             // These `acks=1` producers keep appending while the ISR is too small to commit.
-            if workload.history.losesOld {
-                workload.start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .quick)
+            if workload.history.allowsRetention {
+                workload.start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .acksOne)
             }
         }
         return true
     }
 
-    private func disturb() {
+    private func injectFaults() {
         let end = cluster.time.now + size.faultTime
         while cluster.time.now < end, !cluster.time.isHalted {
-            cluster.time.pass(.milliseconds(cluster.draw(50...1_200)))
-            if !chores.isPlaying, !nemesis.strikeBooks() { nemesis.strike() }
-            chores.doOne()
-            voterChores?.doOne()
-            askLeader()
-            for place in workloads[0].partitions { leaseProbe.ask(place) }
+            cluster.time.advance(.milliseconds(cluster.randomInt(50...1_200)))
+            if !adminWorkload.isScenarioRunning, !faultInjector.injectCheckpointFault() { faultInjector.injectFault() }
+            adminWorkload.performRandomOperation()
+            voterChangeWorkload?.performRandomOperation()
+            probeLeader()
+            for topicPartition in workloads[0].partitions { staleLeaderProbe.sendProbe(topicPartition) }
         }
-        nemesis.end()
+        faultInjector.end()
     }
 
     /// Probes the leader of a random partition with wrong leader epochs and requests its latest offset.
-    private func askLeader() {
-        let workload = workloads[cluster.draw(0...workloads.count - 1)]
-        let number = Int32(cluster.draw(0...Int(workload.partitionCount) - 1))
-        let place = TopicPartition(workload.topic, number)
-        guard let leadership = cluster.checker.leadership(of: place) else { return }
-        probe.ask(leadership)
+    private func probeLeader() {
+        let workload = workloads[cluster.randomInt(0...workloads.count - 1)]
+        let number = Int32(cluster.randomInt(0...Int(workload.partitionCount) - 1))
+        let topicPartition = TopicPartition(workload.topic, number)
+        guard let leadership = cluster.checker.leadership(of: topicPartition) else { return }
+        probe.sendProbe(leadership)
         guard !workload.history.isVolatile else { return }
-        endProbe.ask(leadership, acknowledged: workload.history.end(of: place))
+        latestOffsetProbe.sendProbe(leadership, acknowledged: workload.history.end(of: topicPartition))
     }
 
     private func recover() {
         var lastStart = Instant.zero
-        let serves = cluster.time.pass(atMost: Self.recoveryMax) {
+        let serves = cluster.time.advance(atMost: Self.recoveryTimeout) {
             // Restart nodes that a delayed fault has stopped. A node that cannot start logs its error on each attempt.
             if cluster.time.now >= lastStart + .milliseconds(500) {
                 lastStart = cluster.time.now
@@ -269,17 +269,17 @@ public final class FaultRun {
             return cluster.nodes.allSatisfy { $0.isServing }
         }
         guard expect(serves, "some nodes did not resume serving") else { return }
-        let decisionTime = cluster.time.now + Self.decisionMax
-        _ = cluster.time.pass(atMost: Self.recoveryMax) {
-            cluster.checker.want == nil || cluster.time.now > decisionTime && isUndecided
+        let decisionTime = cluster.time.now + Self.leaderlessWaitMax
+        _ = cluster.time.advance(atMost: Self.recoveryTimeout) {
+            cluster.checker.unhealthyReason == nil || cluster.time.now > decisionTime && needsUncleanElection
         }
-        let isWhole = cluster.checker.want == nil
-        guard isWhole || !isUndecided else { return }
-        guard expect(isWhole, cluster.checker.want ?? "") else { return }
+        let isHealthy = cluster.checker.unhealthyReason == nil
+        guard isHealthy || !needsUncleanElection else { return }
+        guard expect(isHealthy, cluster.checker.unhealthyReason ?? "") else { return }
         guard isRepaired() else { return }
         for workload in workloads { workload.stopSending() }
-        let settles = cluster.time.pass(atMost: Self.settlingMax) {
-            (voterChores?.finish() ?? true) && chores.isIdle && workloads.allSatisfy(\.isIdle)
+        let settles = cluster.time.advance(atMost: Self.convergenceTimeout) {
+            (voterChangeWorkload?.finish() ?? true) && adminWorkload.isIdle && workloads.allSatisfy(\.isIdle)
         }
         guard expect(settles, "the producers or admin clients did not finish") else { return }
         for workload in workloads { workload.check() }
@@ -287,28 +287,28 @@ public final class FaultRun {
 
     /// Advances time until all corrupt replicas are repaired. Returns false if that does not happen in time.
     private func isRepaired() -> Bool {
-        guard traits.forgets else { return true }
-        let places = workloads.flatMap(\.partitions)
-        let end = cluster.time.now + Self.recoveryMax
-        while let damage = cluster.checker.damage(of: places) {
+        guard features.flipsBits else { return true }
+        let topicPartitions = workloads.flatMap(\.partitions)
+        let end = cluster.time.now + Self.recoveryTimeout
+        while let unrepairedCorruption = cluster.checker.unrepairedCorruption(of: topicPartitions) {
             guard cluster.time.now < end, !cluster.time.isHalted else {
-                if !cluster.time.isHalted { cluster.checker.report(.damageIsRepaired, damage) }
+                if !cluster.time.isHalted { cluster.checker.report(.damageIsRepaired, unrepairedCorruption) }
                 return false
             }
-            cluster.time.pass(.milliseconds(500))
+            cluster.time.advance(.milliseconds(500))
         }
         return !cluster.time.isHalted
     }
 
     /// True if the node whose disk was replaced was the last ISR member of partitions with no other eligible replica.
     /// The controller then waits for an operator to choose a leader.
-    private var isUndecided: Bool {
-        nemesis.replaced.map { cluster.checker.lacksLeader(since: $0) } ?? false
+    private var needsUncleanElection: Bool {
+        faultInjector.replaced.map { cluster.checker.lacksLeader(since: $0) } ?? false
     }
 
     private func expect(_ holds: Bool, _ otherwise: String) -> Bool {
         guard !cluster.time.isHalted else { return false }
-        if !holds { cluster.checker.report(.comesBack, otherwise) }
+        if !holds { cluster.checker.report(.clusterRecovers, otherwise) }
         return holds
     }
 }

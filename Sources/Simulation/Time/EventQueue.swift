@@ -8,18 +8,18 @@ internal import Ports
 /// heap for distant ones.
 struct EventQueue {
     /// A handle for cancelling a scheduled event. It is valid until the event runs.
-    struct Ticket {
+    struct EventHandle {
         fileprivate let sequence: UInt64
         fileprivate let slot: Int
         fileprivate let isNear: Bool
     }
 
     /// An event due within this interval after the last executed event goes into the near heap.
-    private static let reach = Duration.milliseconds(1)
+    private static let nearInterval = Duration.milliseconds(1)
 
     private var near = EventHeap()
     private var far = EventHeap()
-    private var works = EventWorks()
+    private var closures = EventClosureTable()
     private var sequence: UInt64 = 0
     private var horizon = Instant.zero
 
@@ -31,28 +31,28 @@ struct EventQueue {
     }
 
     @discardableResult
-    mutating func add(at instant: Instant, _ work: @escaping () -> Void) -> Ticket {
-        let slot = works.add(Work(work), sequence: sequence)
-        let ticket = Ticket(sequence: sequence, slot: slot, isNear: instant <= horizon)
+    mutating func add(at instant: Instant, _ work: @escaping () -> Void) -> EventHandle {
+        let slot = closures.add(LoopTask(work), sequence: sequence)
+        let handle = EventHandle(sequence: sequence, slot: slot, isNear: instant <= horizon)
         let entry = EventHeap.Entry(at: instant, sequence: sequence, slot: slot)
-        if ticket.isNear { near.add(entry) } else { far.add(entry) }
+        if handle.isNear { near.add(entry) } else { far.add(entry) }
         sequence += 1
-        return ticket
+        return handle
     }
 
     /// Cancels the event unless it has already run.
-    mutating func cancel(_ ticket: Ticket) {
-        guard works.cancel(ticket.slot, sequence: ticket.sequence) else { return }
-        if ticket.isNear { near.noteCancelled(&works) } else { far.noteCancelled(&works) }
+    mutating func cancel(_ handle: EventHandle) {
+        guard closures.cancel(handle.slot, sequence: handle.sequence) else { return }
+        if handle.isNear { near.recordCancellation(&closures) } else { far.recordCancellation(&closures) }
     }
 
     /// Removes and returns the earliest event. The queue must not be empty.
-    mutating func removeFirst() -> (at: Instant, work: Work) {
+    mutating func removeFirst() -> (at: Instant, work: LoopTask) {
         let isNear = isNearFirst
         let first = isNear ? near.removeFirst() : far.removeFirst()
-        let work = works.take(first.slot)
-        if isNear { near.passOverCancelled(&works) } else { far.passOverCancelled(&works) }
-        horizon = first.at + Self.reach
+        let work = closures.take(first.slot)
+        if isNear { near.dropCancelledAtTop(&closures) } else { far.dropCancelledAtTop(&closures) }
+        horizon = first.at + Self.nearInterval
         return (first.at, work)
     }
 }

@@ -2,7 +2,7 @@ internal import Model
 public import Ports
 
 /// A deterministic source of random numbers, derived from a seed.
-public final class SimulatedEntropy: Entropy, @unchecked Sendable {
+public final class SimulatedEntropy: RandomSource, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     private var random: PRNG
 

@@ -3,11 +3,11 @@ public import Ports
 
 /// An event loop without a thread. Each iteration (turn) is an event in virtual time.
 ///
-/// A turn follows the order that `Loop` specifies: I/O events and posted work, then expired timers, then end-of-turn
+/// A turn follows the order that `EventLoop` specifies: I/O events and posted work, then expired timers, then end-of-turn
 /// work. A turn starts a random delay after the loop is woken and keeps the loop busy for a random duration, so the
 /// seed determines how loops interleave. Events reference the loop strongly, because a weak reference to an object
 /// makes every retain and release of that object more expensive.
-public final class SimulatedLoop: Loop, @unchecked Sendable {
+public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
     /// The maximum number of rounds of end-of-turn work before the loop handles other events again.
@@ -17,14 +17,14 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
     /// Identifies the loop in the trace.
     let number: UInt64
     private let time: VirtualTime
-    private var letters: [Work] = []
+    private var postedWork: [LoopTask] = []
     private var due: [TimerID] = []
     // The work of the current turn, separate from work that arrives during it. Stored to reuse the arrays' capacity.
-    private var openLetters: [Work] = []
-    private var openDue: [TimerID] = []
-    private var openRound: [Work] = []
+    private var currentWork: [LoopTask] = []
+    private var currentDueTimers: [TimerID] = []
+    private var currentRound: [LoopTask] = []
     private var timers = TimerTable()
-    private var endOfTurn: [Work] = []
+    private var endOfTurn: [LoopTask] = []
     private var isWoken = false
     private var busyUntil = Instant.zero
     /// A hook that inspects state on the loop after each turn. It also runs after the turn in which the process ended,
@@ -43,7 +43,7 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
     public var isCurrent: Bool { time.current === self }
 
     private func end() {
-        letters = []
+        postedWork = []
         due = []
         let timers = timers
         self.timers = TimerTable()
@@ -59,34 +59,34 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
     /// Queues an event on this loop, delayed by the time that the calling work has spent blocked (`VirtualTime.lag`).
     func deliver(_ work: @escaping () -> Void) {
         guard process.isAlive else { return }
-        guard time.lag > .zero else { return put(work) }
-        time.schedule(after: time.lag) { self.put(work) }
+        guard time.lag > .zero else { return enqueue(work) }
+        time.schedule(after: time.lag) { self.enqueue(work) }
     }
 
-    private func put(_ work: @escaping () -> Void) {
+    private func enqueue(_ work: @escaping () -> Void) {
         guard process.isAlive else { return }
-        letters.append(Work(work))
+        postedWork.append(LoopTask(work))
         wake()
     }
 
     @discardableResult
-    public func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
+    public func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         precondition(isCurrent, "this method must be called on the event loop")
-        let id = timers.add(Work(work))
+        let id = timers.add(LoopTask(work))
         if deadline != .distantFuture {
             timers.set(id, event: time.schedule(at: deadline) { self.timerDue(id) })
         }
         return id
     }
 
-    public func disarm(_ timer: TimerID) {
+    public func cancelTimer(_ timer: TimerID) {
         precondition(isCurrent, "this method must be called on the event loop")
         if let event = timers.remove(timer)?.event { time.cancel(event) }
     }
 
     public func atEndOfTurn(_ work: @escaping () -> Void) {
         precondition(isCurrent, "this method must be called on the event loop")
-        endOfTurn.append(Work(work))
+        endOfTurn.append(LoopTask(work))
     }
 
     // MARK: Turns
@@ -107,26 +107,26 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
     private func turn() {
         guard process.mayRun(orLater: { self.turn() }) else { return }
         isWoken = false
-        time.trace.note(
-            .turn, number, UInt64(letters.count), UInt64(due.count), at: time.now)
+        time.trace.record(
+            .turn, number, UInt64(postedWork.count), UInt64(due.count), at: time.now)
         let spent = time.run(as: self) { runTurn() }
         busyUntil = time.now + spent + time.microseconds(1...20)
-        if !letters.isEmpty || !due.isEmpty || !endOfTurn.isEmpty { wake() }
+        if !postedWork.isEmpty || !due.isEmpty || !endOfTurn.isEmpty { wake() }
     }
 
     private func runTurn() {
-        swap(&letters, &openLetters)
-        swap(&due, &openDue)
+        swap(&postedWork, &currentWork)
+        swap(&due, &currentDueTimers)
         let afterTurn = afterTurn
-        for letter in openLetters where process.isAlive { letter() }
-        if !openLetters.isEmpty { openLetters.removeAll(keepingCapacity: true) }
-        for id in openDue where process.isAlive { timers.remove(id)?.work() }
-        if !openDue.isEmpty { openDue.removeAll(keepingCapacity: true) }
+        for work in currentWork where process.isAlive { work() }
+        if !currentWork.isEmpty { currentWork.removeAll(keepingCapacity: true) }
+        for id in currentDueTimers where process.isAlive { timers.remove(id)?.work() }
+        if !currentDueTimers.isEmpty { currentDueTimers.removeAll(keepingCapacity: true) }
         var rounds = 0
         while !endOfTurn.isEmpty, rounds < Self.endOfTurnRoundsMax, process.isAlive {
-            swap(&endOfTurn, &openRound)
-            for work in openRound where process.isAlive { work() }
-            openRound.removeAll(keepingCapacity: true)
+            swap(&endOfTurn, &currentRound)
+            for work in currentRound where process.isAlive { work() }
+            currentRound.removeAll(keepingCapacity: true)
             rounds += 1
         }
         afterTurn?()

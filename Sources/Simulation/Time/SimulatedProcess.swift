@@ -11,7 +11,7 @@ public final class SimulatedProcess: @unchecked Sendable {
     /// sockets.
     public private(set) var isPaused = false
     private var deferred: [() -> Void] = []
-    private var endings: [() -> Void] = []
+    private var exitHandlers: [() -> Void] = []
     /// The process's connection endpoints, by connection number.
     private var connections: [UInt64: SimulatedConnection] = [:]
 
@@ -19,7 +19,7 @@ public final class SimulatedProcess: @unchecked Sendable {
         self.clock = clock
         self.host = host
         self.time = time
-        time.began(self)
+        time.register(self)
     }
 
     var wallTime: Timestamp { clock.time(at: time) }
@@ -35,7 +35,7 @@ public final class SimulatedProcess: @unchecked Sendable {
     }
 
     /// Registers `work` to run when the process ends for any reason.
-    func atEnd(_ work: @escaping () -> Void) { endings.append(work) }
+    func atEnd(_ work: @escaping () -> Void) { exitHandlers.append(work) }
 
     func opened(_ connection: SimulatedConnection) { connections[connection.number] = connection }
     func closed(_ connection: SimulatedConnection) { connections[connection.number] = nil }
@@ -54,9 +54,9 @@ public final class SimulatedProcess: @unchecked Sendable {
         guard isAlive else { return }
         isAlive = false
         deferred = []
-        let endings = endings
-        self.endings = []
-        for ending in endings { ending() }
+        let exitHandlers = exitHandlers
+        self.exitHandlers = []
+        for handler in exitHandlers { handler() }
         let open = connections.values.sorted { $0.number < $1.number }
         connections = [:]
         for connection in open { connection.processEnded() }

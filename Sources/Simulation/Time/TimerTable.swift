@@ -3,15 +3,15 @@ internal import Ports
 /// The timers of one loop, stored in reusable slots. A timer id encodes the slot and the slot's generation.
 struct TimerTable {
     struct Timer {
-        let work: Work
+        let work: LoopTask
         /// The scheduled event, or nil for a timer that never fires.
-        var event: EventQueue.Ticket?
+        var event: EventQueue.EventHandle?
     }
 
     private var slots: [(generation: UInt32, timer: Timer?)] = []
     private var freeSlots: [Int] = []
 
-    mutating func add(_ work: Work) -> TimerID {
+    mutating func add(_ work: LoopTask) -> TimerID {
         let slot: Int
         if let free = freeSlots.popLast() {
             slot = free
@@ -25,7 +25,7 @@ struct TimerTable {
     }
 
     /// Sets the event that fires the timer. The timer must not have been removed.
-    mutating func set(_ id: TimerID, event: EventQueue.Ticket) {
+    mutating func set(_ id: TimerID, event: EventQueue.EventHandle) {
         slots[Self.slot(of: id)].timer?.event = event
     }
 
@@ -45,7 +45,7 @@ struct TimerTable {
     }
 
     /// The scheduled events of all timers.
-    var events: [EventQueue.Ticket] { slots.compactMap(\.timer?.event) }
+    var events: [EventQueue.EventHandle] { slots.compactMap(\.timer?.event) }
 
     private static func slot(of id: TimerID) -> Int { Int(UInt32(truncatingIfNeeded: id.rawValue)) }
 }

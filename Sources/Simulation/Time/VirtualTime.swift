@@ -13,7 +13,7 @@ public final class VirtualTime: @unchecked Sendable {
     static let wallClockStart: Int64 = 1_790_000_000_000
 
     public private(set) var now = Instant(nanoseconds: 3_600_000_000_000)
-    public var trace = Trace()
+    public var trace = TraceHash()
     private var queue = EventQueue()
     private var processes: [SimulatedProcess] = []
     private var random: PRNG
@@ -30,7 +30,7 @@ public final class VirtualTime: @unchecked Sendable {
     /// True if no more events run, because an event limit was exceeded or `halt` was called.
     public private(set) var isHalted = false
     /// True if `eventsPerSecondMax` or `eventsMax` was exceeded.
-    public private(set) var hasSpun = false
+    public private(set) var hasExceededEventLimit = false
     private var second = Instant.zero
     private var eventsOfSecond = 0
     /// The number of events run so far.
@@ -43,18 +43,18 @@ public final class VirtualTime: @unchecked Sendable {
     }
 
     /// Returns a random number from the simulation's seeded generator.
-    func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
+    func randomInt(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
 
     /// Returns a random duration within `range`, which is given in microseconds.
-    func microseconds(_ range: ClosedRange<Int>) -> Duration { .microseconds(draw(range)) }
+    func microseconds(_ range: ClosedRange<Int>) -> Duration { .microseconds(randomInt(range)) }
 
     @discardableResult
-    func schedule(at instant: Instant, _ work: @escaping () -> Void) -> EventQueue.Ticket {
+    func schedule(at instant: Instant, _ work: @escaping () -> Void) -> EventQueue.EventHandle {
         queue.add(at: max(instant, now), work)
     }
 
     /// Cancels a scheduled event unless it has already run.
-    func cancel(_ ticket: EventQueue.Ticket) { queue.cancel(ticket) }
+    func cancel(_ handle: EventQueue.EventHandle) { queue.cancel(handle) }
 
     func schedule(after delay: Duration, _ work: @escaping () -> Void) {
         schedule(at: now + delay, work)
@@ -79,14 +79,14 @@ public final class VirtualTime: @unchecked Sendable {
     // MARK: Advancing time
 
     /// Advances the clock by `length` and runs the events that become due.
-    public func pass(_ length: Duration) {
+    public func advance(_ length: Duration) {
         let end = now + length
         while !isHalted, let next = queue.first, next <= end { step() }
         if !isHalted { now = max(now, end) }
     }
 
     /// Runs events until `condition` holds or `limit` elapses. Returns whether the condition holds.
-    public func pass(atMost limit: Duration, until condition: () -> Bool) -> Bool {
+    public func advance(atMost limit: Duration, until condition: () -> Bool) -> Bool {
         let end = now + limit
         while !condition() {
             guard !isHalted else { return false }
@@ -99,7 +99,7 @@ public final class VirtualTime: @unchecked Sendable {
         return true
     }
 
-    func began(_ process: SimulatedProcess) { processes.append(process) }
+    func register(_ process: SimulatedProcess) { processes.append(process) }
 
     /// Ends all processes and drops all scheduled events. Both form reference cycles that would otherwise leak.
     func end() {
@@ -118,19 +118,19 @@ public final class VirtualTime: @unchecked Sendable {
         guard now < second + .seconds(1) else { return begin(event.work) }
         eventsOfSecond += 1
         guard eventsOfSecond <= eventsPerSecondMax, eventCount < eventsMax else {
-            hasSpun = true
+            hasExceededEventLimit = true
             return halt()
         }
         run(event.work)
     }
 
-    private func begin(_ work: Work) {
+    private func begin(_ work: LoopTask) {
         second = now
         eventsOfSecond = 1
         run(work)
     }
 
-    private func run(_ work: Work) {
+    private func run(_ work: LoopTask) {
         eventCount += 1
         work()
     }

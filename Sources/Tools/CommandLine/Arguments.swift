@@ -8,13 +8,13 @@ struct Arguments: Sendable {
     /// The positional arguments, such as subcommands.
     private(set) var positionals: [String] = []
     /// The deprecated flag names on the command line, each with its current name.
-    private(set) var outdated: [(old: String, new: String)] = []
+    private(set) var deprecatedFlags: [(old: String, new: String)] = []
 
-    /// - Parameter lastValueCounts: If true, the last value wins when a single-valued flag is repeated. If false, the
+    /// - Parameter lastValueWins: If true, the last value wins when a single-valued flag is repeated. If false, the
     ///   repetition is an error.
     /// - Throws: `usage` if a flag is unknown, has been removed, lacks its value, or is required but missing.
     init(
-        _ words: [String], flags: [Flag], positionalsMax: Int = 0, lastValueCounts: Bool = false
+        _ words: [String], flags: [Flag], maxPositionals: Int = 0, lastValueWins: Bool = false
     ) throws(ToolFailure) {
         var rest = words[...]
         while let word = rest.popFirst() {
@@ -26,27 +26,27 @@ struct Arguments: Sendable {
                 positionals.append(word)
                 continue
             }
-            try take(word, &rest, flags)
+            try parseFlag(word, &rest, flags)
         }
-        for flag in flags where !flag.takesSeveral {
+        for flag in flags where !flag.acceptsMultipleValues {
             guard let values = valuesByName[flag.name], values.count > 1 else { continue }
-            guard lastValueCounts else {
+            guard lastValueWins else {
                 throw .usage(
                     "Found multiple arguments for option \(flag.name), but you asked for only one")
             }
             valuesByName[flag.name] = values.suffix(1)
         }
-        guard positionals.count <= positionalsMax else {
-            let word = positionals[positionalsMax]
+        guard positionals.count <= maxPositionals else {
+            let word = positionals[maxPositionals]
             throw .usage("\(word) is not an option" + Self.suggestion(for: word, flags))
         }
-        if isHelpWanted || has("version") { return }
+        if isHelpRequested || has("version") { return }
         for flag in flags where flag.isRequired && valuesByName[flag.name] == nil {
             throw .usage("Missing required argument \"[\(flag.name)]\"")
         }
     }
 
-    private mutating func take(
+    private mutating func parseFlag(
         _ word: String, _ rest: inout ArraySlice<String>, _ flags: [Flag]
     ) throws(ToolFailure) {
         let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
@@ -56,18 +56,18 @@ struct Arguments: Sendable {
             throw .usage("\(name) is not a recognized option" + Self.suggestion(for: name, flags))
         }
         if flag.aliases.contains(String(given.drop { $0 == "-" })),
-            !outdated.contains(where: { $0.old == given })
+            !deprecatedFlags.contains(where: { $0.old == given })
         {
-            outdated.append((given, "--\(flag.name)"))
+            deprecatedFlags.append((given, "--\(flag.name)"))
         }
         order.append(flag.name)
         let attached = parts.count > 1 ? String(parts[1]) : nil
         switch flag.kind {
-        case .gone(let instead):
+        case .removed(let instead):
             throw .usage("\(given) was removed. Use \(instead) instead.")
-        case .notYet(let missing):
+        case .unimplemented(let missing):
             throw .failed("\(given) requires \(missing), which is not supported yet")
-        case .onOff:
+        case .boolean:
             guard attached == nil else { throw .usage("\(given) takes no value") }
             valuesByName[flag.name] = []
         case .value, .values:
@@ -105,13 +105,13 @@ struct Arguments: Sendable {
 
     /// Suggests the flags that are similar to `name`. A match with a deprecated name suggests the current one.
     private static func suggestion(for name: String, _ flags: [Flag]) -> String {
-        let flags = flags.filter { !$0.isGone }
-        let line = Suggestion.line(for: name, among: flags.map(\.name), prefix: "--")
+        let flags = flags.filter { !$0.isUnavailable }
+        let line = SpellingSuggestion.line(for: name, among: flags.map(\.name), prefix: "--")
         guard line.isEmpty,
-            let alias = Suggestion.similar(to: name, among: flags.flatMap(\.aliases)).first,
+            let alias = SpellingSuggestion.similar(to: name, among: flags.flatMap(\.aliases)).first,
             let flag = flags.first(where: { $0.aliases.contains(alias) })
         else { return line }
-        return Suggestion.line(for: flag.name, among: [flag.name], prefix: "--")
+        return SpellingSuggestion.line(for: flag.name, among: [flag.name], prefix: "--")
     }
 
     /// Consumes the next word as a flag value. Returns nil if it is a flag. A negative number counts as a value.
@@ -126,7 +126,7 @@ struct Arguments: Sendable {
     /// Whether the flag was given.
     func has(_ name: String) -> Bool { valuesByName[name] != nil }
 
-    var isHelpWanted: Bool { has("help") }
+    var isHelpRequested: Bool { has("help") }
 
     /// True if the command must print a JSON document instead of text.
     var isJSON: Bool { has("json") }
@@ -185,12 +185,12 @@ struct Arguments: Sendable {
     }
 
     /// Throws a usage error if both flags were given.
-    func exclude(_ a: String, _ b: String) throws(ToolFailure) {
+    func checkMutuallyExclusive(_ a: String, _ b: String) throws(ToolFailure) {
         if has(a), has(b) { throw .usage("Option \"[\(a)]\" can't be used with option \"[\(b)]\"") }
     }
 
     /// Returns the one flag of `names` that was given. Throws a usage error unless exactly one was given.
-    func only(of names: [String]) throws(ToolFailure) -> String {
+    func exactlyOne(of names: [String]) throws(ToolFailure) -> String {
         let given = names.filter(has)
         let all = names.map { "--\($0)" }.joined(separator: ", ")
         guard let first = given.first, given.count == 1 else {

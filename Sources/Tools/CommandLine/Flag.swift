@@ -2,7 +2,7 @@
 struct Flag: Sendable {
     enum Kind: Sendable, Hashable {
         /// A Boolean flag that takes no value.
-        case onOff
+        case boolean
         /// A flag that takes one value.
         case value(String)
         /// A flag that takes one value and may be repeated.
@@ -11,10 +11,10 @@ struct Flag: Sendable {
         case optional(String)
         /// A flag that takes all following words, up to the next flag, as values.
         case list(String)
-        /// A flag that has been removed. `insteadUse` names its replacement.
-        case gone(insteadUse: String)
+        /// A flag that has been removed. `replacement` names its replacement.
+        case removed(replacement: String)
         /// A Kafka flag for a feature that this version does not implement.
-        case notYet(needs: String)
+        case unimplemented(requires: String)
     }
 
     /// The long name, without leading dashes.
@@ -43,14 +43,14 @@ struct Flag: Sendable {
 
     /// Creates a Boolean flag.
     init(_ name: String, _ help: String, letter: Character? = nil, aliases: [String] = []) {
-        self.init(name, .onOff, help, letter: letter, aliases: aliases)
+        self.init(name, .boolean, help, letter: letter, aliases: aliases)
     }
 
     /// True if the flag accepts multiple values.
-    var takesSeveral: Bool {
+    var acceptsMultipleValues: Bool {
         switch kind {
         case .values, .list: true
-        case .onOff, .value, .optional, .gone, .notYet: false
+        case .boolean, .value, .optional, .removed, .unimplemented: false
         }
     }
 
@@ -58,7 +58,7 @@ struct Flag: Sendable {
     var usage: String {
         let names = letter.map { "-\($0), --\(name)" } ?? "--\(name)"
         switch kind {
-        case .onOff, .gone, .notYet: return names
+        case .boolean, .removed, .unimplemented: return names
         case .value(let what), .values(let what): return "\(names) <\(what)>"
         case .optional(let what): return "\(names) [\(what)]"
         case .list(let what): return "\(names) <\(what)>..."
@@ -72,7 +72,7 @@ extension Flag {
         let help =
             actions.isEmpty
             ? "Print one JSON document instead of text."
-            : "With \(Suggestion.alternatives(actions)): print one JSON document instead of text."
+            : "With \(SpellingSuggestion.alternatives(actions)): print one JSON document instead of text."
         var flag = Flag("json", help)
         flag.actions = actions
         return flag
@@ -100,7 +100,7 @@ extension Flag {
     static let consumerConfig = Flag(
         "command-config", .value("file"), "A file of consumer properties.",
         aliases: ["consumer.config"])
-    static let zookeeper = Flag("zookeeper", .gone(insteadUse: "--bootstrap-server"), "")
+    static let zookeeper = Flag("zookeeper", .removed(replacement: "--bootstrap-server"), "")
     static let timeout = Flag(
         "timeout-ms", .value("ms"), "How long to wait for the cluster.", aliases: ["timeout"])
 }

@@ -13,7 +13,7 @@ enum ToolFailure: Error, Sendable {
 }
 
 /// Runs `body` and converts a `ClientError` into a `ToolFailure` whose message starts with `prefix`.
-func reporting<R>(
+func mapClientError<R>(
     _ prefix: String = "", _ body: () async throws(ClientError) -> R
 ) async throws(ToolFailure) -> R {
     do { return try await body() } catch { throw .failed(prefix + error.description) }

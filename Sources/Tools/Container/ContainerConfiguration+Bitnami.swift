@@ -25,7 +25,7 @@ extension ContainerConfiguration {
     mutating func loadBitnamiJAASFile() throws(ToolFailure) {
         guard let path = bitnamiFile("kafka_jaas.conf") else { return }
         let text = try host.read(path)
-        do { properties.takeLogins(from: try LoginFile(parsing: text)) } catch {
+        do { properties.applyJAASConfig(from: try JAASConfigFile(parsing: text)) } catch {
             throw .failed("\(path) is not a JAAS configuration: \(error)")
         }
     }
@@ -176,7 +176,7 @@ extension ContainerConfiguration {
     }
 
     private mutating func configureSASL() throws(ToolFailure) {
-        let listeners = listenerNames.filter { securityProtocol(of: $0)?.hasLogins == true }
+        let listeners = listenerNames.filter { securityProtocol(of: $0)?.usesSASL == true }
         let hasJAASFile =
             environment["KAFKA_OPTS"]?.contains("java.security.auth.login.config") == true
         // The generated controller user is not the user's JAAS configuration.

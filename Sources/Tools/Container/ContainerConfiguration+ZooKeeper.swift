@@ -55,7 +55,7 @@ extension ContainerConfiguration {
         properties["controller.quorum.voters"] = nil
         properties["controller.quorum.bootstrap.servers"] = nil
         properties["controller.listener.names"] = "STANDALONE"
-        zooKeeperClaim = try ZooKeeperClaim(
+        zooKeeperClaim = try ZooKeeperSingleBrokerGuard(
             connect: connect, brokerID: properties["broker.id"] ?? properties["node.id"],
             hostName: host.hostName)
         notices.append(

@@ -16,7 +16,7 @@ struct ContainerConfiguration {
     /// Messages for the container's log about decisions that the user did not request.
     var notices: [String] = []
     /// Set if the node was configured for ZooKeeper and runs as a single-node cluster instead.
-    var zooKeeperClaim: ZooKeeperClaim?
+    var zooKeeperClaim: ZooKeeperSingleBrokerGuard?
     /// The topics of `KAFKA_CREATE_TOPICS`.
     let topics: [StartupTopic]
 
@@ -127,7 +127,7 @@ struct ContainerConfiguration {
             }
             // The longest listener name that leaves a known key is the intended one.
             let restored = candidates.last {
-                if case .known = Settings.recognize($0) { true } else { false }
+                if case .known = Settings.classify($0) { true } else { false }
             }
             guard let restored, restored != key, properties[restored] == nil else { continue }
             properties[restored] = properties[key]

@@ -15,7 +15,7 @@ struct ContainerHost {
     var makeSecret: () -> String
 
     /// The container, or machine, that this process runs in.
-    static func current(_ host: ToolHost) throws(ToolFailure) -> ContainerHost {
+    static func current(_ host: ToolContext) throws(ToolFailure) -> ContainerHost {
         let entropy = LinuxEntropy()
         let mounts = try host.text(ofFile: "/proc/self/mounts").split(separator: "\n")
         return ContainerHost(

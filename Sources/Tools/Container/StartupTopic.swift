@@ -67,9 +67,9 @@ struct StartupTopicCreator {
     private static let retryBackoff = Duration.milliseconds(200)
 
     private let client: ClientConfiguration
-    private let host: ToolHost
+    private let host: ToolContext
 
-    init(node: NodeConfiguration, host: ToolHost) throws(ToolFailure) {
+    init(node: NodeConfiguration, host: ToolContext) throws(ToolFailure) {
         let name = node.interBrokerListener
         guard let listener = node.brokerListeners.first(where: { $0.listener == name }) else {
             throw .failed("The broker has no inter-broker listener.")
@@ -84,7 +84,7 @@ struct StartupTopicCreator {
             // The certificate names the advertised host, not the local address.
             client.tls?.checksHostNames = false
         }
-        if let mechanism = node.ownMechanism(on: name) {
+        if let mechanism = node.interNodeMechanism(on: name) {
             var properties = Properties()
             properties["sasl.mechanism"] = mechanism.name
             for key in ["sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url"] {
@@ -132,21 +132,21 @@ struct StartupTopicCreator {
         request.timeoutMs = Int32(Self.requestTimeout.inMilliseconds)
         let error: ClientError
         do throws(ClientError) {
-            let result = try await admin.ask(request, within: Self.requestTimeout).message.topics
-            error = .refused(
+            let result = try await admin.send(request, within: Self.requestTimeout).message.topics
+            error = .rejected(
                 result.first?.errorCode ?? .unknownServerError, message: result.first?.errorMessage)
         } catch let failure {
             error = failure
         }
         await admin.close()
         switch error {
-        case .refused(.none, _):
+        case .rejected(.none, _):
             host.output.error("Created the topic \(topic.name).")
             return nil
-        case .refused(.topicAlreadyExists, _):
+        case .rejected(.topicAlreadyExists, _):
             host.output.error("The topic \(topic.name) already exists and is left unchanged.")
             return nil
-        case .refused(let code, _) where !error.isRetriable && code != .invalidReplicationFactor:
+        case .rejected(let code, _) where !error.isRetriable && code != .invalidReplicationFactor:
             throw failure(topic, error.description)
         default:
             await admin.sleep(for: Self.retryBackoff)

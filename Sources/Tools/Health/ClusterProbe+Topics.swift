@@ -2,15 +2,15 @@ internal import Client
 internal import Model
 
 extension ClusterProbe {
-    /// Adds the watched topics to `facts`, as the server at `source` describes them.
+    /// Adds the watched topics to `snapshot`, as the server at `source` describes them.
     func addTopics(
-        to facts: inout ClusterFacts, from source: ServerAddress, skipsListing: Bool
+        to snapshot: inout ClusterSnapshot, from source: ServerAddress, skipsListing: Bool
     ) async {
         let described: [TopicDescription]
         do {
             described = try await watchedTopics(at: source, skipsListing: skipsListing)
         } catch {
-            facts.topicsFailure = error
+            snapshot.topicsFailure = error
             return
         }
         let underReplicated = described.filter { topic in
@@ -22,10 +22,10 @@ extension ClusterProbe {
         }
         switch result {
         case .success(let values): minimums = values
-        case .failure(let error): facts.topicsFailure = error
+        case .failure(let error): snapshot.topicsFailure = error
         }
-        facts.topics = described.map { topic in
-            ClusterFacts.Topic(
+        snapshot.topics = described.map { topic in
+            ClusterSnapshot.Topic(
                 description: topic, minInSync: minimums[topic.name].flatMap { Int($0) },
                 allowsUncleanElection: false)
         }
@@ -33,7 +33,7 @@ extension ClusterProbe {
         if topics.usesGroups, !skipsListing, !deniedTopics.contains(offsetsTopic),
             !described.contains(where: { $0.name == offsetsTopic })
         {
-            await addOffsetsReplicationFactor(to: &facts)
+            await addOffsetsReplicationFactor(to: &snapshot)
         }
     }
 
@@ -70,7 +70,7 @@ extension ClusterProbe {
         for (name, result) in results {
             switch result {
             case .success(let topic): described.append(topic)
-            case .failure(.refused(.topicAuthorizationFailed, _)): deniedTopics.insert(name)
+            case .failure(.rejected(.topicAuthorizationFailed, _)): deniedTopics.insert(name)
             // The tool itself reports a topic that is missing or invalid.
             case .failure: break
             }
@@ -80,10 +80,10 @@ extension ClusterProbe {
 
     /// Reads `offsets.topic.replication.factor`. If it exceeds the number of brokers, the offsets topic cannot
     /// be created and every group request is retried forever.
-    private func addOffsetsReplicationFactor(to facts: inout ClusterFacts) async {
+    private func addOffsetsReplicationFactor(to snapshot: inout ClusterSnapshot) async {
         let key = "offsets.topic.replication.factor"
-        let reach = facts.reach
-        guard let node = facts.serving.first(where: { reach[$0.id] == .answers }) else { return }
+        let reach = snapshot.reachability
+        guard let node = snapshot.unfencedBrokers.first(where: { reach[$0.id] == .reachable }) else { return }
         let result = await request(to: node.address) { admin throws(ClientError) in
             try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: node.id))])
         }
@@ -91,9 +91,9 @@ extension ClusterProbe {
         case .success(let described):
             let entry = described.first?.entries.first { $0.name == key }
             guard let factor = entry?.value.flatMap({ Int($0) }) else { return }
-            facts.numbers = [.init(broker: node.id, settings: [key: factor])]
-        case .failure(.refused): deniedTopics.insert(WatchedTopics.offsetsTopic)
-        case .failure(let error): facts.topicsFailure = error
+            snapshot.replicationConfigs = [.init(broker: node.id, settings: [key: factor])]
+        case .failure(.rejected): deniedTopics.insert(WatchedTopics.offsetsTopic)
+        case .failure(let error): snapshot.topicsFailure = error
         }
     }
 }

@@ -11,26 +11,26 @@ internal import Platform
 actor ClusterProbe {
     /// The outcome of one round.
     enum Outcome: Sendable {
-        case facts(ClusterFacts)
+        case snapshot(ClusterSnapshot)
         /// No server responded.
         case unreachable([ProbeRound.Failure])
         /// The servers cannot be inspected: authentication failed, or they are too old.
         case rejected(ClientError)
 
         /// An additional pause before the next round, which limits the Metadata traffic on a large cluster.
-        var extraPause: Duration {
-            guard case .facts(let facts) = self else { return .zero }
-            let partitions = facts.topics.reduce(0) { $0 + $1.description.partitions.count }
+        var extraDelay: Duration {
+            guard case .snapshot(let snapshot) = self else { return .zero }
+            let partitions = snapshot.topics.reduce(0) { $0 + $1.description.partitions.count }
             return .microseconds(50) * partitions
         }
 
         /// Returns the snapshot, or throws the reason why the probe failed.
-        func get() throws(ToolFailure) -> ClusterFacts {
+        func get() throws(ToolFailure) -> ClusterSnapshot {
             switch self {
-            case .facts(let facts): return facts
+            case .snapshot(let snapshot): return snapshot
             case .rejected(let error): throw ToolFailure(error)
             case .unreachable(let failures):
-                throw .failed(Diagnosis.noServer(failures).lines.joined(separator: "\n"))
+                throw .failed(ClusterChecks.noServer(failures).lines.joined(separator: "\n"))
             }
         }
     }
@@ -102,7 +102,7 @@ actor ClusterProbe {
                 ($0.address, failingSince[$0.address] ?? start)
             })
         guard let source = round.source,
-            var facts = round.facts(
+            var snapshot = round.snapshot(
                 failingFor: failingSince.mapValues { now - $0 }, now: SystemClock.wall())
         else {
             let rejection = round.failures.first { !$0.error.isRetriable && !$0.error.isTimeout }
@@ -111,13 +111,13 @@ actor ClusterProbe {
         knownBrokers = round.required
         guard !round.isControllers else {
             // Clients do not need to reach every controller, so only the quorum's state matters.
-            if !facts.isQuorumLost { facts.reach = [:] }
-            return .facts(facts)
+            if !snapshot.isQuorumLost { snapshot.reachability = [:] }
+            return .snapshot(snapshot)
         }
-        await checkSharedAddresses(&facts)
-        let isHealthy = !round.hasFailures && facts.serving.count == facts.cluster.nodes.count
-        await addTopics(to: &facts, from: source.address, skipsListing: isQuick && isHealthy)
-        return .facts(facts)
+        await checkSharedAddresses(&snapshot)
+        let isHealthy = !round.hasFailures && snapshot.unfencedBrokers.count == snapshot.cluster.nodes.count
+        await addTopics(to: &snapshot, from: source.address, skipsListing: isQuick && isHealthy)
+        return .snapshot(snapshot)
     }
 
     /// Closes all connections.
@@ -142,7 +142,7 @@ actor ClusterProbe {
         do {
             return .success(try await body(admin))
         } catch {
-            if case .refused = error { return .failure(error) }
+            if case .rejected = error { return .failure(error) }
             if case .unsupportedVersion = error { return .failure(error) }
             if connections[address] === admin { await disconnect(address) }
             return .failure(error)
@@ -157,9 +157,9 @@ actor ClusterProbe {
         direct.operationTimeout = Self.requestTimeout
         // The shorter connect timeout distinguishes an unreachable server from a frozen one.
         direct.connectTimeout = Self.requestTimeout - .milliseconds(100)
-        direct.greetingTimeout = Self.requestTimeout * 2
+        direct.apiVersionsTimeout = Self.requestTimeout * 2
         direct.requestTimeout = Self.requestTimeout * 2
-        direct.patience = Self.requestTimeout * 2
+        direct.slowResponseThreshold = Self.requestTimeout * 2
         direct.retryBackoff = .milliseconds(10)
         let admin = Admin(direct, runtime: runtime)
         connections[address] = admin
@@ -231,7 +231,7 @@ actor ClusterProbe {
         let result = await send(over: admin, to: address) { admin throws(ClientError) in
             try await admin.describeQuorum(within: timeout)
         }
-        if case .failure(let error) = result, case .refused(.clusterAuthorizationFailed, _) = error
+        if case .failure(let error) = result, case .rejected(.clusterAuthorizationFailed, _) = error
         {
             quorumDenial = error
         }
@@ -239,14 +239,14 @@ actor ClusterProbe {
     }
 
     /// Finds out which broker really listens at an address that several brokers advertise.
-    private func checkSharedAddresses(_ facts: inout ClusterFacts) async {
-        let responding = facts.serving.filter { facts.reach[$0.id] == .answers }
+    private func checkSharedAddresses(_ snapshot: inout ClusterSnapshot) async {
+        let responding = snapshot.unfencedBrokers.filter { snapshot.reachability[$0.id] == .reachable }
         for node in responding where responding.count(where: { $0.address == node.address }) > 1 {
             let result = await request(to: node.address) { admin throws(ClientError) in
                 try await admin.probe(for: node.id, within: Self.requestTimeout)
             }
             guard case .success(let identity) = result else { return }
-            if !identity.isExpected { facts.reach[node.id] = .otherNode }
+            if !identity.isExpected { snapshot.reachability[node.id] = .otherNode }
         }
     }
 }

@@ -24,7 +24,7 @@ actor HealthMonitor {
     private var hasLostQuorum = false
 
     /// Starts monitoring. Only the first call has an effect.
-    func start(_ configuration: ClientConfiguration, topics: WatchedTopics, on host: ToolHost) {
+    func start(_ configuration: ClientConfiguration, topics: WatchedTopics, on host: ToolContext) {
         guard case .idle = state, HostProcess.environment[Self.environmentSwitch] != "off" else {
             return
         }
@@ -47,7 +47,7 @@ actor HealthMonitor {
     /// Stops monitoring when a tool has finished. A tool can finish on stale metadata without noticing an
     /// outage, so this method first waits for one confirmed result, unless the user has interrupted the tool.
     func finish() async {
-        if !Interruption.hasCome { await firstResult() }
+        if !InterruptHandler.isInterrupted { await firstResult() }
         stop()
     }
 
@@ -87,7 +87,7 @@ actor HealthMonitor {
                 transition(to: .monitoring)
             }
             let interval = tracker.isConfirming ? ClusterProbe.confirmationInterval : Self.interval
-            await pause(for: interval + outcome.extraPause)
+            await pause(for: interval + outcome.extraDelay)
         }
         await probe.close()
     }

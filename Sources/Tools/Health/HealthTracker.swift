@@ -5,15 +5,15 @@ internal import Model
 struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover causes these
     /// briefly, so they are reported only if they persist.
-    var suspected: [Finding] = []
+    var suspected: [HealthFinding] = []
     /// Brokers that the controller has fenced. Clients are not necessarily affected.
-    var fenced: [Finding] = []
+    var fenced: [HealthFinding] = []
     /// Partitions that are unavailable according to the controller.
-    var unavailable: [Finding] = []
+    var unavailable: [HealthFinding] = []
     var isQuorumLost = false
 
     /// All findings, causes first.
-    var all: [Finding] { suspected + fenced + unavailable }
+    var all: [HealthFinding] { suspected + fenced + unavailable }
 }
 
 extension HealthAssessment {
@@ -21,20 +21,20 @@ extension HealthAssessment {
         self.init()
         switch outcome {
         case .rejected: break
-        case .unreachable(let failures): suspected = [Diagnosis.noServer(failures)]
-        case .facts(let facts) where facts.isQuorumLost:
+        case .unreachable(let failures): suspected = [ClusterChecks.noServer(failures)]
+        case .snapshot(let snapshot) where snapshot.isQuorumLost:
             // This finding names the unavailable nodes. The partition metadata is stale.
-            suspected = Diagnosis.quorumLoss(facts)
+            suspected = ClusterChecks.quorumLoss(snapshot)
             isQuorumLost = true
-        case .facts(let facts):
-            let brokers = Diagnosis.listeners(facts)
+        case .snapshot(let snapshot):
+            let brokers = ClusterChecks.listeners(snapshot)
             suspected =
-                brokers.filter { $0.check != "fenced-broker" } + Diagnosis.isolation(facts)
-                + Diagnosis.tooMany(facts, facts.cluster.nodes.count)
+                brokers.filter { $0.check != "fenced-broker" } + ClusterChecks.isolation(snapshot)
+                + ClusterChecks.excessiveReplicationConfigs(snapshot, snapshot.cluster.nodes.count)
             fenced = brokers.filter { $0.check == "fenced-broker" }
             unavailable =
-                Diagnosis.leaderless(facts)
-                + Diagnosis.underReplicated(facts).filter { $0.check == "below-min-isr" }
+                ClusterChecks.leaderless(snapshot)
+                + ClusterChecks.underReplicated(snapshot).filter { $0.check == "below-min-isr" }
         }
     }
 }
@@ -73,13 +73,13 @@ struct HealthTracker: Sendable {
         let isOnlyFenced = findings.count == assessment.fenced.count
         if isOnlyFenced, end - started < ClusterProbe.confirmationTime { return [] }
         var lines: [String] = []
-        let fresh = findings.filter { !reported.contains($0.what) }
+        let fresh = findings.filter { !reported.contains($0.problem) }
         for finding in fresh.prefix(Self.findingsMax) where reported.count < Self.reportedMax {
-            reported.insert(finding.what)
+            reported.insert(finding.problem)
             // The command continues, so the finding is a warning here.
             lines +=
-                Finding(
-                    .warning, finding.check, finding.what, evidence: finding.evidence,
+                HealthFinding(
+                    .warning, finding.check, finding.problem, evidence: finding.evidence,
                     remedy: finding.remedy
                 ).lines
         }

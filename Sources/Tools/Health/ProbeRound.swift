@@ -81,18 +81,18 @@ struct ProbeRound: Sendable {
     /// Interprets the responses. Returns nil if no server responded.
     ///
     /// - Parameter failingFor: how long each address has been failing without interruption.
-    func facts(failingFor: [ServerAddress: Duration], now: Timestamp) -> ClusterFacts? {
+    func snapshot(failingFor: [ServerAddress: Duration], now: Timestamp) -> ClusterSnapshot? {
         guard let source else { return nil }
-        var facts = ClusterFacts(cluster: source.cluster, now: now)
-        facts.quorum = quorums[source.address] ?? .failure(.closed)
-        for node in facts.serving {
-            let reach = reach(of: node, failingFor: failingFor[node.address] ?? .zero, facts)
-            facts.reach[node.id] = reach
+        var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
+        snapshot.quorum = quorums[source.address] ?? .failure(.closed)
+        for node in snapshot.unfencedBrokers {
+            let reach = reach(of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
+            snapshot.reachability[node.id] = reach
         }
-        if !isControllers, leader(through: source.address) != nil, !facts.isQuorumLost {
-            facts.isolated = source.cluster.nodes.filter { foundNoController($0.address) }.map(\.id)
+        if !isControllers, leader(through: source.address) != nil, !snapshot.isQuorumLost {
+            snapshot.isolatedBrokers = source.cluster.nodes.filter { foundNoController($0.address) }.map(\.id)
         }
-        return facts
+        return snapshot
     }
 
     private func leader(through address: ServerAddress) -> BrokerID? {
@@ -106,29 +106,29 @@ struct ProbeRound: Sendable {
     }
 
     private func reach(
-        of node: NodeDescription, failingFor: Duration, _ facts: ClusterFacts
-    ) -> ClusterFacts.Reach {
+        of node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
+    ) -> ClusterSnapshot.Reachability {
         switch clusters[node.address] {
-        case nil, .failure(.notLoggedIn)?, .failure(.unsupportedVersion)?: return .notAsked
+        case nil, .failure(.authenticationFailed)?, .failure(.unsupportedVersion)?: return .notProbed
         case .success(let cluster)?:
-            return cluster.clusterID == facts.cluster.clusterID
-                ? .answers : .otherCluster(cluster.clusterID)
+            return cluster.clusterID == snapshot.cluster.clusterID
+                ? .reachable : .otherCluster(cluster.clusterID)
         case .failure(let error)?:
-            if error.isTimeout { return .hangs(reason: error.probeReason) }
-            return isRunning(node, failingFor: failingFor, facts)
-                ? .silent(reason: error.probeReason) : .down(reason: error.probeReason)
+            if error.isTimeout { return .unresponsive(reason: error.probeReason) }
+            return isRunning(node, failingFor: failingFor, snapshot)
+                ? .advertisedAddressUnreachable(reason: error.probeReason) : .down(reason: error.probeReason)
         }
     }
 
     /// Distinguishes a wrong advertised address from a dead broker. The connection error is the same for both.
     private func isRunning(
-        _ node: NodeDescription, failingFor: Duration, _ facts: ClusterFacts
+        _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {
-        if case .success(let quorum) = facts.quorum, let age = quorum.timeSinceFetch(of: node.id) {
+        if case .success(let quorum) = snapshot.quorum, let age = quorum.timeSinceFetch(of: node.id) {
             return age <= QuorumDescription.fetchTimeout && age + Self.livenessMargin < failingFor
         }
         // A bootstrap server responded. If no advertised address does, those addresses must be wrong.
         let responding = responsive.map(\.address)
-        return !facts.isQuorumLost && !required.contains(where: responding.contains)
+        return !snapshot.isQuorumLost && !required.contains(where: responding.contains)
     }
 }

@@ -5,7 +5,7 @@ internal import Client
 internal import Model
 
 extension ConfigEntry: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         [
             "name": name, "value": value, "source": source.name, "isSensitive": isSensitive,
             "isReadOnly": isReadOnly, "synonyms": synonyms,
@@ -14,17 +14,17 @@ extension ConfigEntry: JSONConvertible {
 }
 
 extension ConfigEntry.Synonym: JSONConvertible {
-    var jsonValue: JSONPiece { ["name": name, "value": value, "source": source.name] }
+    var jsonValue: JSONOutputValue { ["name": name, "value": value, "source": source.name] }
 }
 
 extension ScramCredentialInfo: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         ["mechanism": ScramMechanism(rawValue: mechanism)?.name, "iterations": iterations]
     }
 }
 
-extension AccessRule: JSONConvertible {
-    var jsonValue: JSONPiece {
+extension AclBinding: JSONConvertible {
+    var jsonValue: JSONOutputValue {
         [
             "resourceType": kind.text, "resourceName": name, "patternType": pattern.text,
             "principal": principal, "host": host, "operation": operation.text,
@@ -34,17 +34,17 @@ extension AccessRule: JSONConvertible {
 }
 
 extension DelegationToken: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         [
             "tokenId": id, "hmac": hmac.base64, "owner": owner,
-            "requester": JSONPiece.nonEmpty(requester.text), "renewers": renewers,
-            "issueTimestamp": issued, "expiryTimestamp": expiry, "maxTimestamp": end,
+            "requester": JSONOutputValue.nonEmpty(requester.text), "renewers": renewers,
+            "issueTimestamp": issued, "expiryTimestamp": expiry, "maxTimestamp": maxTimestamp,
         ]
     }
 }
 
 extension OngoingReassignment: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         partition.jsonValue.merging([
             "replicas": replicas, "addingReplicas": adding, "removingReplicas": removing,
         ])
@@ -52,15 +52,15 @@ extension OngoingReassignment: JSONConvertible {
 }
 
 extension DirectoryReplica: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         partition.jsonValue.merging([
-            "sizeBytes": size, "offsetLag": JSONPiece.nonNegative(offsetLag), "isFuture": isFuture,
+            "sizeBytes": size, "offsetLag": JSONOutputValue.nonNegative(offsetLag), "isFuture": isFuture,
         ])
     }
 }
 
 extension TransactionListing: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         [
             "transactionalId": id, "coordinatorId": coordinator, "producerId": producerID,
             "state": state,
@@ -70,7 +70,7 @@ extension TransactionListing: JSONConvertible {
 
 extension TransactionDescription {
     /// - Parameter now: The time up to which the duration of an open transaction is measured.
-    func jsonValue(now: Timestamp) -> JSONPiece {
+    func jsonValue(now: Timestamp) -> JSONOutputValue {
         let duration = startedAt.map { (now - $0).inMilliseconds }
         return [
             "transactionalId": id, "coordinatorId": coordinator, "producerId": producerID,
@@ -81,11 +81,11 @@ extension TransactionDescription {
 }
 
 extension ProducerDescription: JSONConvertible {
-    var jsonValue: JSONPiece {
+    var jsonValue: JSONOutputValue {
         [
             "producerId": id, "producerEpoch": epoch,
-            "coordinatorEpoch": JSONPiece.nonNegative(coordinatorEpoch),
-            "lastSequence": JSONPiece.nonNegative(lastSequence), "lastTimestamp": lastTimestamp,
+            "coordinatorEpoch": JSONOutputValue.nonNegative(coordinatorEpoch),
+            "lastSequence": JSONOutputValue.nonNegative(lastSequence), "lastTimestamp": lastTimestamp,
             "transactionStartOffset": transactionStart,
         ]
     }

@@ -3,13 +3,13 @@ internal import Model
 
 /// A value that has a representation in `--json` output. `docs/json-output.md` describes the documents.
 protocol JSONConvertible {
-    var jsonValue: JSONPiece { get }
+    var jsonValue: JSONOutputValue { get }
 }
 
-extension JSONPiece: JSONConvertible, ExpressibleByDictionaryLiteral {
-    static let null = JSONPiece.text(nil)
+extension JSONOutputValue: JSONConvertible, ExpressibleByDictionaryLiteral {
+    static let null = JSONOutputValue.text(nil)
 
-    var jsonValue: JSONPiece { self }
+    var jsonValue: JSONOutputValue { self }
 
     /// Creates an object whose members keep the order of the literal.
     init(dictionaryLiteral members: (String, any JSONConvertible)...) {
@@ -17,7 +17,7 @@ extension JSONPiece: JSONConvertible, ExpressibleByDictionaryLiteral {
     }
 
     /// Returns an object with the members of this object followed by those of `other`.
-    func merging(_ other: JSONPiece) -> JSONPiece {
+    func merging(_ other: JSONOutputValue) -> JSONOutputValue {
         guard case .object(let first) = self, case .object(let second) = other else {
             preconditionFailure("Only JSON objects can be merged.")
         }
@@ -25,17 +25,17 @@ extension JSONPiece: JSONConvertible, ExpressibleByDictionaryLiteral {
     }
 
     /// A string, or null if it is empty. The protocol uses the empty string for an unknown value.
-    static func nonEmpty(_ text: String) -> JSONPiece { .text(text.isEmpty ? nil : text) }
+    static func nonEmpty(_ text: String) -> JSONOutputValue { .text(text.isEmpty ? nil : text) }
 
     /// A number, or null if it is negative. The protocol uses -1 for an unknown value.
-    static func nonNegative(_ value: some SignedInteger) -> JSONPiece {
+    static func nonNegative(_ value: some SignedInteger) -> JSONOutputValue {
         value < 0 ? .null : .number(Int64(value))
     }
 }
 
 extension ToolOutput {
     /// Prints the document of a `--json` command on one line of standard output.
-    func json(_ document: JSONPiece) { line(document.rendered) }
+    func json(_ document: JSONOutputValue) { line(document.rendered) }
 
     /// Prints an error message that Kafka's tool prints on standard output. With `--json` the message goes to
     /// standard error, so that standard output holds only the document.
@@ -47,23 +47,23 @@ extension ToolOutput {
 // MARK: - Standard types
 
 extension Identifier: JSONConvertible {
-    var jsonValue: JSONPiece { .text(text) }
+    var jsonValue: JSONOutputValue { .text(text) }
 }
 
 extension String: JSONConvertible {
-    var jsonValue: JSONPiece { .text(self) }
+    var jsonValue: JSONOutputValue { .text(self) }
 }
 
 extension Bool: JSONConvertible {
-    var jsonValue: JSONPiece { .flag(self) }
+    var jsonValue: JSONOutputValue { .flag(self) }
 }
 
 extension Double: JSONConvertible {
-    var jsonValue: JSONPiece { .real(self) }
+    var jsonValue: JSONOutputValue { .real(self) }
 }
 
 extension JSONConvertible where Self: BinaryInteger {
-    var jsonValue: JSONPiece { .number(Int64(self)) }
+    var jsonValue: JSONOutputValue { .number(Int64(self)) }
 }
 
 extension Int: JSONConvertible {}
@@ -73,47 +73,47 @@ extension Int64: JSONConvertible {}
 extension UInt16: JSONConvertible {}
 
 extension Optional: JSONConvertible where Wrapped: JSONConvertible {
-    var jsonValue: JSONPiece { self?.jsonValue ?? .null }
+    var jsonValue: JSONOutputValue { self?.jsonValue ?? .null }
 }
 
 extension Array: JSONConvertible where Element: JSONConvertible {
-    var jsonValue: JSONPiece { .list(map(\.jsonValue)) }
+    var jsonValue: JSONOutputValue { .list(map(\.jsonValue)) }
 }
 
 // MARK: - Identifiers, whose sentinel values become null
 
 extension BrokerID: JSONConvertible {
-    var jsonValue: JSONPiece { .nonNegative(rawValue) }
+    var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
 }
 
 extension Offset: JSONConvertible {
-    var jsonValue: JSONPiece { .nonNegative(rawValue) }
+    var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
 }
 
 extension LeaderEpoch: JSONConvertible {
-    var jsonValue: JSONPiece { .nonNegative(rawValue) }
+    var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
 }
 
 extension ProducerID: JSONConvertible {
-    var jsonValue: JSONPiece { .nonNegative(rawValue) }
+    var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
 }
 
 extension Timestamp: JSONConvertible {
-    var jsonValue: JSONPiece { .nonNegative(rawValue) }
+    var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
 }
 
 extension TopicID: JSONConvertible {
-    var jsonValue: JSONPiece { self == .zero ? .null : .text(description) }
+    var jsonValue: JSONOutputValue { self == .zero ? .null : .text(description) }
 }
 
 extension DirectoryID: JSONConvertible {
-    var jsonValue: JSONPiece { self == .unassigned ? .null : .text(description) }
+    var jsonValue: JSONOutputValue { self == .unassigned ? .null : .text(description) }
 }
 
 extension TopicPartition: JSONConvertible {
-    var jsonValue: JSONPiece { ["topic": topic, "partition": partition] }
+    var jsonValue: JSONOutputValue { ["topic": topic, "partition": partition] }
 }
 
 extension NodeDescription: JSONConvertible {
-    var jsonValue: JSONPiece { ["id": id, "host": address.host, "port": address.port] }
+    var jsonValue: JSONOutputValue { ["id": id, "host": address.host, "port": address.port] }
 }

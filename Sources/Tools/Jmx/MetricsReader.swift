@@ -36,10 +36,10 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
 }
 
 /// The result of one scrape of a node's metrics.
-struct MetricsPage: Sendable {
+struct MetricsScrape: Sendable {
     let lines: [MetricLine]
     /// The local monotonic time at which the response arrived. `wallTime` is the corresponding wall-clock time.
-    let moment: Instant
+    let instant: Instant
     let wallTime: Timestamp
 }
 
@@ -50,28 +50,28 @@ struct MetricsReader: Sendable {
         /// The node did not respond, or the response was truncated. This failure is retriable.
         case unreachable(String)
         /// The server responded, but not with metrics.
-        case refused(String)
+        case invalidResponse(String)
 
         var reason: String {
             switch self {
-            case .unreachable(let reason), .refused(let reason): reason
+            case .unreachable(let reason), .invalidResponse(let reason): reason
             }
         }
     }
 
     /// The maximum response size in bytes, which is enough for hundreds of thousands of partitions.
-    static let pageMax = 64 << 20
+    static let maxResponseBytes = 64 << 20
     /// The maximum size of the response headers in bytes.
-    private static let headMax = 64 << 10
+    private static let maxHeaderBytes = 64 << 10
 
     let address: MetricsAddress
     let runtime: ClientRuntime
 
     /// - Parameter limit: The timeout for the whole scrape, including the connection setup.
-    func read(within limit: Duration) async throws(Failure) -> MetricsPage {
-        let result: Result<MetricsPage, Failure> = await withCheckedContinuation { continuation in
+    func read(within limit: Duration) async throws(Failure) -> MetricsScrape {
+        let result: Result<MetricsScrape, Failure> = await withCheckedContinuation { continuation in
             runtime.loop.post {
-                MetricsCall(address) { continuation.resume(returning: $0) }
+                MetricsRequestHandler(address) { continuation.resume(returning: $0) }
                     .begin(runtime, limit)
             }
         }
@@ -81,26 +81,26 @@ struct MetricsReader: Sendable {
     func pause(for length: Duration) async {
         await withCheckedContinuation { continuation in
             runtime.loop.post {
-                runtime.loop.arm(at: runtime.loop.now + length) { continuation.resume() }
+                runtime.loop.scheduleTimer(at: runtime.loop.now + length) { continuation.resume() }
             }
         }
     }
 
     /// Validates the status line and the content length of a complete HTTP response, and returns its body.
-    static func body(of answer: [UInt8]) throws(Failure) -> String {
+    static func body(of response: [UInt8]) throws(Failure) -> String {
         var end = 0
-        while !answer[end...].starts(with: [13, 10, 13, 10]) {
+        while !response[end...].starts(with: [13, 10, 13, 10]) {
             end += 1
-            guard end < answer.count else { throw .unreachable("the response is truncated") }
-            guard end < headMax else { throw .refused("the response is not HTTP") }
+            guard end < response.count else { throw .unreachable("the response is truncated") }
+            guard end < maxHeaderBytes else { throw .invalidResponse("the response is not HTTP") }
         }
-        let head = String(decoding: answer[..<end], as: UTF8.self).split(separator: "\r\n")
+        let head = String(decoding: response[..<end], as: UTF8.self).split(separator: "\r\n")
         let words = head.first?.split(separator: " ", maxSplits: 1) ?? []
         guard words.count == 2, words[0].hasPrefix("HTTP/") else {
-            throw .refused("the response is not HTTP")
+            throw .invalidResponse("the response is not HTTP")
         }
-        guard words[1].hasPrefix("200") else { throw .refused("the HTTP status is '\(words[1])'") }
-        let body = answer[(end + 4)...]
+        guard words[1].hasPrefix("200") else { throw .invalidResponse("the HTTP status is '\(words[1])'") }
+        let body = response[(end + 4)...]
         let length = head.first { $0.lowercased().hasPrefix("content-length:") }?
             .split(separator: ":").last.flatMap { Int($0.filter { $0 != " " }) }
         if let length, body.count < length { throw .unreachable("the response is truncated") }
@@ -109,15 +109,15 @@ struct MetricsReader: Sendable {
 }
 
 /// One HTTP request, confined to its event loop. The response ends when the connection closes.
-private final class MetricsCall: ConnectionHandler {
+private final class MetricsRequestHandler: ConnectionHandler {
     private let address: MetricsAddress
-    private let done: (Result<MetricsPage, MetricsReader.Failure>) -> Void
-    private var answer: [UInt8] = []
+    private let done: (Result<MetricsScrape, MetricsReader.Failure>) -> Void
+    private var response: [UInt8] = []
     private var timer: TimerID?
 
     init(
         _ address: MetricsAddress,
-        then done: @escaping (Result<MetricsPage, MetricsReader.Failure>) -> Void
+        then done: @escaping (Result<MetricsScrape, MetricsReader.Failure>) -> Void
     ) {
         self.address = address
         self.done = done
@@ -129,7 +129,7 @@ private final class MetricsCall: ConnectionHandler {
             options: SocketOptions(framing: .none, connectTimeout: limit), on: runtime.loop,
             handler: self)
         // The timer also keeps this handler alive until the request completes.
-        timer = runtime.loop.arm(at: runtime.loop.now + limit) {
+        timer = runtime.loop.scheduleTimer(at: runtime.loop.now + limit) {
             self.timer = nil
             connection.close(discarding: true)
         }
@@ -141,33 +141,33 @@ private final class MetricsCall: ConnectionHandler {
     }
 
     func received(_ frames: [SharedBytes], on connection: any Connection) {
-        for frame in frames { answer += frame.array }
-        if answer.count > MetricsReader.pageMax { connection.close(discarding: true) }
+        for frame in frames { response += frame.array }
+        if response.count > MetricsReader.maxResponseBytes { connection.close(discarding: true) }
     }
 
     func drained(_ connection: any Connection) {}
 
     func closed(_ connection: any Connection, _ reason: CloseReason) {
-        if let timer { connection.loop.disarm(timer) }
+        if let timer { connection.loop.cancelTimer(timer) }
         done(page(connection.loop, reason))
     }
 
     private func page(
-        _ loop: any Loop, _ reason: CloseReason
-    ) -> Result<MetricsPage, MetricsReader.Failure> {
+        _ loop: any EventLoop, _ reason: CloseReason
+    ) -> Result<MetricsScrape, MetricsReader.Failure> {
         switch reason {
         case .failed(let error): return .failure(.unreachable(error.reason))
-        case .closedLocally where answer.count > MetricsReader.pageMax:
-            return .failure(.refused("the response is too large"))
+        case .closedLocally where response.count > MetricsReader.maxResponseBytes:
+            return .failure(.invalidResponse("the response is too large"))
         case .closedLocally, .idle, .invalidFrame:
             return .failure(.unreachable("the response timed out"))
         case .closedByPeer: break
         }
         do {
-            let text = try MetricsReader.body(of: answer)
+            let text = try MetricsReader.body(of: response)
             return .success(
-                MetricsPage(
-                    lines: MetricLine.all(in: text), moment: loop.now, wallTime: loop.wallTime))
+                MetricsScrape(
+                    lines: MetricLine.all(in: text), instant: loop.now, wallTime: loop.wallTime))
         } catch {
             return .failure(error)
         }

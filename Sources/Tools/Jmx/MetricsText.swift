@@ -1,7 +1,7 @@
 /// One line of Prometheus' text format.
 struct MetricLine: Hashable, Sendable {
     let name: String
-    let labels: [BeanName.Property]
+    let labels: [MBeanName.Property]
     /// The sample value as unparsed text.
     let value: String
 
@@ -11,7 +11,7 @@ struct MetricLine: Hashable, Sendable {
         guard let end = line.firstIndex(where: { $0 == "{" || $0 == " " }) else { return nil }
         name = String(line[..<end])
         var rest = line[end...]
-        var labels: [BeanName.Property] = []
+        var labels: [MBeanName.Property] = []
         if rest.first == "{" {
             rest.removeFirst()
             while rest.first != "}" {
@@ -27,7 +27,7 @@ struct MetricLine: Hashable, Sendable {
     }
 
     /// Consumes one `name="value"` label and unescapes its value.
-    private static func label(_ rest: inout Substring) -> BeanName.Property? {
+    private static func label(_ rest: inout Substring) -> MBeanName.Property? {
         guard let equals = rest.firstIndex(of: "=") else { return nil }
         let key = String(rest[..<equals])
         rest = rest[rest.index(after: equals)...]
@@ -35,7 +35,7 @@ struct MetricLine: Hashable, Sendable {
         var value = ""
         while let character = rest.popFirst() {
             switch character {
-            case "\"": return BeanName.Property(key: key, value: value)
+            case "\"": return MBeanName.Property(key: key, value: value)
             case "\\":
                 guard let escaped = rest.popFirst() else { return nil }
                 value.append(escaped == "n" ? "\n" : escaped)

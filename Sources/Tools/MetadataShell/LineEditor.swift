@@ -21,7 +21,7 @@ struct LineEditor {
     private(set) var cursor = 0
     private var history: [String]
     /// The index of the displayed history entry. It equals `history.count` while the user edits a new line.
-    private var place: Int
+    private var historyIndex: Int
     /// The unfinished line, saved while the user browses the history.
     private var draft: [Character] = []
     private var escape: [UInt8] = []
@@ -29,14 +29,14 @@ struct LineEditor {
 
     init(history: [String] = []) {
         self.history = history
-        place = history.count
+        historyIndex = history.count
     }
 
     var line: String { String(text) }
 
     /// Processes one input byte. Returns nil if the key sequence is incomplete or has no effect.
-    mutating func take(_ byte: UInt8, completing: (String) -> [String]) -> Event? {
-        guard escape.isEmpty else { return takeEscape(byte) }
+    mutating func handleInput(_ byte: UInt8, completing: (String) -> [String]) -> Event? {
+        guard escape.isEmpty else { return handleEscape(byte) }
         switch byte {
         case 0x1b: escape = [byte]
         case 0x0d, 0x0a: return finish()
@@ -51,8 +51,8 @@ struct LineEditor {
         case 0x0b: return cut(cursor..<text.count)
         case 0x15: return cut(0..<cursor)
         case 0x17: return cut(wordStart..<cursor)
-        case 0x10: return look(at: place - 1)
-        case 0x0e: return look(at: place + 1)
+        case 0x10: return recallHistory(at: historyIndex - 1)
+        case 0x0e: return recallHistory(at: historyIndex + 1)
         case 0x00..<0x20: break
         default: return insert(byte)
         }
@@ -60,7 +60,7 @@ struct LineEditor {
     }
 
     /// Processes one byte of an escape sequence: `ESC [ letter`, `ESC O letter` or `ESC [ number ~`.
-    private mutating func takeEscape(_ byte: UInt8) -> Event? {
+    private mutating func handleEscape(_ byte: UInt8) -> Event? {
         escape.append(byte)
         if escape.count == 2 {
             if byte != UInt8(ascii: "["), byte != UInt8(ascii: "O") { escape = [] }
@@ -70,8 +70,8 @@ struct LineEditor {
         let keys = String(decoding: escape.dropFirst(2), as: UTF8.self)
         escape = []
         switch keys {
-        case "A": return look(at: place - 1)
-        case "B": return look(at: place + 1)
+        case "A": return recallHistory(at: historyIndex - 1)
+        case "B": return recallHistory(at: historyIndex + 1)
         case "C": return move(to: cursor + 1)
         case "D": return move(to: cursor - 1)
         case "H", "1~", "7~": return move(to: 0)
@@ -135,10 +135,10 @@ struct LineEditor {
         return start
     }
 
-    private mutating func look(at index: Int) -> Event? {
+    private mutating func recallHistory(at index: Int) -> Event? {
         guard (0...history.count).contains(index) else { return nil }
-        if place == history.count { draft = text }
-        place = index
+        if historyIndex == history.count { draft = text }
+        historyIndex = index
         text = index == history.count ? draft : Array(history[index])
         cursor = text.count
         return .changed

@@ -11,9 +11,9 @@ enum MetadataShell: Tool {
     static let name = "metadata-shell"
     static let summary = "Browse a metadata snapshot like a file system."
     static let synopsis = "[command...]"
-    static let positionalsMax = Int.max
-    static let lastValueCounts = true
-    static let helpCode = ExitCode.success
+    static let maxPositionals = Int.max
+    static let lastValueWins = true
+    static let helpExitCode = ExitCode.success
     static let flags = [
         Flag(
             "snapshot", .value("file"), "A metadata snapshot (.checkpoint) or log segment.",
@@ -24,20 +24,20 @@ enum MetadataShell: Tool {
     private static let fileBytesMax: Int64 = 4 << 30
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let path = try arguments.required("snapshot")
         let image = try image(ofFile: path, host)
-        var session = ShellSession(MetadataTree(image))
+        var session = MetadataShellSession(MetadataTree(image))
         guard arguments.positionals.isEmpty else {
-            let answer = session.run(arguments.positionals.joined(separator: " "))
-            show(answer, host.output)
-            return answer.isFailure ? ExitCode.failure : ExitCode.success
+            let result = session.run(arguments.positionals.joined(separator: " "))
+            show(result, host.output)
+            return result.isFailure ? ExitCode.failure : ExitCode.success
         }
         do {
             if StandardStreams.isInputTerminal, StandardStreams.isOutputTerminal {
                 host.output.line("[ Martlet's metadata shell: help shows the commands. ]")
-                try talk(&session, host.output)
+                try runInteractive(&session, host.output)
             } else {
                 try read(&session, host.output)
             }
@@ -47,9 +47,9 @@ enum MetadataShell: Tool {
         return ExitCode.success
     }
 
-    private static func show(_ answer: ShellSession.Answer, _ output: ToolOutput) {
-        for line in answer.lines {
-            if answer.isFailure { output.error(line) } else { output.line(line) }
+    private static func show(_ result: MetadataShellSession.CommandResult, _ output: ToolOutput) {
+        for line in result.lines {
+            if result.isFailure { output.error(line) } else { output.line(line) }
         }
         output.flush()
     }
@@ -58,7 +58,7 @@ enum MetadataShell: Tool {
 
     /// Runs the commands on standard input when it is a file or a pipe.
     private static func read(
-        _ session: inout ShellSession, _ output: ToolOutput
+        _ session: inout MetadataShellSession, _ output: ToolOutput
     ) throws(Errno) {
         var rest: [UInt8] = []
         while true {
@@ -67,9 +67,9 @@ enum MetadataShell: Tool {
             // The last line may lack a trailing newline.
             if bytes.count == 0, !rest.isEmpty { rest.append(UInt8(ascii: "\n")) }
             while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
-                let answer = session.run(String(decoding: rest[..<end], as: UTF8.self))
-                show(answer, output)
-                if answer.isOver { return }
+                let result = session.run(String(decoding: rest[..<end], as: UTF8.self))
+                show(result, output)
+                if result.shouldExit { return }
                 rest.removeFirst(end + 1)
             }
             guard bytes.count > 0 else { return }
@@ -77,20 +77,20 @@ enum MetadataShell: Tool {
     }
 
     /// Runs the interactive command loop on a terminal.
-    private static func talk(
-        _ session: inout ShellSession, _ output: ToolOutput
+    private static func runInteractive(
+        _ session: inout MetadataShellSession, _ output: ToolOutput
     ) throws(Errno) {
         while true {
-            guard let line = try typed(session, output) else { return }
-            let answer = session.run(line)
-            show(answer, output)
-            if answer.isOver { return }
+            guard let line = try readEditedLine(session, output) else { return }
+            let result = session.run(line)
+            show(result, output)
+            if result.shouldExit { return }
         }
     }
 
     /// Reads one line with line editing. Returns nil at the end of the input.
-    private static func typed(
-        _ session: ShellSession, _ output: ToolOutput
+    private static func readEditedLine(
+        _ session: MetadataShellSession, _ output: ToolOutput
     ) throws(Errno) -> String? {
         let mode = try TerminalMode()
         defer { mode.restore() }
@@ -100,7 +100,7 @@ enum MetadataShell: Tool {
         while true {
             let bytes = try StandardStreams.read(atMost: 1)
             guard let byte = bytes.array.first else { return nil }
-            switch editor.take(byte, completing: { session.completions(of: $0) }) {
+            switch editor.handleInput(byte, completing: { session.completions(of: $0) }) {
             case nil: continue
             case .changed: break
             case .line(let line):
@@ -126,7 +126,7 @@ enum MetadataShell: Tool {
 
     /// Builds a metadata image by replaying all complete batches of a snapshot or metadata log segment.
     private static func image(
-        ofFile path: String, _ host: ToolHost
+        ofFile path: String, _ host: ToolContext
     ) throws(ToolFailure) -> MetadataImage {
         do {
             let file = try host.fileSystem.open(path, .read)
@@ -136,7 +136,7 @@ enum MetadataShell: Tool {
                 throw ToolFailure.failed("\(path) is larger than \(fileBytesMax) bytes")
             }
             var sequence = RecordBatchSequence(try file.read(at: 0, count: Int(size)))
-            var replay = MetadataReplay()
+            var replay = MetadataBatchLoader()
             while let batch = try sequence.next() {
                 try batch.checkCRC()
                 try replay.replay(try records(of: batch), endingAt: position(of: batch))

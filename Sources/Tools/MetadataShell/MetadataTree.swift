@@ -167,7 +167,7 @@ struct MetadataTree: Sendable {
         for word in path {
             found = found.flatMap { path, node in
                 let isPattern = word.contains { "*?".contains($0) }
-                let names = isPattern ? node.names.filter { Self.fits($0, word) } : [word]
+                let names = isPattern ? node.names.filter { Self.matchesGlob($0, word) } : [word]
                 return names.compactMap { name in node[name].map { (path + [name], $0) } }
             }
         }
@@ -175,7 +175,7 @@ struct MetadataTree: Sendable {
     }
 
     /// Returns true if `name` matches a glob pattern with `*` and `?`.
-    static func fits(_ name: String, _ pattern: String) -> Bool {
+    static func matchesGlob(_ name: String, _ pattern: String) -> Bool {
         let (name, pattern) = (Array(name), Array(pattern))
         var (n, p) = (0, 0)
         var restart: (n: Int, p: Int)?

@@ -10,7 +10,7 @@ public final class ToolOutput: Sendable {
     private let isImmediate: Bool
 
     /// The buffer size in bytes at which standard output is flushed.
-    private static let gatherMax = 64 << 10
+    private static let flushThreshold = 64 << 10
 
     /// Returns an output that writes to the standard output and standard error of this process.
     public static func standard() -> ToolOutput {
@@ -40,7 +40,7 @@ public final class ToolOutput: Sendable {
     func write(_ bytes: [UInt8]) {
         let isFull = pending.withLock { pending in
             pending += bytes
-            return pending.count >= Self.gatherMax
+            return pending.count >= Self.flushThreshold
         }
         if isFull || isImmediate { flush() }
     }

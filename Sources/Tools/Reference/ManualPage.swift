@@ -1,7 +1,7 @@
 /// The generator of manual pages in roff format.
 enum ManualPage {
     /// Returns the `martlet-TOOL(1)` page of one tool.
-    static func text(_ page: ToolPage) -> String {
+    static func text(_ page: ToolDescription) -> String {
         let title = "martlet-\(page.name)"
         var lines = head(title, page.summary)
         lines += [".SH SYNOPSIS", ".B martlet \(escaped(page.name))"]
@@ -21,7 +21,7 @@ enum ManualPage {
     }
 
     /// Returns the `martlet(1)` page, which lists all tools.
-    static func overview(_ pages: [ToolPage]) -> String {
+    static func overview(_ pages: [ToolDescription]) -> String {
         var lines = head("martlet", "Apache Kafka's cluster in one program.")
         lines += [".SH SYNOPSIS", ".B martlet", "TOOL [flags]", ".SH TOOLS"]
         for page in pages {

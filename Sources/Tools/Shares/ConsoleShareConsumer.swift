@@ -7,7 +7,7 @@ internal import Platform
 enum ConsoleShareConsumer: Tool {
     static let name = "console-share-consumer"
     static let summary = "Consume records in a share group and print them."
-    static let heedsInterruption = true
+    static let handlesInterrupts = true
     static let flags = [
         Flag.bootstrapServer,
         Flag(
@@ -36,7 +36,7 @@ enum ConsoleShareConsumer: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard !(arguments.has("reject") && arguments.has("release")) else {
             throw .usage("At most one of --reject and --release may be specified.")
@@ -45,86 +45,86 @@ enum ConsoleShareConsumer: Tool {
             arguments.has("reject") ? .reject : arguments.has("release") ? .release : .accept
         let topic = try arguments.requiredIdentifier("topic")
         let limit = try arguments.limit("max-messages")
-        let patience = try arguments.limit("timeout-ms", atMost: Int64(Int32.max))
-        var printer = SharePrinter(
-            format: try RecordFormat(arguments, host), type: type, limit: limit ?? .max,
-            rejectsFaults: arguments.has("reject-message-on-error"), output: host.output)
+        let timeout = try arguments.limit("timeout-ms", atMost: Int64(Int32.max))
+        var printer = ShareRecordPrinter(
+            format: try ConsoleRecordFormat(arguments, host), type: type, limit: limit ?? .max,
+            rejectsOnError: arguments.has("reject-message-on-error"), output: host.output)
         let properties = try host.clientProperties(arguments)
         var settings = try ShareConfiguration.named("group", else: name, arguments, properties)
         settings.acknowledgementMode = .explicit
         // In this tool, `--timeout-ms` limits the wait for records, not the wait for the cluster.
-        let asked = arguments.without("timeout-ms")
-        let client = try host.clientConfiguration(asked, named: name)
-        let admin = try await host.admin(asked)
-        try await admin.need(topic)
+        let connectionArguments = arguments.without("timeout-ms")
+        let client = try host.clientConfiguration(connectionArguments, named: name)
+        let admin = try await host.admin(connectionArguments)
+        try await admin.requireTopic(topic)
         await admin.close()
 
         let consumer = ShareConsumer(client, share: settings, runtime: try host.runtime())
-        Interruption.onEach { Task { await consumer.close() } }
-        Interruption.whenOutputCloses { Task { await consumer.close() } }
+        InterruptHandler.onSignal { Task { await consumer.close() } }
+        InterruptHandler.whenOutputCloses { Task { await consumer.close() } }
         let failure = await printer.run(
-            consumer, topic, patience: patience.map { .milliseconds($0) })
+            consumer, topic, timeout: timeout.map { .milliseconds($0) })
         // The signal handler may already have called `close()`. A second call waits for the first.
         await consumer.close()
         host.output.error("Processed a total of \(printer.count) messages")
-        if Interruption.hasCome { return ExitCode.interrupted }
+        if InterruptHandler.isInterrupted { return ExitCode.interrupted }
         if let failure { throw .failed("Error processing message: \(failure)") }
         return ExitCode.success
     }
 }
 
 /// The poll loop of the console share consumer, which prints and acknowledges records up to a limit.
-private struct SharePrinter {
-    let format: RecordFormat
+private struct ShareRecordPrinter {
+    let format: ConsoleRecordFormat
     let type: AcknowledgeType
     let limit: Int64
-    let rejectsFaults: Bool
+    let rejectsOnError: Bool
     let output: ToolOutput
     private(set) var count: Int64 = 0
 
     init(
-        format: RecordFormat, type: AcknowledgeType, limit: Int64, rejectsFaults: Bool,
+        format: ConsoleRecordFormat, type: AcknowledgeType, limit: Int64, rejectsOnError: Bool,
         output: ToolOutput
     ) {
         self.format = format
         self.type = type
         self.limit = limit
-        self.rejectsFaults = rejectsFaults
+        self.rejectsOnError = rejectsOnError
         self.output = output
     }
 
-    /// Prints records until the limit is reached, no record arrives within `patience`, or the user
+    /// Prints records until the limit is reached, no record arrives within `timeout`, or the user
     /// interrupts the tool. Returns an error message if a failure ended the loop.
     mutating func run(
-        _ consumer: ShareConsumer, _ topic: Identifier, patience: Duration?
+        _ consumer: ShareConsumer, _ topic: Identifier, timeout: Duration?
     ) async -> String? {
         do {
             try await consumer.subscribe([topic])
             while count < limit {
-                let records = try await consumer.poll(timeout: patience ?? .seconds(600))
-                if records.isEmpty, let patience {
+                let records = try await consumer.poll(timeout: timeout ?? .seconds(600))
+                if records.isEmpty, let timeout {
                     output.error(
                         "Error processing message, terminating consumer process: no record for "
-                            + "\(patience.inMilliseconds) ms")
+                            + "\(timeout.inMilliseconds) ms")
                     return nil
                 }
-                let (said, fault) = print(records)
-                try await consumer.acknowledge(said)
+                let (acknowledgements, fault) = print(records)
+                try await consumer.acknowledge(acknowledgements)
                 if let fault { return fault }
             }
             return nil
         } catch {
-            if case .closed = error, Interruption.hasCome { return nil }
+            if case .closed = error, InterruptHandler.isInterrupted { return nil }
             return error.description
         }
     }
 
     /// Prints records and returns their acknowledgements and any formatting error. Printing continues after an error
-    /// only if `rejectsFaults` is set.
+    /// only if `rejectsOnError` is set.
     private mutating func print(
         _ records: [ShareRecord]
-    ) -> (said: [(record: ShareRecord, type: AcknowledgeType)], fault: String?) {
-        var said: [(record: ShareRecord, type: AcknowledgeType)] = []
+    ) -> (acknowledgements: [(record: ShareRecord, type: AcknowledgeType)], fault: String?) {
+        var acknowledgements: [(record: ShareRecord, type: AcknowledgeType)] = []
         var bytes: [UInt8] = []
         defer {
             output.write(bytes)
@@ -133,17 +133,17 @@ private struct SharePrinter {
         for shared in records.prefix(Int(clamping: limit - count)) {
             count += 1
             let end = bytes.count
-            do throws(RecordFormat.Fault) {
+            do throws(ConsoleRecordFormat.FormatError) {
                 try format.append(shared.record, deliveryCount: shared.deliveryCount, to: &bytes)
-                said.append((shared, type))
+                acknowledgements.append((shared, type))
             } catch {
                 bytes.removeLast(bytes.count - end)
-                guard rejectsFaults else { return (said, error.reason) }
+                guard rejectsOnError else { return (acknowledgements, error.reason) }
                 output.error(
                     "Error processing message, rejecting this message: \(error.reason)")
-                said.append((shared, .reject))
+                acknowledgements.append((shared, .reject))
             }
         }
-        return (said, nil)
+        return (acknowledgements, nil)
     }
 }

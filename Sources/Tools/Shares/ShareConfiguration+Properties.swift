@@ -15,7 +15,7 @@ extension ShareConfiguration {
             case "max.poll.interval.ms":
                 maxPollInterval = .milliseconds(max(1, try Self.number(key, value)))
             case "check.crcs": checksCRC = value != "false"
-            case "allow.auto.create.topics": createsTopics = value != "false"
+            case "allow.auto.create.topics": allowsAutoTopicCreation = value != "false"
             case "client.rack": rack = Identifier(value)
             case "share.acknowledgement.mode":
                 guard let mode = AcknowledgementMode(rawValue: value.lowercased()) else {

@@ -9,7 +9,7 @@ internal import Synchronization
 enum ShareConsumerPerfTest: Tool {
     static let name = "share-consumer-perf-test"
     static let summary = "Measure share consumer throughput."
-    static let heedsInterruption = true
+    static let handlesInterrupts = true
     static let flags = [
         Flag.bootstrapServer, Flag.consumerConfig,
         Flag("command-property", .values("k=v"), "A consumer property."),
@@ -34,18 +34,18 @@ enum ShareConsumerPerfTest: Tool {
     private static let threadsMax: Int64 = 256
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        guard let wanted = try arguments.number("num-records", in: 1 ... .max) else {
+        guard let targetRecordCount = try arguments.number("num-records", in: 1 ... .max) else {
             throw .usage("Missing required argument \"[num-records]\"")
         }
-        let run = ShareRun(
-            wanted: wanted, topic: try arguments.requiredIdentifier("topic"),
+        let run = ShareConsumerPerfRun(
+            targetRecordCount: targetRecordCount, topic: try arguments.requiredIdentifier("topic"),
             timeout: .milliseconds(try arguments.number("timeout", in: 1...1 << 31) ?? 10_000),
             interval: .milliseconds(
                 try arguments.number("reporting-interval", in: 1...1 << 31) ?? 5_000),
             isDetailed: arguments.has("show-detailed-stats"),
-            date: try DatePattern.asked(by: arguments), output: host.output)
+            date: try DatePattern.parse(from: arguments), output: host.output)
         let properties = try host.clientProperties(arguments)
         var settings = try ShareConfiguration.named(
             "group", else: "perf-share-consumer", arguments, properties)
@@ -55,16 +55,16 @@ enum ShareConsumerPerfTest: Tool {
         let threads = Int(try arguments.number("threads", in: 1...threadsMax) ?? 1)
         let client = try host.clientConfiguration(arguments, named: "perf-share-consumer-client")
         let admin = try await host.admin(arguments)
-        try await admin.need(run.topic)
+        try await admin.requireTopic(run.topic)
         await admin.close()
 
-        if !arguments.has("hide-header") { host.output.line(ShareRun.header) }
-        var members: [ShareRun.Member] = []
+        if !arguments.has("hide-header") { host.output.line(ShareConsumerPerfRun.header) }
+        var members: [ShareConsumerPerfRun.Member] = []
         for number in 1...threads {
             var own = client
             if threads > 1 { own.clientID = "\(own.clientID)-\(number)" }
             members.append(
-                ShareRun.Member(
+                ShareConsumerPerfRun.Member(
                     number: number, clientID: own.clientID,
                     consumer: ShareConsumer(own, share: settings, runtime: try host.runtime())))
         }
@@ -74,7 +74,7 @@ enum ShareConsumerPerfTest: Tool {
 }
 
 /// One run of the share consumer performance test, which consumes the records and prints the statistics.
-struct ShareRun: Sendable {
+struct ShareConsumerPerfRun: Sendable {
     struct Member: Sendable {
         let number: Int
         let clientID: Identifier
@@ -82,7 +82,7 @@ struct ShareRun: Sendable {
     }
 
     /// The number of records and bytes consumed.
-    struct Count: Hashable, Sendable {
+    struct ConsumedTotals: Hashable, Sendable {
         var records: Int64 = 0
         var bytes: Int64 = 0
     }
@@ -91,27 +91,27 @@ struct ShareRun: Sendable {
         "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, "
         + "fetch.time.ms"
 
-    let wanted: Int64
+    let targetRecordCount: Int64
     let topic: Identifier
     let timeout: Duration
     let interval: Duration
     let isDetailed: Bool
     let date: DatePattern?
     let output: ToolOutput
-    private let total = Total()
+    private let total = SharedRecordCounter()
 
-    private final class Total: Sendable {
+    private final class SharedRecordCounter: Sendable {
         let records = Atomic<Int64>(0)
     }
 
     /// The poll timeout. It is short so that a member notices when the group has reached the record count.
-    private static let pollLength = Duration.milliseconds(100)
+    private static let pollTimeout = Duration.milliseconds(100)
 
     init(
-        wanted: Int64, topic: Identifier, timeout: Duration, interval: Duration, isDetailed: Bool,
+        targetRecordCount: Int64, topic: Identifier, timeout: Duration, interval: Duration, isDetailed: Bool,
         date: DatePattern?, output: ToolOutput
     ) {
-        self.wanted = wanted
+        self.targetRecordCount = targetRecordCount
         self.topic = topic
         self.timeout = timeout
         self.interval = interval
@@ -120,10 +120,10 @@ struct ShareRun: Sendable {
         self.output = output
     }
 
-    /// Runs all members until they have consumed `wanted` records in total or no record arrives within the timeout.
+    /// Runs all members until they have consumed `targetRecordCount` records in total or no record arrives within the timeout.
     func read(_ members: [Member], showsMembers: Bool) async throws(ToolFailure) {
         let begin = SystemClock.wall()
-        let results = await withTaskGroup(of: (Int, Result<Count, ClientError>).self) { group in
+        let results = await withTaskGroup(of: (Int, Result<ConsumedTotals, ClientError>).self) { group in
             for member in members {
                 group.addTask {
                     do throws(ClientError) {
@@ -131,12 +131,12 @@ struct ShareRun: Sendable {
                     } catch { return (member.number, .failure(error)) }
                 }
             }
-            var results: [Int: Result<Count, ClientError>] = [:]
+            var results: [Int: Result<ConsumedTotals, ClientError>] = [:]
             for await (number, result) in group { results[number] = result }
             return results
         }
         let end = SystemClock.wall()
-        var sum = Count()
+        var sum = ConsumedTotals()
         var failure: ClientError?
         for member in members {
             guard let result = results[member.number] else { continue }
@@ -152,7 +152,7 @@ struct ShareRun: Sendable {
                 )
             }
         }
-        if sum.records < wanted, failure == nil {
+        if sum.records < targetRecordCount, failure == nil {
             output.line(
                 "WARNING: Exiting before consuming the expected number of records: timeout "
                     + "(\(timeout.inMilliseconds) ms) exceeded. You can use the --timeout option to "
@@ -164,13 +164,13 @@ struct ShareRun: Sendable {
         if let failure { throw ToolFailure(failure) }
     }
 
-    private func read(_ member: Member) async throws(ClientError) -> Count {
+    private func read(_ member: Member) async throws(ClientError) -> ConsumedTotals {
         try await member.consumer.subscribe([topic])
-        var count = Count()
+        var count = ConsumedTotals()
         var reported = (count: count, at: SystemClock.wall())
         var last = SystemClock.monotonic()
-        while total.records.load(ordering: .relaxed) < wanted, !Interruption.hasCome {
-            let records = try await member.consumer.poll(timeout: Self.pollLength)
+        while total.records.load(ordering: .relaxed) < targetRecordCount, !InterruptHandler.isInterrupted {
+            let records = try await member.consumer.poll(timeout: Self.pollTimeout)
             let now = SystemClock.monotonic()
             guard !records.isEmpty else {
                 if now - last > timeout { break }
@@ -186,7 +186,7 @@ struct ShareRun: Sendable {
             let time = SystemClock.wall()
             guard time - reported.at >= interval else { continue }
             if isDetailed {
-                let window = Count(
+                let window = ConsumedTotals(
                     records: count.records - reported.count.records,
                     bytes: count.bytes - reported.count.bytes)
                 output.line(
@@ -201,16 +201,16 @@ struct ShareRun: Sendable {
 
     /// Formats a statistics line with the start and end times, the totals, and the rates within the window.
     static func line(
-        _ total: Count, _ window: Count, from begin: Timestamp, to end: Timestamp,
+        _ total: ConsumedTotals, _ window: ConsumedTotals, from begin: Timestamp, to end: Timestamp,
         _ date: DatePattern? = nil
     ) -> String {
         let length = (end - begin).inMilliseconds
         let seconds = Double(max(length, 1)) / 1000
         let megabytes = Double(total.bytes) / 1_048_576
         return [
-            date.render(begin), date.render(end), Format.fixed(megabytes, 4),
-            Format.fixed(Double(window.bytes) / 1_048_576 / seconds, 4),
-            Format.fixed(Double(window.records) / seconds, 4), "\(total.records)", "\(length)",
+            date.render(begin), date.render(end), TextFormatting.fixed(megabytes, 4),
+            TextFormatting.fixed(Double(window.bytes) / 1_048_576 / seconds, 4),
+            TextFormatting.fixed(Double(window.records) / seconds, 4), "\(total.records)", "\(length)",
         ].joined(separator: ", ")
     }
 }

@@ -28,10 +28,10 @@ struct ShareOffsetResetter {
 
     private let group: Identifier
     private let arguments: Arguments
-    private let host: ToolHost
+    private let host: ToolContext
     private let targets: OffsetResetter
 
-    init(_ arguments: Arguments, _ host: ToolHost) throws(ToolFailure) {
+    init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
         self.arguments = arguments
         self.host = host
         group = try Self.group(arguments)
@@ -58,7 +58,7 @@ struct ShareOffsetResetter {
     ) throws(ToolFailure) {
         let given = flags.filter(arguments.has)
         guard given.count != 1 else { return }
-        if given.count > 1 { try arguments.exclude(given[0], given[1]) }
+        if given.count > 1 { try arguments.checkMutuallyExclusive(given[0], given[1]) }
         throw .usage(
             "Option [reset-offsets] takes one of these options: "
                 + flags.map { "[\($0)]" }.joined(separator: ", "))
@@ -69,9 +69,9 @@ struct ShareOffsetResetter {
         let offsets: [TopicPartition: Offset]
         if let plans = try targets.filePlans([group]) {
             let mine = plans[group] ?? [:]
-            _ = try await OffsetResetter.existing(
+            _ = try await OffsetResetter.resolveExistingPartitions(
                 mine.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
-            offsets = try await targets.within(mine, admin)
+            offsets = try await targets.clampToLogRange(mine, admin)
         } else {
             offsets = try await targets.offsets(current, admin)
         }
@@ -81,7 +81,7 @@ struct ShareOffsetResetter {
             for line in GroupReport.csv(plan, groups: 1) { host.output.line(line) }
         } else {
             host.output.line()
-            for line in ShareReport.reset(group, offsets) { host.output.line(line) }
+            for line in ShareGroupReport.reset(group, offsets) { host.output.line(line) }
         }
         return ExitCode.success
     }
@@ -101,7 +101,7 @@ struct ShareOffsetResetter {
             }
         } catch let failure as ToolFailure {
             throw failure
-        } catch ClientError.refused(.groupIdNotFound, _) {
+        } catch ClientError.rejected(.groupIdNotFound, _) {
             return [:]
         } catch {
             throw .failed("Error: \(error)")
@@ -111,7 +111,7 @@ struct ShareOffsetResetter {
     private func set(
         _ offsets: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) {
-        let results = try await reporting("Error: ") { () async throws(ClientError) in
+        let results = try await mapClientError("Error: ") { () async throws(ClientError) in
             try await admin.alterShareGroupOffsets(group, offsets)
         }
         for (partition, failure) in results {

@@ -20,23 +20,23 @@ struct GroupLags: Sendable {
     /// Sorted by descending lag.
     var groups: [Group] = []
     /// The reasons why groups may be missing.
-    var gaps: [String] = []
+    var errors: [String] = []
 
     /// Fetches the committed offsets and high watermarks from all reachable brokers in parallel.
-    static func fetch(_ facts: ClusterFacts, using probe: ClusterProbe) async -> GroupLags {
-        let reachable = facts.serving.filter { facts.reach[$0.id] == .answers }
+    static func fetch(_ snapshot: ClusterSnapshot, using probe: ClusterProbe) async -> GroupLags {
+        let reachable = snapshot.unfencedBrokers.filter { snapshot.reachability[$0.id] == .reachable }
         var result = GroupLags()
         for part in await onEach(reachable, { await committedOffsets(at: $0, probe) }) {
             // While a coordinator moves, two brokers can list the same group.
             let known = Set(result.groups.map(\.id))
             result.groups += part.groups.filter { !known.contains($0.id) }
-            result.gaps += part.gaps
+            result.errors += part.errors
         }
-        result.gaps += facts.serving.filter { !reachable.contains($0) }.map {
+        result.errors += snapshot.unfencedBrokers.filter { !reachable.contains($0) }.map {
             "broker \($0.id.rawValue) was not reached"
         }
         let leaders = Dictionary(
-            facts.partitions.map { topic, partition in
+            snapshot.partitions.map { topic, partition in
                 (TopicPartition(topic.description.name, partition.partition), partition.leader)
             }, uniquingKeysWith: { $1 })
         let consumed = Set(result.groups.flatMap(\.committed.keys))
@@ -85,7 +85,7 @@ struct GroupLags: Sendable {
                 try await admin.listGroups(on: node.id)
             }.get().filter { $0.type != "Share" }
             if listed.count > groupsPerBrokerMax {
-                result.gaps.append("\(broker) has more than \(groupsPerBrokerMax) groups")
+                result.errors.append("\(broker) has more than \(groupsPerBrokerMax) groups")
             }
             for group in listed.prefix(groupsPerBrokerMax) {
                 let offsets = try await probe.request(to: node.address) {
@@ -95,7 +95,7 @@ struct GroupLags: Sendable {
                     Group(id: group.id, state: group.state, committed: offsets.mapValues(\.offset)))
             }
         } catch {
-            result.gaps.append("\(broker): \(error.probeReason)")
+            result.errors.append("\(broker): \(error.probeReason)")
         }
         return result
     }

@@ -8,7 +8,7 @@ extension StatusReport {
     /// The report as text.
     var lines: [String] {
         let sections = [
-            ["Cluster \(facts.cluster.clusterID): \(health.rawValue)", quorumLine],
+            ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine],
             problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
@@ -16,14 +16,14 @@ extension StatusReport {
 
     private var quorumLine: String {
         guard let quorum else {
-            guard !facts.isQuorumLost, case .failure(let error) = facts.quorum else {
+            guard !snapshot.isQuorumLost, case .failure(let error) = snapshot.quorum else {
                 return "Quorum: no leader; the leaders and replicas below are stale"
             }
             return "Quorum: unknown (\(error.description))"
         }
         let count = quorum.voters.count
         return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
-            + "\(count - facts.inactiveVoters.count) of \(count) voters active"
+            + "\(count - snapshot.inactiveVoters.count) of \(count) voters active"
     }
 
     private var nodeLines: [String] {
@@ -33,7 +33,7 @@ extension StatusReport {
                 String(node.leaders), String(node.replicas),
             ]
         }
-        return Format.aligned(
+        return TextFormatting.aligned(
             [["NODE", "ADDRESS", "STATE", "QUORUM", "LEADERS", "REPLICAS"]] + rows)
     }
 
@@ -46,9 +46,9 @@ extension StatusReport {
                 || entry.description.inSyncReplicas.count < entry.description.replicas.count
         }
         var summary =
-            "Partitions: \(facts.partitions.count) total, \(underReplicated) under-replicated, "
+            "Partitions: \(snapshot.partitions.count) total, \(underReplicated) under-replicated, "
             + "\(count(.underMinISR)) under min ISR, \(count(.offline)) offline"
-        if facts.isQuorumLost { summary += " (stale)" }
+        if snapshot.isQuorumLost { summary += " (stale)" }
         if count(.unavailable) > 0 {
             summary += "; \(count(.unavailable)) unavailable (leader does not respond)"
         }
@@ -65,8 +65,8 @@ extension StatusReport {
 
     private var groupLines: [String] {
         let lagging = groups.groups.count { $0.lag > 0 }
-        let gaps =
-            groups.gaps.isEmpty ? "" : " (incomplete: \(groups.gaps.joined(separator: "; ")))"
+        let errors =
+            groups.errors.isEmpty ? "" : " (incomplete: \(groups.errors.joined(separator: "; ")))"
         let rows = laggingGroups.map { group in
             let unknown = " + unknown in \(group.unknownPartitions) partitions"
             return [
@@ -74,14 +74,14 @@ extension StatusReport {
                 String(group.lag) + (group.unknownPartitions > 0 ? unknown : ""),
             ]
         }
-        return ["Groups: \(groups.groups.count) total, \(lagging) lagging\(gaps)"]
+        return ["Groups: \(groups.groups.count) total, \(lagging) lagging\(errors)"]
             + Self.table(["GROUP", "STATE", "LAG"], rows)
     }
 
     private static func table(_ header: [String], _ rows: [[String]]) -> [String] {
         guard !rows.isEmpty else { return [] }
         let more = rows.count > rowsMax ? ["... and \(rows.count - rowsMax) more (see --json)"] : []
-        return (Format.aligned([header] + rows.prefix(rowsMax)) + more).map { "  " + $0 }
+        return (TextFormatting.aligned([header] + rows.prefix(rowsMax)) + more).map { "  " + $0 }
     }
 
     private func count(_ state: Partition.State) -> Int { partitions.count { $0.state == state } }
@@ -89,19 +89,19 @@ extension StatusReport {
     // MARK: JSON
 
     /// The report as a JSON object.
-    var json: JSONPiece {
+    var json: JSONOutputValue {
         [
-            "clusterId": facts.cluster.clusterID, "health": health.rawValue, "quorum": quorumJSON,
-            "nodes": nodes.map(Self.json(of:)), "partitionCount": facts.partitions.count,
+            "clusterId": snapshot.cluster.clusterID, "health": health.rawValue, "quorum": quorumJSON,
+            "nodes": nodes.map(Self.json(of:)), "partitionCount": snapshot.partitions.count,
             "underReplicatedPartitions": partitions.map(Self.json(of:)),
             "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),
-            "groupErrors": groups.gaps, "problems": problems.map(\.json),
+            "groupErrors": groups.errors, "problems": problems.map(\.json),
         ]
     }
 
-    private var quorumJSON: JSONPiece {
-        let state = facts.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
-        let absent: [BrokerID]? = quorum == nil ? nil : facts.inactiveVoters
+    private var quorumJSON: JSONOutputValue {
+        let state = snapshot.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
+        let absent: [BrokerID]? = quorum == nil ? nil : snapshot.inactiveVoters
         return [
             "state": state, "leaderId": quorum?.leaderID,
             "leaderEpoch": quorum?.leaderEpoch.rawValue, "voters": quorum?.voters.map(\.id),
@@ -109,14 +109,14 @@ extension StatusReport {
         ]
     }
 
-    private static func json(of node: Node) -> JSONPiece {
+    private static func json(of node: Node) -> JSONOutputValue {
         [
             "id": node.id, "address": node.address, "state": node.state,
             "quorumRole": node.quorumRole, "leaders": node.leaders, "replicas": node.replicas,
         ]
     }
 
-    private static func json(of entry: Partition) -> JSONPiece {
+    private static func json(of entry: Partition) -> JSONOutputValue {
         let partition = entry.description
         return [
             "topic": entry.topic, "partition": partition.partition, "state": entry.state.rawValue,
@@ -125,7 +125,7 @@ extension StatusReport {
         ]
     }
 
-    private static func json(of group: GroupLags.Group) -> JSONPiece {
+    private static func json(of group: GroupLags.Group) -> JSONOutputValue {
         [
             "group": group.id, "state": group.state, "lag": group.lag,
             "partitionsWithUnknownLag": group.unknownPartitions,
@@ -133,14 +133,14 @@ extension StatusReport {
     }
 }
 
-extension Format {
+extension TextFormatting {
     /// Aligns rows of equal length in columns that are two spaces apart.
     static func aligned(_ rows: [[String]]) -> [String] {
         let widths = (rows.first ?? []).indices.map { column in
             rows.map { $0[column].count }.max() ?? 0
         }
         return rows.map { row in
-            (zip(row.dropLast(), widths).map(left) + row.suffix(1)).joined(separator: "  ")
+            (zip(row.dropLast(), widths).map(padRight) + row.suffix(1)).joined(separator: "  ")
         }
     }
 }

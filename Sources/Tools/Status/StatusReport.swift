@@ -47,22 +47,22 @@ struct StatusReport: Sendable {
         let state: State
     }
 
-    let facts: ClusterFacts
+    let snapshot: ClusterSnapshot
     let groups: GroupLags
     let health: Health
     let nodes: [Node]
     /// Sorted by descending severity.
     let partitions: [Partition]
     /// The causes of the cluster's state, with their remedies.
-    let problems: [Finding]
+    let problems: [HealthFinding]
 
-    init(facts: ClusterFacts, groups: GroupLags) {
-        self.facts = facts
+    init(snapshot: ClusterSnapshot, groups: GroupLags) {
+        self.snapshot = snapshot
         self.groups = groups
-        nodes = Self.nodes(facts)
-        partitions = Self.partitions(facts)
-        let assessment = HealthAssessment(.facts(facts))
-        let unknown = Diagnosis.unknownTopics(facts)
+        nodes = Self.nodes(snapshot)
+        partitions = Self.partitions(snapshot)
+        let assessment = HealthAssessment(.snapshot(snapshot))
+        let unknown = ClusterChecks.unknownTopics(snapshot)
         problems = assessment.all + unknown
         let hasAbsentVoter = nodes.contains { $0.quorumRole == "absent" }
         if !(assessment.suspected + assessment.unavailable + unknown).isEmpty {
@@ -74,58 +74,58 @@ struct StatusReport: Sendable {
     }
 
     /// The quorum, if it has a leader and the client may describe it.
-    var quorum: QuorumDescription? { facts.activeQuorum }
+    var quorum: QuorumDescription? { snapshot.activeQuorum }
 
     /// The groups that lag, or whose lag is not completely known.
     var laggingGroups: [GroupLags.Group] {
         groups.groups.filter { $0.lag > 0 || $0.unknownPartitions > 0 }
     }
 
-    private static func nodes(_ facts: ClusterFacts) -> [Node] {
+    private static func nodes(_ snapshot: ClusterSnapshot) -> [Node] {
         var leaders: [BrokerID: Int] = [:]
         var replicas: [BrokerID: Int] = [:]
-        for (_, partition) in facts.partitions {
+        for (_, partition) in snapshot.partitions {
             leaders[partition.leader, default: 0] += 1
             for id in partition.replicas { replicas[id, default: 0] += 1 }
         }
-        let quorum = facts.activeQuorum
+        let quorum = snapshot.activeQuorum
         let voters = quorum?.voters.map(\.id) ?? []
-        let absent = facts.inactiveVoters
+        let absent = snapshot.inactiveVoters
         // Before version 4.0, Kafka lists a fenced broker only as a replica.
-        let ids = Set(facts.cluster.nodes.map(\.id) + voters).union(replicas.keys)
+        let ids = Set(snapshot.cluster.nodes.map(\.id) + voters).union(replicas.keys)
         return ids.sorted().map { id in
-            let broker = facts.cluster.nodes.first { $0.id == id }
+            let broker = snapshot.cluster.nodes.first { $0.id == id }
             let endpoint = quorum?.endpoints[id]?.first.map { "\($0.host):\($0.port)" }
             let role =
                 id == quorum?.leaderID ? "leader" : absent.contains(id) ? "absent" : "follower"
             let isUp = voters.contains(id) && !absent.contains(id)
             return Node(
                 id: id, address: broker?.address.description ?? endpoint,
-                state: broker.map { state(of: $0, facts) } ?? (isUp ? "up" : "down"),
+                state: broker.map { state(of: $0, snapshot) } ?? (isUp ? "up" : "down"),
                 quorumRole: voters.contains(id) ? role : nil, leaders: leaders[id] ?? 0,
                 replicas: replicas[id] ?? 0)
         }
     }
 
-    private static func state(of broker: NodeDescription, _ facts: ClusterFacts) -> String {
+    private static func state(of broker: NodeDescription, _ snapshot: ClusterSnapshot) -> String {
         if broker.isFenced { return "fenced" }
-        if facts.isolated.contains(broker.id) { return "isolated" }
-        switch facts.reach[broker.id] ?? .notAsked {
-        case .answers: return "up"
-        case .notAsked: return "unchecked"
+        if snapshot.isolatedBrokers.contains(broker.id) { return "isolated" }
+        switch snapshot.reachability[broker.id] ?? .notProbed {
+        case .reachable: return "up"
+        case .notProbed: return "unchecked"
         case .down: return "down"
-        case .hangs: return "unresponsive"
-        case .silent, .otherCluster, .otherNode: return "unreachable"
+        case .unresponsive: return "unresponsive"
+        case .advertisedAddressUnreachable, .otherCluster, .otherNode: return "unreachable"
         }
     }
 
-    private static func partitions(_ facts: ClusterFacts) -> [Partition] {
-        let found = facts.partitions.compactMap { topic, partition -> Partition? in
+    private static func partitions(_ snapshot: ClusterSnapshot) -> [Partition] {
+        let found = snapshot.partitions.compactMap { topic, partition -> Partition? in
             let inSync = partition.inSyncReplicas.count
             let state: Partition.State
             if partition.leader == .none {
                 state = .offline
-            } else if facts.isUnresponsive(partition.leader) {
+            } else if snapshot.isUnresponsive(partition.leader) {
                 state = .unavailable
             } else if inSync < partition.replicas.count {
                 state = inSync < topic.minInSync ?? 1 ? .underMinISR : .underReplicated
@@ -138,7 +138,7 @@ struct StatusReport: Sendable {
     }
 }
 
-extension ClusterFacts {
+extension ClusterSnapshot {
     /// The quorum, if it has a leader and the client may describe it.
     var activeQuorum: QuorumDescription? {
         guard !isQuorumLost, case .success(let quorum) = quorum else { return nil }
@@ -151,16 +151,16 @@ extension ClusterFacts {
         guard let active = activeQuorum else { return [] }
         let absent = active.absentVoters
         return active.voters.map(\.id).filter { id in
-            if case .down? = reach[id], id != active.leaderID { return true }
+            if case .down? = reachability[id], id != active.leaderID { return true }
             return absent.contains(id)
         }
     }
 
     /// Returns true if the broker is down or does not respond to requests.
     func isUnresponsive(_ broker: BrokerID) -> Bool {
-        switch reach[broker] ?? .notAsked {
-        case .down, .hangs: true
-        case .answers, .notAsked, .silent, .otherCluster, .otherNode: false
+        switch reachability[broker] ?? .notProbed {
+        case .down, .unresponsive: true
+        case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode: false
         }
     }
 }

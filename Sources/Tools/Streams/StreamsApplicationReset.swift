@@ -20,18 +20,18 @@ enum StreamsApplicationReset: Tool {
                 "internal-topics", .values("topic,..."),
                 "Delete only these internal topics."),
             Flag("force", "Remove the group's remaining members."),
-        ] + StreamsOffsets.flags + [Flag("dry-run", "Show the actions without performing them.")]
+        ] + StreamsOffsetResetter.flags + [Flag("dry-run", "Show the actions without performing them.")]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let group = try arguments.requiredIdentifier("application-id")
         guard !group.isEmpty else { throw .failed("ERROR: The configured groupId is invalid.") }
-        let method = try StreamsOffsets.method(arguments)
+        let method = try StreamsOffsetResetter.method(arguments)
         let plan = try StreamsResetPlan(arguments)
         let admin = try await host.admin(arguments)
         try await emptyGroup(group, arguments, admin, host)
-        let topics = try await reporting("ERROR: ") { () async throws(ClientError) in
+        let topics = try await mapClientError("ERROR: ") { () async throws(ClientError) in
             try await admin.listTopics()
         }
         // Validate `--internal-topics` before changing anything, because one wrong name suggests other mistakes.
@@ -43,12 +43,12 @@ enum StreamsApplicationReset: Tool {
                     + "--internal-topics option to see the list of all internal topics that can be "
                     + "deleted.")
         }
-        if plan.isDry {
+        if plan.isDryRun {
             host.output.line(
                 "----Dry run displays the actions which will be performed when running Streams "
                     + "Reset Tool----")
         }
-        let offsets = StreamsOffsets(group: group, method: method, plan: plan, host: host)
+        let offsets = StreamsOffsetResetter(group: group, method: method, plan: plan, host: host)
         let code = try await offsets.reset(among: topics, admin)
         try await delete(internalTopics, plan, admin, host)
         await admin.close()
@@ -58,12 +58,12 @@ enum StreamsApplicationReset: Tool {
     /// Throws if the group has members, or removes them with `--force`. Active members would ignore the reset and
     /// continue from their current positions.
     private static func emptyGroup(
-        _ id: Identifier, _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
+        _ id: Identifier, _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) {
         let group: GroupDescription
         do {
             group = try await admin.describeGroup(id)
-        } catch .refused(.groupIdNotFound, _) {
+        } catch .rejected(.groupIdNotFound, _) {
             return
         } catch {
             throw .failed("ERROR: \(error.description)")
@@ -79,35 +79,35 @@ enum StreamsApplicationReset: Tool {
         }
         host.output.line("Force deleting all active members in the group: \(id)")
         let names = group.members.map { member in
-            member.instanceID.map { GroupMemberName.instanceID($0) } ?? .memberID(member.id)
+            member.instanceID.map { MemberToRemove.instanceID($0) } ?? .memberID(member.id)
         }
-        let results = try await reporting("ERROR: ") { () async throws(ClientError) in
+        let results = try await mapClientError("ERROR: ") { () async throws(ClientError) in
             try await admin.removeMembers(names, from: id, reason: "the application is reset")
         }
         for result in results {
             // `UNKNOWN_MEMBER_ID` means that the member has already left.
-            guard let failure = result.failure, failure != .refused(.unknownMemberId, message: nil)
+            guard let failure = result.failure, failure != .rejected(.unknownMemberId, message: nil)
             else { continue }
             throw .failed("ERROR: \(failure.description)")
         }
     }
 
     private static func delete(
-        _ inferred: [Identifier], _ plan: StreamsResetPlan, _ admin: Admin, _ host: ToolHost
+        _ inferred: [Identifier], _ plan: StreamsResetPlan, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) {
         let isSpecified = !plan.internalTopics.isEmpty
-        let doomed = isSpecified ? plan.internalTopics : inferred
+        let deletable = isSpecified ? plan.internalTopics : inferred
         host.output.line(
             "Deleting \(isSpecified ? "specified" : "inferred") internal topics "
-                + StreamsResetPlan.list(doomed))
-        var isWhole = true
-        for topic in doomed where !plan.isDry {
+                + StreamsResetPlan.list(deletable))
+        var allSucceeded = true
+        for topic in deletable where !plan.isDryRun {
             do { try await admin.deleteTopics([topic]) } catch {
                 host.output.error("ERROR: deleting topic \(topic): \(error.description)")
-                isWhole = false
+                allSucceeded = false
             }
         }
-        guard isWhole else {
+        guard allSucceeded else {
             throw .failed("ERROR: Encountered an error deleting one or more topics")
         }
         host.output.line("Done.")
@@ -120,13 +120,13 @@ struct StreamsResetPlan: Hashable {
     let intermediateTopics: [Identifier]
     /// The internal topics to delete. If empty, all internal topics of the application are deleted.
     let internalTopics: [Identifier]
-    let isDry: Bool
+    let isDryRun: Bool
 
     init(_ arguments: Arguments) throws(ToolFailure) {
         inputTopics = Self.names(arguments.values("input-topics"))
         intermediateTopics = Self.names(arguments.values("intermediate-topics"))
         internalTopics = Self.names(arguments.values("internal-topics"))
-        isDry = arguments.has("dry-run")
+        isDryRun = arguments.has("dry-run")
     }
 
     private static func names(_ values: [String]) -> [Identifier] {

@@ -7,9 +7,9 @@ internal import Platform
 enum VerifiableConsumer: Tool {
     static let name = "verifiable-consumer"
     static let summary = "Consume in a consumer group and print each event as JSON."
-    static let helpCode = ExitCode.success
-    static let heedsInterruption = true
-    static let lastValueCounts = true
+    static let helpExitCode = ExitCode.success
+    static let handlesInterrupts = true
+    static let lastValueWins = true
     static let flags = [
         Flag.bootstrapServer,
         Flag.consumerConfig,
@@ -30,23 +30,23 @@ enum VerifiableConsumer: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let limit = try arguments.number("max-messages", in: -1 ... .max) ?? -1
         let topic = try arguments.requiredIdentifier("topic")
         let settings = try settings(arguments, host)
         let client = try host.clientConfiguration(arguments)
         let admin = try await host.admin(arguments)
-        try await admin.need(topic)
+        try await admin.requireTopic(topic)
         await admin.close()
         let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
         let run = VerifiableConsumerRun(
             limit: limit < 0 ? .max : limit, isVerbose: arguments.has("verbose"),
             commits: settings.group?.commitsAutomatically == false, output: host.output)
         host.output.event("startup_complete")
-        Interruption.onEach { consumer.interrupt() }
+        InterruptHandler.onSignal { consumer.interrupt() }
         let listener = Task { await run.listen(consumer) }
-        try await reporting { () async throws(ClientError) in
+        try await mapClientError { () async throws(ClientError) in
             try await consumer.subscribe(.topics([topic]))
         }
         let failure = await run.read(consumer)
@@ -59,7 +59,7 @@ enum VerifiableConsumer: Tool {
 
     /// Builds the consumer configuration. Flags override properties.
     static func settings(
-        _ arguments: Arguments, _ host: ToolHost
+        _ arguments: Arguments, _ host: ToolContext
     ) throws(ToolFailure) -> ConsumerConfiguration {
         let isClassic = (arguments.value("group-protocol") ?? "classic").lowercased() == "classic"
         for name in isClassic
@@ -102,7 +102,7 @@ struct VerifiableConsumerRun: Sendable {
     let output: ToolOutput
 
     /// The poll timeout. An empty poll is repeated.
-    private static let pollLength = Duration.seconds(60)
+    private static let pollTimeout = Duration.seconds(60)
 
     /// Prints rebalance events and failed commits until the consumer is closed.
     func listen(_ consumer: Consumer) async {
@@ -124,21 +124,21 @@ struct VerifiableConsumerRun: Sendable {
         var count: Int64 = 0
         while count < limit {
             do {
-                let records = try await consumer.poll(timeout: Self.pollLength)
+                let records = try await consumer.poll(timeout: Self.pollTimeout)
                 guard !records.isEmpty else { continue }
                 let taken = Array(records.prefix(Int(clamping: limit - count)))
                 count += Int64(taken.count)
                 if isVerbose {
                     for record in taken {
                         output.event(
-                            "record_data", VerifiableEvent.record(record), isUrgent: false)
+                            "record_data", VerifiableEvent.record(record), shouldFlush: false)
                     }
                 }
                 output.event("records_consumed", Self.consumed(taken))
                 if commits { await commit(taken, consumer) }
-                await giveBack(records.dropFirst(taken.count), to: consumer)
+                await rewind(records.dropFirst(taken.count), to: consumer)
             } catch {
-                if case .closed = error, Interruption.hasCome { return nil }
+                if case .closed = error, InterruptHandler.isInterrupted { return nil }
                 return error
             }
         }
@@ -146,7 +146,7 @@ struct VerifiableConsumerRun: Sendable {
     }
 
     /// Seeks back to the records beyond the limit, so that another member consumes them.
-    private func giveBack(_ records: ArraySlice<ConsumerRecord>, to consumer: Consumer) async {
+    private func rewind(_ records: ArraySlice<ConsumerRecord>, to consumer: Consumer) async {
         var partitions: Set<TopicPartition> = []
         for record in records where partitions.insert(record.partition).inserted {
             await consumer.seek(record.partition, to: .offset(record.offset))
@@ -171,7 +171,7 @@ struct VerifiableConsumerRun: Sendable {
     // MARK: Event fields
 
     /// Returns the fields of `records_consumed`: the record count and offset range of each partition.
-    static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONPiece)] {
+    static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONOutputValue)] {
         var seen: [TopicPartition: (count: Int64, first: Offset, last: Offset)] = [:]
         for record in records {
             let before = seen[record.partition]
@@ -180,8 +180,8 @@ struct VerifiableConsumerRun: Sendable {
             )
         }
         let partitions = seen.sorted { $0.key < $1.key }.map { partition, found in
-            JSONPiece.object(
-                VerifiableEvent.place(partition) + [
+            JSONOutputValue.object(
+                VerifiableEvent.partitionFields(partition) + [
                     ("count", .number(found.count)), ("minOffset", .number(found.first.rawValue)),
                     ("maxOffset", .number(found.last.rawValue)),
                 ])
@@ -189,18 +189,18 @@ struct VerifiableConsumerRun: Sendable {
         return [("count", .number(Int64(records.count))), ("partitions", .list(partitions))]
     }
 
-    private static func list(_ offsets: [TopicPartition: CommittedOffset]) -> JSONPiece {
+    private static func list(_ offsets: [TopicPartition: CommittedOffset]) -> JSONOutputValue {
         .list(
             offsets.sorted { $0.key < $1.key }.map { partition, committed in
                 .object(
-                    VerifiableEvent.place(partition)
+                    VerifiableEvent.partitionFields(partition)
                         + [("offset", .number(committed.offset.rawValue))])
             })
     }
 
     static func failedCommit(
         _ offsets: [TopicPartition: CommittedOffset], _ error: ClientError
-    ) -> [(name: String, value: JSONPiece)] {
+    ) -> [(name: String, value: JSONOutputValue)] {
         [
             ("offsets", list(offsets)), ("error", .text(error.description)),
             ("success", .flag(false)),

@@ -7,25 +7,25 @@ internal import Platform
 enum VerifiableEvent {
     /// Formats an event with its timestamp, name and fields.
     static func line(
-        _ name: String, at time: Timestamp, _ members: [(name: String, value: JSONPiece)] = []
+        _ name: String, at time: Timestamp, _ members: [(name: String, value: JSONOutputValue)] = []
     ) -> String {
-        JSONPiece.object(
+        JSONOutputValue.object(
             [("timestamp", .number(time.rawValue)), ("name", .text(name))] + members
         ).rendered
     }
 
     /// Returns a record's key, value, partition and offset. Invalid UTF-8 is shown as replacement characters.
-    static func record(_ record: ConsumerRecord) -> [(name: String, value: JSONPiece)] {
+    static func record(_ record: ConsumerRecord) -> [(name: String, value: JSONOutputValue)] {
         [
             ("key", .text(record.key?.readable)), ("value", .text(record.value?.readable)),
-        ] + place(record.partition) + [("offset", .number(record.offset.rawValue))]
+        ] + partitionFields(record.partition) + [("offset", .number(record.offset.rawValue))]
     }
 
-    static func partitions(_ partitions: [TopicPartition]) -> [(name: String, value: JSONPiece)] {
-        [("partitions", .list(partitions.map { .object(place($0)) }))]
+    static func partitions(_ partitions: [TopicPartition]) -> [(name: String, value: JSONOutputValue)] {
+        [("partitions", .list(partitions.map { .object(partitionFields($0)) }))]
     }
 
-    static func place(_ partition: TopicPartition) -> [(name: String, value: JSONPiece)] {
+    static func partitionFields(_ partition: TopicPartition) -> [(name: String, value: JSONOutputValue)] {
         [
             ("topic", .text(partition.topic.text)),
             ("partition", .number(Int64(partition.partition))),
@@ -34,13 +34,13 @@ enum VerifiableEvent {
 }
 
 extension ToolOutput {
-    /// Prints an event with the current time. Flushes the output if `isUrgent` is set, because test harnesses wait for
+    /// Prints an event with the current time. Flushes the output if `shouldFlush` is set, because test harnesses wait for
     /// these lines.
     func event(
-        _ name: String, _ members: [(name: String, value: JSONPiece)] = [], isUrgent: Bool = true
+        _ name: String, _ members: [(name: String, value: JSONOutputValue)] = [], shouldFlush: Bool = true
     ) {
         line(VerifiableEvent.line(name, at: SystemClock.wall(), members))
-        if isUrgent { flush() }
+        if shouldFlush { flush() }
     }
 }
 
@@ -54,17 +54,17 @@ extension ClientError {
     var javaClass: String {
         let name: String
         switch self {
-        case .refused(let code, _):
+        case .rejected(let code, _):
             // Some error code names already contain `EXCEPTION`.
             let words = code.name.split(separator: "_").filter { $0 != "EXCEPTION" }
             name = words.map { $0.prefix(1) + $0.dropFirst().lowercased() }.joined()
-        case .timedOut, .unreachable, .unanswered, .bufferExhausted: name = "Timeout"
+        case .timedOut, .unreachable, .unresponsive, .bufferExhausted: name = "Timeout"
         case .disconnected: name = "Network"
-        case .notLoggedIn: name = "SaslAuthentication"
+        case .authenticationFailed: name = "SaslAuthentication"
         case .recordTooLarge: name = "RecordTooLarge"
         case .unsupportedVersion: name = "UnsupportedVersion"
-        case .invalidServer, .malformedAnswer, .damagedBatch, .unknownPartition, .offsetOutOfRange,
-            .tooMany, .notExpressible, .invalidPattern, .noGroup, .unacknowledged, .notHeld,
+        case .invalidServer, .malformedResponse, .corruptBatch, .unknownPartition, .offsetOutOfRange,
+            .limitExceeded, .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired,
             .closed:
             return "class org.apache.kafka.common.KafkaException"
         }

@@ -8,9 +8,9 @@ internal import Synchronization
 enum VerifiableProducer: Tool {
     static let name = "verifiable-producer"
     static let summary = "Produce increasing integers and print each result as JSON."
-    static let helpCode = ExitCode.success
-    static let heedsInterruption = true
-    static let lastValueCounts = true
+    static let helpExitCode = ExitCode.success
+    static let handlesInterrupts = true
+    static let lastValueWins = true
     static let flags = [
         Flag.bootstrapServer,
         Flag.producerConfig,
@@ -28,19 +28,19 @@ enum VerifiableProducer: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let plan = try VerifiablePlan(arguments)
+        let plan = try VerifiableProducerWorkload(arguments)
         var settings = ProducerConfiguration()
         try settings.apply(try host.clientProperties(arguments))
         settings.acks = plan.acks
         let client = try host.clientConfiguration(arguments)
         let admin = try await host.admin(arguments)
-        try await admin.need(plan.topic)
+        try await admin.requireTopic(plan.topic)
         let producer = Producer(client, producer: settings, runtime: try host.runtime())
         // A second interrupt exits without waiting for the records in flight.
-        Interruption.onEach {
-            if Interruption.count > 1 { HostProcess.exit(ExitCode.interrupted) }
+        InterruptHandler.onSignal {
+            if InterruptHandler.count > 1 { HostProcess.exit(ExitCode.interrupted) }
         }
         let lost = await VerifiableProducerRun(plan: plan, output: host.output)
             .write(producer, pacedBy: admin)
@@ -51,7 +51,7 @@ enum VerifiableProducer: Tool {
 }
 
 /// The workload of the verifiable producer.
-struct VerifiablePlan: Sendable {
+struct VerifiableProducerWorkload: Sendable {
     let topic: Identifier
     /// The number of records to produce, or nil for no limit.
     let limit: Int64?
@@ -104,13 +104,13 @@ struct VerifiablePlan: Sendable {
 
 /// One run of the verifiable producer, which sends the records and prints the events.
 struct VerifiableProducerRun: Sendable {
-    let plan: VerifiablePlan
+    let plan: VerifiableProducerWorkload
     let output: ToolOutput
 
     /// The maximum number of records that are passed to the producer in one call.
     private static let chunkMax: Int64 = 500
     /// The longest sleep for rate limiting. The loop checks for an interrupt after each sleep.
-    private static let pauseMax = Duration.milliseconds(100)
+    private static let maxSleep = Duration.milliseconds(100)
 
     /// Produces until the limit is reached or the user interrupts the tool, then waits for the records in flight.
     /// Returns the number of unacknowledged records.
@@ -118,19 +118,19 @@ struct VerifiableProducerRun: Sendable {
         let acknowledged = AcknowledgedCount()
         output.event("startup_complete")
         let start = SystemClock.monotonic()
-        var given: Int64 = 0
-        while !Interruption.hasCome, given < plan.limit ?? .max {
+        var sentCount: Int64 = 0
+        while !InterruptHandler.isInterrupted, sentCount < plan.limit ?? .max {
             let elapsed = SystemClock.monotonic() - start
-            let room = min(
-                Self.chunkMax, (plan.limit ?? .max) - given, plan.allowed(after: elapsed) - given)
-            guard room > 0 else {
+            let sendableCount = min(
+                Self.chunkMax, (plan.limit ?? .max) - sentCount, plan.allowed(after: elapsed) - sentCount)
+            guard sendableCount > 0 else {
                 output.flush()
                 let pause = Duration.nanoseconds(1_000_000_000 / (plan.rate ?? 1))
-                await admin.sleep(for: min(max(pause, .milliseconds(1)), Self.pauseMax))
+                await admin.sleep(for: min(max(pause, .milliseconds(1)), Self.maxSleep))
                 continue
             }
-            await give(given..<given + room, after: elapsed, to: producer, acknowledged)
-            given += room
+            await send(sentCount..<sentCount + sendableCount, after: elapsed, to: producer, acknowledged)
+            sentCount += sendableCount
             output.flush()
         }
         await producer.close()
@@ -139,14 +139,14 @@ struct VerifiableProducerRun: Sendable {
         output.event(
             "tool_data",
             [
-                ("sent", .number(given)), ("acked", .number(acknowledged.value)),
+                ("sent", .number(sentCount)), ("acked", .number(acknowledged.value)),
                 ("target_throughput", .number(plan.rate ?? -1)),
                 ("avg_throughput", .real(Double(acknowledged.value) / seconds)),
             ])
-        return given - acknowledged.value
+        return sentCount - acknowledged.value
     }
 
-    private func give(
+    private func send(
         _ numbers: Range<Int64>, after elapsed: Duration, to producer: Producer,
         _ acknowledged: AcknowledgedCount
     ) async {
@@ -156,21 +156,21 @@ struct VerifiableProducerRun: Sendable {
             let number = numbers.lowerBound + Int64(index)
             if case .success = result { acknowledged.increase() }
             let (name, members) = Self.outcome(of: number, result, plan)
-            output.event(name, members, isUrgent: false)
+            output.event(name, members, shouldFlush: false)
         }
     }
 
     /// Returns the success or error event for a completed send.
     static func outcome(
-        of number: Int64, _ result: Result<RecordMetadata, ClientError>, _ plan: VerifiablePlan
-    ) -> (name: String, members: [(name: String, value: JSONPiece)]) {
-        let content: [(name: String, value: JSONPiece)] = [
+        of number: Int64, _ result: Result<RecordMetadata, ClientError>, _ plan: VerifiableProducerWorkload
+    ) -> (name: String, members: [(name: String, value: JSONOutputValue)]) {
+        let content: [(name: String, value: JSONOutputValue)] = [
             ("key", .text(plan.key(of: number))), ("value", .text(plan.value(of: number))),
         ]
         switch result {
         case .success(let place):
             let members =
-                content + VerifiableEvent.place(place.partition)
+                content + VerifiableEvent.partitionFields(place.partition)
                 + [("offset", .number(place.offset.rawValue))]
             return ("producer_send_success", members)
         case .failure(let error):

@@ -6,9 +6,9 @@ internal import Platform
 enum VerifiableShareConsumer: Tool {
     static let name = "verifiable-share-consumer"
     static let summary = "Consume in a share group and print each event as JSON."
-    static let helpCode = ExitCode.success
-    static let heedsInterruption = true
-    static let lastValueCounts = true
+    static let helpExitCode = ExitCode.success
+    static let handlesInterrupts = true
+    static let lastValueWins = true
     static let flags = [
         Flag.bootstrapServer, Flag.consumerConfig,
         Flag("topic", .value("name"), "The topic to consume.", isRequired: true),
@@ -25,7 +25,7 @@ enum VerifiableShareConsumer: Tool {
     ]
 
     static func run(
-        _ arguments: Arguments, on host: ToolHost
+        _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let limit = try arguments.number("max-messages", in: -1 ... .max) ?? -1
         let topic = try arguments.requiredIdentifier("topic")
@@ -39,11 +39,11 @@ enum VerifiableShareConsumer: Tool {
         settings.acknowledgementMode = pattern.isEmpty ? .implicit : .explicit
         let client = try host.clientConfiguration(arguments)
         let admin = try await host.admin(arguments)
-        try await admin.need(topic)
+        try await admin.requireTopic(topic)
         let consumer = ShareConsumer(client, share: settings, runtime: try host.runtime())
         host.output.event("startup_complete")
         if let strategy {
-            try await reporting { () async throws(ClientError) in
+            try await mapClientError { () async throws(ClientError) in
                 try await admin.alterConfigs(
                     of: ConfigResource(.group, group),
                     [.set("share.auto.offset.reset", strategy)])
@@ -52,17 +52,17 @@ enum VerifiableShareConsumer: Tool {
                 "offset_reset_strategy_set", [("offsetResetStrategy", .text(strategy))])
         }
         await admin.close()
-        Interruption.onEach {
-            if Interruption.count == 1 { host.output.event("shutdown_requested") }
+        InterruptHandler.onSignal {
+            if InterruptHandler.count == 1 { host.output.event("shutdown_requested") }
             Task { await consumer.close() }
         }
-        var run = VerifiableShareRun(
+        var run = VerifiableShareConsumerRun(
             limit: limit < 0 ? .max : limit, isVerbose: arguments.has("verbose"), mode: mode,
             pattern: pattern, output: host.output)
         let failure = await run.read(consumer, topic)
         await consumer.close()
         // The responses to the final acknowledgements have arrived by now.
-        await run.tellOutcomes(consumer)
+        await run.printAcknowledgementResults(consumer)
         host.output.event("shutdown_complete")
         if let failure { throw .failed(failure.description) }
         return ExitCode.success
@@ -70,9 +70,9 @@ enum VerifiableShareConsumer: Tool {
 
     private static func mode(
         _ arguments: Arguments
-    ) throws(ToolFailure) -> VerifiableShareRun.Mode {
+    ) throws(ToolFailure) -> VerifiableShareConsumerRun.Mode {
         let text = arguments.value("acknowledgement-mode") ?? "auto"
-        guard let mode = VerifiableShareRun.Mode(rawValue: text.lowercased()) else {
+        guard let mode = VerifiableShareConsumerRun.Mode(rawValue: text.lowercased()) else {
             throw .usage("acknowledgement-mode \(text): must be auto, sync or async")
         }
         return mode
@@ -88,7 +88,7 @@ enum VerifiableShareConsumer: Tool {
     }
 
     private static func pattern(
-        _ arguments: Arguments, _ mode: VerifiableShareRun.Mode
+        _ arguments: Arguments, _ mode: VerifiableShareConsumerRun.Mode
     ) throws(ToolFailure) -> [AcknowledgeType] {
         var pattern: [AcknowledgeType] = []
         for word in (arguments.value("ack-pattern") ?? "").split(separator: ",") {
@@ -110,7 +110,7 @@ enum VerifiableShareConsumer: Tool {
 }
 
 /// One run of the verifiable share consumer, which polls, acknowledges and prints the events.
-struct VerifiableShareRun {
+struct VerifiableShareConsumerRun {
     /// The mode that determines when acknowledgements are sent.
     enum Mode: String, Hashable {
         /// Acknowledgements are sent with the next poll.
@@ -130,7 +130,7 @@ struct VerifiableShareRun {
     private var renewed: [TopicPartition: [Offset: Int]] = [:]
 
     /// The poll timeout. Acknowledgement results are printed when a poll returns.
-    private static let pollLength = Duration.seconds(1)
+    private static let pollTimeout = Duration.seconds(1)
 
     init(
         limit: Int64, isVerbose: Bool, mode: Mode, pattern: [AcknowledgeType], output: ToolOutput
@@ -150,24 +150,24 @@ struct VerifiableShareRun {
         do throws(ClientError) {
             try await consumer.subscribe([topic])
             while acknowledged < limit {
-                let records = try await consumer.poll(timeout: Self.pollLength)
-                await tellOutcomes(consumer)
+                let records = try await consumer.poll(timeout: Self.pollTimeout)
+                await printAcknowledgementResults(consumer)
                 guard !records.isEmpty else { continue }
                 if !pattern.isEmpty {
                     try await consumer.acknowledge(records.map { ($0, type(for: $0.record)) })
                 }
-                tell(records.map(\.record))
+                printConsumed(records.map(\.record))
                 switch mode {
                 case .auto: break
-                case .async: consumer.commitLater()
+                case .async: consumer.commitAsync()
                 case .sync:
                     await consumer.commit()
-                    await tellOutcomes(consumer)
+                    await printAcknowledgementResults(consumer)
                 }
             }
             return nil
         } catch {
-            if case .closed = error, Interruption.hasCome { return nil }
+            if case .closed = error, InterruptHandler.isInterrupted { return nil }
             return error
         }
     }
@@ -186,17 +186,17 @@ struct VerifiableShareRun {
 
     // MARK: Output
 
-    private func tell(_ records: [ConsumerRecord]) {
+    private func printConsumed(_ records: [ConsumerRecord]) {
         if isVerbose {
             for record in records {
-                output.event("record_data", VerifiableEvent.record(record), isUrgent: false)
+                output.event("record_data", VerifiableEvent.record(record), shouldFlush: false)
             }
         }
         output.event("records_consumed", Self.consumed(records))
     }
 
     /// Prints the acknowledgement results that have arrived since the last call.
-    mutating func tellOutcomes(_ consumer: ShareConsumer) async {
+    mutating func printAcknowledgementResults(_ consumer: ShareConsumer) async {
         for outcome in await consumer.takeOutcomes() {
             let (count, members) = Self.acknowledged(outcome, countsTypes: !pattern.isEmpty)
             output.event("offsets_acknowledged", members)
@@ -205,7 +205,7 @@ struct VerifiableShareRun {
     }
 
     /// Returns the fields of `records_consumed`: the consumed offsets of each partition.
-    static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONPiece)] {
+    static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONOutputValue)] {
         var offsets: [TopicPartition: [Int64]] = [:]
         for record in records {
             offsets[record.partition, default: []].append(record.offset.rawValue)
@@ -216,9 +216,9 @@ struct VerifiableShareRun {
         return [("count", .number(Int64(records.count))), ("partitions", .list(partitions))]
     }
 
-    private static func place(_ partition: TopicPartition, _ offsets: [Int64]) -> JSONPiece {
+    private static func place(_ partition: TopicPartition, _ offsets: [Int64]) -> JSONOutputValue {
         .object(
-            VerifiableEvent.place(partition) + [
+            VerifiableEvent.partitionFields(partition) + [
                 ("count", .number(Int64(offsets.count))),
                 ("offsets", .list(offsets.map { .number($0) })),
             ])
@@ -226,7 +226,7 @@ struct VerifiableShareRun {
 
     static func acknowledged(
         _ outcome: AcknowledgementOutcome, countsTypes: Bool
-    ) -> (count: Int64, members: [(name: String, value: JSONPiece)]) {
+    ) -> (count: Int64, members: [(name: String, value: JSONOutputValue)]) {
         var offsets: [Int64] = []
         var types: [AcknowledgeType: Int64] = [:]
         for range in outcome.ranges {
@@ -234,7 +234,7 @@ struct VerifiableShareRun {
             offsets += numbers
             types[range.type, default: 0] += Int64(numbers.count)
         }
-        var members: [(name: String, value: JSONPiece)] = [
+        var members: [(name: String, value: JSONOutputValue)] = [
             ("count", .number(Int64(offsets.count))),
             ("partitions", .list([place(outcome.partition, offsets)])),
             ("success", .flag(outcome.failure == nil)),

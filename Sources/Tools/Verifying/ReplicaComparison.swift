@@ -3,14 +3,14 @@ internal import Client
 internal import Model
 internal import Records
 
-/// A state machine that compares the replicas of one partition incrementally. The caller fetches the data that `wanted`
+/// A state machine that compares the replicas of one partition incrementally. The caller fetches the data that `pendingFetches`
 /// lists and passes it to `add`.
 ///
 /// Replicas of an uncompacted log are byte-identical, so whole batches are compared. Each replica compacts its log
 /// independently, so a compacted log is compared record by record, and a replica may lack records that another has.
 struct ReplicaComparison {
     /// The fingerprint of a batch or a record, which must be equal on all replicas.
-    struct Piece: Hashable, Sendable {
+    struct Fingerprint: Hashable, Sendable {
         let offsets: ClosedRange<Offset>
         /// The leader epoch of a batch, or `.none` for a record.
         var epoch = LeaderEpoch.none
@@ -22,53 +22,53 @@ struct ReplicaComparison {
     /// The first offset at which two replicas diverge, with a description.
     struct Difference: Hashable, Sendable {
         let offset: Offset
-        let sentence: String
+        let message: String
     }
 
-    private struct Reading {
+    private struct ReplicaCursor {
         let replica: BrokerID
-        var pieces: ArraySlice<Piece> = []
+        var pieces: ArraySlice<Fingerprint> = []
         /// The next offset to fetch.
         var next: Offset
     }
 
     let isCompacted: Bool
     private let end: Offset
-    private var readings: [Reading]
+    private var cursors: [ReplicaCursor]
 
     /// - Parameter range: The offsets that all replicas are expected to have.
     init(of replicas: [BrokerID], range: Range<Offset>, isCompacted: Bool) {
         end = range.upperBound
         self.isCompacted = isCompacted
-        readings = replicas.map { Reading(replica: $0, next: range.lowerBound) }
+        cursors = replicas.map { ReplicaCursor(replica: $0, next: range.lowerBound) }
     }
 
     /// The replicas and offsets to fetch next. Empty when the comparison is complete.
-    var wanted: [(replica: BrokerID, from: Offset)] {
-        readings.filter { $0.pieces.isEmpty && $0.next < end }.map { ($0.replica, $0.next) }
+    var pendingFetches: [(replica: BrokerID, from: Offset)] {
+        cursors.filter { $0.pieces.isEmpty && $0.next < end }.map { ($0.replica, $0.next) }
     }
 
     /// The offset up to which the replicas have been compared.
     var position: Offset {
-        readings.map { $0.pieces.first?.offsets.lowerBound ?? min($0.next, end) }.min() ?? end
+        cursors.map { $0.pieces.first?.offsets.lowerBound ?? min($0.next, end) }.min() ?? end
     }
 
     /// Adds the data that a replica returned up to `next`, and compares as far as possible. Returns the first
     /// difference.
     mutating func add(
-        _ pieces: [Piece], of replica: BrokerID, upTo next: Offset
+        _ pieces: [Fingerprint], of replica: BrokerID, upTo next: Offset
     ) -> Difference? {
-        for index in readings.indices where readings[index].replica == replica {
-            precondition(next > readings[index].next, "each fetch must advance the offset")
-            readings[index].pieces = pieces[...].filter { $0.offsets.lowerBound < end }[...]
-            readings[index].next = next
+        for index in cursors.indices where cursors[index].replica == replica {
+            precondition(next > cursors[index].next, "each fetch must advance the offset")
+            cursors[index].pieces = pieces[...].filter { $0.offsets.lowerBound < end }[...]
+            cursors[index].next = next
         }
         return compare()
     }
 
     private mutating func compare() -> Difference? {
-        while wanted.isEmpty {
-            guard let first = readings.compactMap({ $0.pieces.first?.offsets.lowerBound }).min()
+        while pendingFetches.isEmpty {
+            guard let first = cursors.compactMap({ $0.pieces.first?.offsets.lowerBound }).min()
             else { return nil }
             if let difference = compare(at: first) { return difference }
         }
@@ -76,16 +76,16 @@ struct ReplicaComparison {
     }
 
     private mutating func compare(at offset: Offset) -> Difference? {
-        var model: (replica: BrokerID, piece: Piece)?
+        var model: (replica: BrokerID, piece: Fingerprint)?
         var lacking: BrokerID?
-        for index in readings.indices {
-            let replica = readings[index].replica
-            guard let piece = readings[index].pieces.first, piece.offsets.lowerBound == offset
+        for index in cursors.indices {
+            let replica = cursors[index].replica
+            guard let piece = cursors[index].pieces.first, piece.offsets.lowerBound == offset
             else {
                 lacking = lacking ?? replica
                 continue
             }
-            readings[index].pieces.removeFirst()
+            cursors[index].pieces.removeFirst()
             guard let model else {
                 model = (replica, piece)
                 continue
@@ -93,18 +93,18 @@ struct ReplicaComparison {
             guard piece == model.piece else {
                 return Difference(
                     offset: offset,
-                    sentence: "replica \(replica.rawValue) has \(Self.words(piece)), replica "
-                        + "\(model.replica.rawValue) has \(Self.words(model.piece))")
+                    message: "replica \(replica.rawValue) has \(Self.describe(piece)), replica "
+                        + "\(model.replica.rawValue) has \(Self.describe(model.piece))")
             }
         }
         guard let lacking, let model, !isCompacted else { return nil }
         return Difference(
             offset: offset,
-            sentence: "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "
-                + "has: \(Self.words(model.piece))")
+            message: "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "
+                + "has: \(Self.describe(model.piece))")
     }
 
-    private static func words(_ piece: Piece) -> String {
+    private static func describe(_ piece: Fingerprint) -> String {
         let sums = piece.checksums.map { String($0, radix: 16) }.joined(separator: "-")
         let (first, last) = (piece.offsets.lowerBound.rawValue, piece.offsets.upperBound.rawValue)
         guard piece.epoch == .none else {
@@ -115,7 +115,7 @@ struct ReplicaComparison {
     }
 }
 
-extension ReplicaComparison.Piece {
+extension ReplicaComparison.Fingerprint {
     /// Creates the fingerprint of a batch. The CRC does not cover the offsets and epoch, which the leader assigns.
     init(_ batch: RecordBatchView) {
         self.init(

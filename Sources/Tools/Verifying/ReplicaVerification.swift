@@ -5,7 +5,7 @@ internal import Records
 
 /// One run of `martlet verify`, which fetches each partition from all its replicas and compares them.
 struct ReplicaVerification: Sendable {
-    struct Plan: Sendable {
+    struct PartitionTarget: Sendable {
         let partition: TopicPartition
         let replicas: [BrokerID]
         let isCompacted: Bool
@@ -27,20 +27,20 @@ struct ReplicaVerification: Sendable {
     let interval: Duration?
 
     /// The timeout of one request to a replica.
-    private static let answerLimit = Duration.seconds(10)
+    private static let responseTimeout = Duration.seconds(10)
     /// How long to wait for followers to learn the high watermark.
-    private static let followerPatience = Duration.seconds(2)
-    private static let followerPause = Duration.milliseconds(50)
+    private static let followerCatchUpTimeout = Duration.seconds(2)
+    private static let followerRetryBackoff = Duration.milliseconds(50)
     /// The maximum number of restarts after retention has deleted offsets that were not compared yet.
     private static let restartsMax = 5
 
     /// Verifies the partitions. Returns exit code 0 if all replicas match, and 1 otherwise.
-    func run(_ plans: [Plan]) async -> Int32 {
-        var progress = Progress(
+    func run(_ plans: [PartitionTarget]) async -> Int32 {
+        var progress = ProgressIndicator(
             of: plans.count, "partitions", every: interval, on: output)
         var wrong = 0
         for plan in plans {
-            guard !Interruption.hasCome else { return ExitCode.interrupted }
+            guard !InterruptHandler.isInterrupted else { return ExitCode.interrupted }
             let outcome = await verify(plan, &progress)
             progress.advance(by: 1)
             if !outcome.findings.isEmpty { wrong += 1 }
@@ -60,26 +60,26 @@ struct ReplicaVerification: Sendable {
         guard outcome.findings.isEmpty else {
             return outcome.findings.map { "\(partition): \($0)" }
         }
-        let who = outcome.compared.map { String($0.rawValue) }.joined(separator: ",")
-        guard !outcome.range.isEmpty else { return ["\(partition): replicas \(who) are empty"] }
+        let replicaList = outcome.compared.map { String($0.rawValue) }.joined(separator: ",")
+        guard !outcome.range.isEmpty else { return ["\(partition): replicas \(replicaList) are empty"] }
         return [
-            "\(partition): replicas \(who) agree on offsets \(outcome.range.lowerBound.rawValue) to "
+            "\(partition): replicas \(replicaList) agree on offsets \(outcome.range.lowerBound.rawValue) to "
                 + "\(outcome.range.upperBound.rawValue - 1)"
         ]
     }
 
-    private func verify(_ plan: Plan, _ progress: inout Progress) async -> Outcome {
+    private func verify(_ plan: PartitionTarget, _ progress: inout ProgressIndicator) async -> Outcome {
         var outcome = Outcome()
         for attempt in 0...Self.restartsMax {
             await findRange(plan, &outcome)
             guard !outcome.compared.isEmpty else { break }
             do {
                 if let found = try await compare(plan, outcome, &progress) {
-                    outcome.findings.append("offset \(found.offset.rawValue): \(found.sentence)")
+                    outcome.findings.append("offset \(found.offset.rawValue): \(found.message)")
                 }
                 break
             } catch {
-                let isOvertaken = error.cause == .refused(.offsetOutOfRange, message: nil)
+                let isOvertaken = error.cause == .rejected(.offsetOutOfRange, message: nil)
                 guard isOvertaken, attempt < Self.restartsMax else {
                     outcome.findings.append(
                         "replica \(error.replica.rawValue): \(error.cause.description)")
@@ -91,8 +91,8 @@ struct ReplicaVerification: Sendable {
     }
 
     /// Finds the range to compare, from the highest log start offset to the lowest high watermark. Followers learn the
-    /// high watermark with a delay, so this method retries for up to `followerPatience`.
-    private func findRange(_ plan: Plan, _ outcome: inout Outcome) async {
+    /// high watermark with a delay, so this method retries for up to `followerCatchUpTimeout`.
+    private func findRange(_ plan: PartitionTarget, _ outcome: inout Outcome) async {
         let begin = SystemClock.monotonic()
         var wanted: Offset?
         while true {
@@ -101,19 +101,19 @@ struct ReplicaVerification: Sendable {
             outcome.range = Self.common(found)
             wanted = wanted ?? found.map(\.upperBound).max()
             guard let wanted, outcome.range.upperBound < wanted,
-                SystemClock.monotonic() - begin < Self.followerPatience
+                SystemClock.monotonic() - begin < Self.followerCatchUpTimeout
             else { return }
-            await admin.sleep(for: Self.followerPause)
+            await admin.sleep(for: Self.followerRetryBackoff)
         }
     }
 
-    private func bounds(_ plan: Plan, _ outcome: inout Outcome) async -> [Range<Offset>] {
+    private func bounds(_ plan: PartitionTarget, _ outcome: inout Outcome) async -> [Range<Offset>] {
         var found: [Range<Offset>] = []
         for replica in plan.replicas {
             do {
                 found.append(
                     try await admin.bounds(
-                        of: plan.partition, at: replica, within: Self.answerLimit))
+                        of: plan.partition, at: replica, within: Self.responseTimeout))
                 outcome.compared.append(replica)
             } catch {
                 outcome.findings.append(
@@ -137,31 +137,31 @@ struct ReplicaVerification: Sendable {
     }
 
     private func compare(
-        _ plan: Plan, _ outcome: Outcome, _ progress: inout Progress
+        _ plan: PartitionTarget, _ outcome: Outcome, _ progress: inout ProgressIndicator
     ) async throws(ReadFailure) -> ReplicaComparison.Difference? {
         var comparison = ReplicaComparison(
             of: outcome.compared, range: outcome.range, isCompacted: plan.isCompacted)
-        while case let wanted = comparison.wanted, !wanted.isEmpty {
+        while case let wanted = comparison.pendingFetches, !wanted.isEmpty {
             for (replica, offset) in wanted {
                 let (pieces, next) = try await read(plan, replica, offset, outcome.range)
                 if let found = comparison.add(pieces, of: replica, upTo: next) { return found }
             }
-            progress.note("\(plan.partition) at offset \(comparison.position.rawValue)")
+            progress.report("\(plan.partition) at offset \(comparison.position.rawValue)")
         }
         return nil
     }
 
     private func read(
-        _ plan: Plan, _ replica: BrokerID, _ offset: Offset, _ range: Range<Offset>
-    ) async throws(ReadFailure) -> (pieces: [ReplicaComparison.Piece], next: Offset) {
+        _ plan: PartitionTarget, _ replica: BrokerID, _ offset: Offset, _ range: Range<Offset>
+    ) async throws(ReadFailure) -> (pieces: [ReplicaComparison.Fingerprint], next: Offset) {
         do throws(ClientError) {
             let slice = try await admin.read(
                 plan.partition, at: replica, from: offset, atMost: fetchBytes,
-                within: Self.answerLimit)
+                within: Self.responseTimeout)
             guard let last = slice.batches.last else {
                 // An empty fetch means that no records remain in the range, unless the replica has fallen behind since.
                 guard slice.highWatermark >= range.upperBound else {
-                    throw ClientError.refused(
+                    throw ClientError.rejected(
                         .replicaNotAvailable, message: "the replica fell behind during the fetch")
                 }
                 return ([], range.upperBound)
@@ -175,23 +175,23 @@ struct ReplicaVerification: Sendable {
 
     /// Returns the fingerprints of the batches or, for a compacted log, of their records from `start` onward.
     private static func pieces(
-        _ batches: [RecordBatchView], _ plan: Plan, from start: Offset
-    ) throws(ClientError) -> [ReplicaComparison.Piece] {
-        guard plan.isCompacted else { return batches.map { ReplicaComparison.Piece($0) } }
-        var pieces: [ReplicaComparison.Piece] = []
+        _ batches: [RecordBatchView], _ plan: PartitionTarget, from start: Offset
+    ) throws(ClientError) -> [ReplicaComparison.Fingerprint] {
+        guard plan.isCompacted else { return batches.map { ReplicaComparison.Fingerprint($0) } }
+        var pieces: [ReplicaComparison.Fingerprint] = []
         for batch in batches {
             do {
                 var cursor = try batch.records()
                 while let record = try cursor.next() {
                     guard record.offset >= start else { continue }
                     pieces.append(
-                        ReplicaComparison.Piece(
+                        ReplicaComparison.Fingerprint(
                             record.offset, record.timestamp,
                             [record.key, record.value]
                                 + record.headers.flatMap { [$0.key, $0.value] }))
                 }
             } catch {
-                throw .damagedBatch(plan.partition, offset: batch.baseOffset, reason: "\(error)")
+                throw .corruptBatch(plan.partition, offset: batch.baseOffset, reason: "\(error)")
             }
         }
         return pieces

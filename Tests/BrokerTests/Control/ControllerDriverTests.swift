@@ -40,7 +40,7 @@ struct ControllerDriverTests {
 
     private func register(
         _ broker: Int32, incarnation: UInt64 = 1,
-        _ answer: @escaping (BrokerRegistrationResponse) -> Void
+        _ completion: @escaping (BrokerRegistrationResponse) -> Void
     ) {
         var request = BrokerRegistrationRequest()
         request.brokerID = broker
@@ -54,17 +54,17 @@ struct ControllerDriverTests {
             feature.maxSupportedVersion = $0.levels.upperBound
             return feature
         }
-        BrokerRegistrationHandler.handle(request, version: 4, driver, answer: answer)
+        BrokerRegistrationHandler.handle(request, version: 4, driver, completion: completion)
     }
 
-    private func beat(
-        _ broker: Int32, epoch: Int64, _ answer: @escaping (BrokerHeartbeatResponse) -> Void
+    private func heartbeat(
+        _ broker: Int32, epoch: Int64, _ completion: @escaping (BrokerHeartbeatResponse) -> Void
     ) {
         var request = BrokerHeartbeatRequest()
         request.brokerID = broker
         request.brokerEpoch = epoch
         request.currentMetadataOffset = log.logEndOffset.rawValue - 1
-        BrokerHeartbeatHandler.handle(request, version: 1, driver, answer: answer)
+        BrokerHeartbeatHandler.handle(request, version: 1, driver, completion: completion)
     }
 
     /// Registers and unfences a broker, with everything committed.
@@ -73,7 +73,7 @@ struct ControllerDriverTests {
         register(broker) { epoch = $0.brokerEpoch }
         log.commit(to: driver)
         var isFenced: Bool?
-        beat(broker, epoch: try #require(epoch)) { isFenced = $0.isFenced }
+        heartbeat(broker, epoch: try #require(epoch)) { isFenced = $0.isFenced }
         log.commit(to: driver)
         #expect(isFenced == false)
         return try #require(epoch)
@@ -81,7 +81,7 @@ struct ControllerDriverTests {
 
     private func createTopic(
         _ name: Identifier, timeoutMs: Int32 = 60_000,
-        _ answer: @escaping (CreateTopicsResponse) -> Void
+        _ completion: @escaping (CreateTopicsResponse) -> Void
     ) {
         var topic = CreateTopicsRequest.CreatableTopic()
         topic.name = name
@@ -90,7 +90,7 @@ struct ControllerDriverTests {
         var request = CreateTopicsRequest()
         request.topics = [topic]
         request.timeoutMs = timeoutMs
-        CreateTopicsHandler.handle(request, version: 7, driver, answer: answer)
+        CreateTopicsHandler.handle(request, version: 7, driver, completion: completion)
     }
 
     @Test func `a controller that cannot append and has lost its majority rejects heartbeats`()
@@ -103,8 +103,8 @@ struct ControllerDriverTests {
         createTopic("a") { _ in }
         var errors: [ErrorCode] = []
         for isFollowed in [true, false] {
-            log.isFollowed = isFollowed
-            beat(5, epoch: epoch) { errors.append($0.errorCode) }
+            log.hasMajorityContact = isFollowed
+            heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
         }
         #expect(errors == [.none, .notController])
     }
@@ -113,17 +113,17 @@ struct ControllerDriverTests {
         lead()
         log.commit(to: driver)
         _ = try start(5)
-        var answers: [CreateTopicsResponse] = []
-        createTopic("a") { answers.append($0) }
-        #expect(answers.isEmpty)
+        var responses: [CreateTopicsResponse] = []
+        createTopic("a") { responses.append($0) }
+        #expect(responses.isEmpty)
         // A response that depends on an uncommitted change also waits for the commit.
-        createTopic("a") { answers.append($0) }
-        #expect(answers.isEmpty && driver.image.topicCount == 0)
+        createTopic("a") { responses.append($0) }
+        #expect(responses.isEmpty && driver.image.topicCount == 0)
         log.commit(to: driver)
-        #expect(answers.map { $0.topics[0].errorCode } == [.none, .topicAlreadyExists])
+        #expect(responses.map { $0.topics[0].errorCode } == [.none, .topicAlreadyExists])
         #expect(driver.image.topicCount == 1)
-        createTopic("a") { answers.append($0) }
-        #expect(answers.count == 3)
+        createTopic("a") { responses.append($0) }
+        #expect(responses.count == 3)
     }
 
     @Test func `the controller rejects records that exceed one batch and keeps its state`() {
@@ -159,9 +159,9 @@ struct ControllerDriverTests {
     }
 
     @Test func `an inactive controller returns NOT_CONTROLLER`() {
-        var answer: CreateTopicsResponse?
-        createTopic("a") { answer = $0 }
-        #expect(answer?.topics.map(\.errorCode) == [.notController])
+        var response: CreateTopicsResponse?
+        createTopic("a") { response = $0 }
+        #expect(response?.topics.map(\.errorCode) == [.notController])
         var registration: BrokerRegistrationResponse?
         register(5) { registration = $0 }
         #expect(registration?.errorCode == .notController)
@@ -173,17 +173,17 @@ struct ControllerDriverTests {
         log.commit(to: driver)
         _ = try start(5)
         let before = driver.image
-        var answer: CreateTopicsResponse?
-        createTopic("a") { answer = $0 }
+        var response: CreateTopicsResponse?
+        createTopic("a") { response = $0 }
         loseLeadership()
-        #expect(answer?.topics.map(\.errorCode) == [.notController])
+        #expect(response?.topics.map(\.errorCode) == [.notController])
         #expect(!driver.isActive && driver.image == before)
         // The controller follows the new leader's log and can become active again.
         lead(in: 10)
         #expect(driver.isActive)
-        createTopic("a") { answer = $0 }
+        createTopic("a") { response = $0 }
         log.commit(to: driver)
-        #expect(answer?.topics.map(\.errorCode) == [.none])
+        #expect(response?.topics.map(\.errorCode) == [.none])
     }
 
     @Test func `a controller does not stay active if the log rejects its first append`() {
@@ -198,14 +198,14 @@ struct ControllerDriverTests {
         lead()
         log.commit(to: driver)
         _ = try start(5)
-        var answers: [ErrorCode] = []
-        createTopic("a", timeoutMs: 100) { answers.append($0.topics[0].errorCode) }
-        loop.pass(.milliseconds(99))
-        #expect(answers == [])
-        loop.pass(.milliseconds(1))
-        #expect(answers == [.requestTimedOut])
+        var responses: [ErrorCode] = []
+        createTopic("a", timeoutMs: 100) { responses.append($0.topics[0].errorCode) }
+        loop.advance(.milliseconds(99))
+        #expect(responses == [])
+        loop.advance(.milliseconds(1))
+        #expect(responses == [.requestTimedOut])
         log.commit(to: driver)
-        #expect(answers == [.requestTimedOut])
+        #expect(responses == [.requestTimedOut])
     }
 
     /// A client that does not want to wait sends a timeout of 0, but it still needs the validation errors.
@@ -225,12 +225,12 @@ struct ControllerDriverTests {
             topic.replicationFactor = 1
             return topic
         }
-        var made: [ErrorCode] = []
+        var created: [ErrorCode] = []
         CreateTopicsHandler.handle(request, version: 7, driver) {
-            made = $0.topics.map(\.errorCode)
+            created = $0.topics.map(\.errorCode)
         }
-        loop.pass(.zero)
-        #expect(made == [.requestTimedOut, .invalidTopicException, .topicAlreadyExists])
+        loop.advance(.zero)
+        #expect(created == [.requestTimedOut, .invalidTopicException, .topicAlreadyExists])
         log.commit(to: driver)
         #expect(driver.image.topicID(named: "new") != nil)
         #expect(driver.image.topicCount == 2)
@@ -242,7 +242,7 @@ struct ControllerDriverTests {
         DeleteTopicsHandler.handle(deletion, version: 5, driver, nil) {
             deleted = $0.responses.map(\.errorCode)
         }
-        loop.pass(.zero)
+        loop.advance(.zero)
         #expect(deleted == [.requestTimedOut, .unknownTopicOrPartition])
         log.commit(to: driver)
         #expect(driver.image.topicCount == 1)
@@ -255,14 +255,14 @@ struct ControllerDriverTests {
         log.commit(to: driver)
         let epoch = try start(5)
         _ = try start(6)
-        loop.pass(.milliseconds(1_500))
-        beat(5, epoch: epoch) { #expect($0.errorCode == .none) }
-        loop.pass(.milliseconds(600))
+        loop.advance(.milliseconds(1_500))
+        heartbeat(5, epoch: epoch) { #expect($0.errorCode == .none) }
+        loop.advance(.milliseconds(600))
         log.commit(to: driver)
         #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
         #expect(driver.image.broker(BrokerID(6))?.isFenced == true)
         driver.connectionLost(by: BrokerID(5), wasClosed: true)
-        loop.pass(.milliseconds(300))
+        loop.advance(.milliseconds(300))
         log.commit(to: driver)
         #expect(driver.image.broker(BrokerID(5))?.isFenced == true)
     }
@@ -272,10 +272,10 @@ struct ControllerDriverTests {
         log.commit(to: driver)
         _ = try start(5)
         log.leadingTerm = nil
-        loop.pass(.milliseconds(2_100))
+        loop.advance(.milliseconds(2_100))
         #expect(driver.isActive)
         log.leadingTerm = Term(1)
-        loop.pass(ControllerDriver.retryPause)
+        loop.advance(ControllerDriver.retryBackoff)
         log.commit(to: driver)
         #expect(driver.image.broker(BrokerID(5))?.isFenced == true)
     }

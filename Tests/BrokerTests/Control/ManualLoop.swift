@@ -3,7 +3,7 @@ import Ports
 import TestSupport
 
 /// An event loop that the test advances manually. It runs posted work immediately and in order.
-final class ManualLoop: Loop, @unchecked Sendable {
+final class ManualLoop: EventLoop, @unchecked Sendable {
     // SAFETY: each test uses the loop from a single thread.
     private(set) var now = Instant.zero
     private var timers: [(id: TimerID, at: Instant, work: () -> Void)] = []
@@ -16,17 +16,17 @@ final class ManualLoop: Loop, @unchecked Sendable {
     func post(_ work: @escaping @Sendable () -> Void) { work() }
     func atEndOfTurn(_ work: @escaping () -> Void) { work() }
 
-    func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
+    func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         nextTimer += 1
         let id = TimerID(rawValue: nextTimer)
         timers.append((id, deadline, work))
         return id
     }
 
-    func disarm(_ timer: TimerID) { timers.removeAll { $0.id == timer } }
+    func cancelTimer(_ timer: TimerID) { timers.removeAll { $0.id == timer } }
 
     /// Advances the clock by `duration` and runs the timers that become due.
-    func pass(_ duration: Duration) {
+    func advance(_ duration: Duration) {
         let end = now + duration
         while let next = timers.filter({ $0.at <= end }).min(by: { $0.at < $1.at }) {
             timers.removeAll { $0.id == next.id }

@@ -7,12 +7,12 @@ import TestSupport
 @testable import Broker
 
 /// An in-memory metadata log whose commits and leadership the test controls.
-final class MemoryRecordLog: RecordLog {
+final class MemoryRecordLog: MetadataLogWriter {
     private(set) var logEndOffset = Offset(0)
     private var batches: [(records: [MetadataRecord], position: MetadataPosition)] = []
-    private var told = 0
+    private var deliveredCount = 0
     var leadingTerm: Term?
-    var isFollowed = true
+    var hasMajorityContact = true
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         .failure(ControllerError(.invalidUpdateVersion, "this log has no voters"))
     }
@@ -20,7 +20,7 @@ final class MemoryRecordLog: RecordLog {
     var quorumMembership = QuorumMembership(kraftVersion: 1, voters: [BrokerID(1)])
 
     func append(
-        _ records: [MetadataRecord], versions: RecordVersions, in term: Term
+        _ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term
     ) -> Offset? {
         guard term == leadingTerm else { return nil }
         logEndOffset = logEndOffset + Int64(records.count)
@@ -31,15 +31,15 @@ final class MemoryRecordLog: RecordLog {
 
     /// Commits at most `count` uncommitted batches and delivers them to `driver`.
     func commit(to driver: ControllerDriver, _ count: Int = .max) {
-        for batch in batches[told...].prefix(count) {
-            told += 1
+        for batch in batches[deliveredCount...].prefix(count) {
+            deliveredCount += 1
             driver.committed(batch.records, endingAt: batch.position)
         }
     }
 
     /// Drops the uncommitted batches, as truncating to a new leader's log would.
     func truncate() {
-        batches.removeSubrange(told...)
+        batches.removeSubrange(deliveredCount...)
         logEndOffset = batches.last.map { $0.position.lastOffset.next } ?? .zero
     }
 }

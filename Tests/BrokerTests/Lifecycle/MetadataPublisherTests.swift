@@ -24,7 +24,7 @@ struct MetadataPublisherTests {
     /// Creates a broker that has one log on disk at startup.
     init() throws {
         try disk.createDirectory("/data", withParents: true)
-        let world = World(
+        let world = NodeEnvironment(
             fileSystem: disk, transport: VirtualNetwork(virtual), entropy: VirtualEntropy(seed: 1),
             dataLoops: [loop], metadataLoop: loop)
         let properties = try Properties(
@@ -53,7 +53,7 @@ struct MetadataPublisherTests {
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0", on: disk,
             now: .none)
-        shard.adopt(FoundLog(key: key, log: log, directory: directory, highWatermark: .zero))
+        shard.adopt(LoadedLog(key: key, log: log, directory: directory, highWatermark: .zero))
     }
 
     private func position(_ offset: Offset) -> MetadataPosition {
@@ -116,7 +116,7 @@ struct MetadataPublisherTests {
         let left = try disk.list("/data").map(\.name).filter { $0.hasPrefix("old-0.") }
         #expect(left.count == 1 && left.allSatisfy { $0.hasSuffix(way > 0 ? "-delete" : "-stray") })
         #expect(shard.unplaceable.isEmpty && shard.unreadable.isEmpty)
-        #expect(directory.mayInherit(name))
+        #expect(directory.hasStaleCheckpoints(name))
     }
 
     @Test func `a replica that was reassigned while the node was down is deleted`() throws {
@@ -155,7 +155,7 @@ struct MetadataPublisherTests {
         publisher.registered(at: BrokerEpoch(3))
         publisher.committed([], endingAt: position(3))
         #expect(shard.partitions[new] == nil && !directory.isOffline)
-        loop.pass(.milliseconds(20))
+        loop.advance(.milliseconds(20))
         #expect(shard.partitions[new] != nil && !directory.isOffline)
     }
 

@@ -16,16 +16,16 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
         let driver = try #require(quorum.members[0].driver)
         for name in ["a", "b", "c"] {
-            _ = try driver.propose([Told.record(name), Told.record(name)], in: driver.raft.term)
+            _ = try driver.propose([RecordingQuorumListener.record(name), RecordingQuorumListener.record(name)], in: driver.raft.term)
         }
-        #expect(quorum.members[0].told.names == [], "Records commit only after a sync.")
+        #expect(quorum.members[0].listener.names == [], "Records commit only after a sync.")
         quorum.loop.run(.milliseconds(100))
-        #expect(quorum.members[0].told.names == ["a", "a", "b", "b", "c", "c"])
+        #expect(quorum.members[0].listener.names == ["a", "a", "b", "b", "c", "c"])
 
         quorum.kill(0)
         try quorum.start(0)
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
-        #expect(quorum.members[0].told.names == ["a", "a", "b", "b", "c", "c"])
+        #expect(quorum.members[0].listener.names == ["a", "a", "b", "b", "c", "c"])
     }
 
     @Test func `the listener can append records from within its callbacks`() throws {
@@ -33,21 +33,21 @@ struct RaftDriverTests {
         for index in 0..<3 {
             try quorum.start(index)
             let driver = try #require(quorum.members[index].driver)
-            let told = quorum.members[index].told
-            told.actsWhenActive = { term in
-                let end = driver.append([Told.record("first")], versions: .newest, in: term)
+            let listener = quorum.members[index].listener
+            listener.onActive = { term in
+                let end = driver.append([RecordingQuorumListener.record("first")], versions: .newest, in: term)
                 #expect(end != nil && driver.raft.log.end == driver.logEndOffset)
             }
-            told.actsWhenTold = { batch in
-                guard driver.raft.isLeader, told.names == ["first"] else { return }
+            listener.onCommit = { batch in
+                guard driver.raft.isLeader, listener.names == ["first"] else { return }
                 #expect(
-                    driver.append([Told.record("second")], versions: .newest, in: driver.raft.term)
+                    driver.append([RecordingQuorumListener.record("second")], versions: .newest, in: driver.raft.term)
                         != nil)
                 #expect(driver.raft.log.end == driver.logEndOffset, "Raft sees the append at once.")
             }
         }
-        quorum.loop.run(.seconds(5)) { quorum.members.allSatisfy { $0.told.names.count == 2 } }
-        for member in quorum.members { #expect(member.told.names == ["first", "second"]) }
+        quorum.loop.run(.seconds(5)) { quorum.members.allSatisfy { $0.listener.names.count == 2 } }
+        for member in quorum.members { #expect(member.listener.names == ["first", "second"]) }
     }
 
     @Test func `a new leader is elected within 500 ms after the leader is killed`() throws {
@@ -57,10 +57,10 @@ struct RaftDriverTests {
         let first = try #require(quorum.leader)
         let driver = try #require(quorum.members[first].driver)
         for name in ["a", "b", "c"] {
-            _ = try driver.propose([Told.record(name)], in: driver.raft.term)
+            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
         }
         quorum.loop.run(.milliseconds(100))
-        for member in quorum.members { #expect(member.told.names == ["a", "b", "c"]) }
+        for member in quorum.members { #expect(member.listener.names == ["a", "b", "c"]) }
 
         let killed = quorum.loop.now
         quorum.kill(first)
@@ -68,13 +68,13 @@ struct RaftDriverTests {
         let second = try #require(quorum.leader)
         #expect(quorum.loop.now - killed < .milliseconds(500))
         let successor = try #require(quorum.members[second].driver)
-        _ = try successor.propose([Told.record("d")], in: successor.raft.term)
+        _ = try successor.propose([RecordingQuorumListener.record("d")], in: successor.raft.term)
 
         try quorum.start(first)
         quorum.loop.run(.seconds(3))
-        for member in quorum.members { #expect(member.told.names == ["a", "b", "c", "d"]) }
+        for member in quorum.members { #expect(member.listener.names == ["a", "b", "c", "d"]) }
         #expect(throws: RaftDriver.ProposeError.self) {
-            try quorum.members[first].driver?.propose([Told.record("x")], in: Term(1))
+            try quorum.members[first].driver?.propose([RecordingQuorumListener.record("x")], in: Term(1))
         }
     }
 
@@ -88,14 +88,14 @@ struct RaftDriverTests {
         let driver = try #require(quorum.members[leader].driver)
         let names = (0..<50).map { "record \($0)" }
         for name in names.prefix(25) {
-            _ = try driver.propose([Told.record(name)], in: driver.raft.term)
+            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
         }
         quorum.loop.run(.milliseconds(100))
         driver.retention = SnapshotRetention(bytesMax: 0, age: nil)
         quorum.takeSnapshot(leader)
         quorum.loop.run(.milliseconds(50))
         for name in names.suffix(25) {
-            _ = try driver.propose([Told.record(name)], in: driver.raft.term)
+            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
         }
         quorum.loop.run(.milliseconds(100))
         quorum.takeSnapshot(leader)
@@ -105,8 +105,8 @@ struct RaftDriverTests {
 
         try quorum.start(late)
         quorum.loop.run(.seconds(2))
-        #expect(quorum.members[late].told.snapshots == 1)
-        #expect(quorum.members[late].told.names == names)
+        #expect(quorum.members[late].listener.snapshots == 1)
+        #expect(quorum.members[late].listener.names == names)
 
         // After another restart, the follower loads the snapshot, and the leader its trimmed log, from local disk.
         quorum.kill(late)
@@ -114,7 +114,7 @@ struct RaftDriverTests {
         try quorum.start(late)
         try quorum.start(leader)
         quorum.loop.run(.seconds(5))
-        for member in quorum.members { #expect(member.told.names == names) }
+        for member in quorum.members { #expect(member.listener.names == names) }
     }
 
     /// The disk is full at the start, in the middle or at the end of the snapshot transfer.
@@ -129,7 +129,7 @@ struct RaftDriverTests {
         let driver = try #require(quorum.members[leader].driver)
         driver.retention = SnapshotRetention(bytesMax: 0, age: nil)
         for name in ["a", "b"] {
-            _ = try driver.propose([Told.record(name)], in: driver.raft.term)
+            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
             quorum.loop.run(.milliseconds(100))
             quorum.takeSnapshot(leader)
             quorum.loop.run(.milliseconds(50))
@@ -146,10 +146,10 @@ struct RaftDriverTests {
         try quorum.start(late)
         quorum.loop.run(.seconds(2))
         #expect(count > 1)
-        #expect(quorum.members[late].told.names == [])
+        #expect(quorum.members[late].listener.names == [])
         disk.fault = { _, _ in nil }
         quorum.loop.run(.seconds(2))
-        #expect(quorum.members[late].told.names == ["a", "b"])
+        #expect(quorum.members[late].listener.names == ["a", "b"])
     }
 
     @Test func `a snapshot write that fails on a full disk leaves no partial file`() throws {
@@ -158,13 +158,13 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
         let member = quorum.members[0]
         let driver = try #require(member.driver)
-        _ = try driver.propose([Told.record("a")], in: driver.raft.term)
+        _ = try driver.propose([RecordingQuorumListener.record("a")], in: driver.raft.term)
         quorum.loop.run(.milliseconds(100))
         member.disk.fault = { operation, path in
             operation == "write" && path.hasSuffix(".part") ? .noSpace : nil
         }
         var isWritten: Bool?
-        driver.writeSnapshot(at: member.told.position) {
+        driver.writeSnapshot(at: member.listener.position) {
             isWritten = $0
         } of: {
             []
@@ -186,7 +186,7 @@ struct RaftDriverTests {
         let others = (0..<3).filter { $0 != first }
         for index in others { quorum.kill(index) }
         for _ in 0..<20 {
-            _ = deposed.append([Told.record("lost")], versions: .newest, in: deposed.raft.term)
+            _ = deposed.append([RecordingQuorumListener.record("lost")], versions: .newest, in: deposed.raft.term)
         }
         quorum.loop.run(.milliseconds(100))
         quorum.kill(first)
@@ -195,7 +195,7 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
         let second = try #require(quorum.leader)
         let successor = try #require(quorum.members[second].driver)
-        _ = try successor.propose([Told.record("a")], in: successor.raft.term)
+        _ = try successor.propose([RecordingQuorumListener.record("a")], in: successor.raft.term)
         quorum.loop.run(.milliseconds(100))
         quorum.takeSnapshot(second)
         quorum.loop.run(.milliseconds(100))
@@ -206,9 +206,9 @@ struct RaftDriverTests {
         quorum.members[first].disk.write(bytes, to: path)
 
         try quorum.start(first)
-        _ = try successor.propose([Told.record("b")], in: successor.raft.term)
+        _ = try successor.propose([RecordingQuorumListener.record("b")], in: successor.raft.term)
         quorum.loop.run(.seconds(3))
-        for member in quorum.members { #expect(member.told.names == ["a", "b"]) }
+        for member in quorum.members { #expect(member.listener.names == ["a", "b"]) }
     }
 
     @Test func `a node with another cluster ID is reported until its cluster ID is corrected`()
@@ -221,14 +221,14 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(2))
         #expect(quorum.leader == nil)
         let driver = try #require(quorum.members[0].driver)
-        let cause = try #require(driver.trouble)
+        let cause = try #require(driver.clusterIDMismatch)
         #expect(cause.contains("localhost:9094") && cause.contains("test"))
 
         quorum.kill(1)
         quorum.clusterID = "test"
         try quorum.start(1)
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
-        #expect(driver.trouble == nil)
+        #expect(driver.clusterIDMismatch == nil)
     }
 
     @Test func `a leader that shuts down hands over leadership within 100 ms`() throws {
@@ -258,7 +258,7 @@ struct RaftDriverTests {
         var committed: [String] = []
         func check() {
             for member in quorum.members where member.driver != nil {
-                let names = member.told.names
+                let names = member.listener.names
                 let common = min(names.count, committed.count)
                 #expect(names.prefix(common) == committed.prefix(common))
                 if names.count > committed.count { committed = names }
@@ -267,7 +267,7 @@ struct RaftDriverTests {
         for step in 0..<250 {
             quorum.loop.run(.milliseconds(random.below(40)))
             if let leader = quorum.leader, let driver = quorum.members[leader].driver {
-                _ = driver.append([Told.record("\(step)")], versions: .newest, in: driver.raft.term)
+                _ = driver.append([RecordingQuorumListener.record("\(step)")], versions: .newest, in: driver.raft.term)
             }
             quorum.loop.run(.milliseconds(random.below(5)))
             check()
@@ -292,11 +292,11 @@ struct RaftDriverTests {
         let leader = try #require(quorum.leader)
         let driver = try #require(quorum.members[leader].driver)
         #expect(
-            driver.append([Told.record("last")], versions: .newest, in: driver.raft.term) != nil)
+            driver.append([RecordingQuorumListener.record("last")], versions: .newest, in: driver.raft.term) != nil)
         quorum.loop.run(.seconds(1))
         check()
         #expect(committed.count > 5)
-        for member in quorum.members { #expect(member.told.names == committed) }
+        for member in quorum.members { #expect(member.listener.names == committed) }
         #expect(committed.last == "last")
     }
 }

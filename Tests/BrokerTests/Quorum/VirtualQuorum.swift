@@ -14,15 +14,15 @@ import WireMessages
 @testable import Broker
 
 /// A quorum listener that records the commits, snapshots and leadership changes that a node delivers to it.
-final class Told: QuorumListener {
+final class RecordingQuorumListener: QuorumListener {
     private(set) var names: [String] = []
     private(set) var position = MetadataPosition.start
     private(set) var snapshots = 0
     private(set) var activeIn: Term?
     private(set) var leadership = LeaderAndTerm(leader: nil, term: .zero)
     /// Callbacks that run when the node becomes the active leader and when a batch is committed.
-    var actsWhenActive: ((Term) -> Void)?
-    var actsWhenTold: ((CommittedBatch) -> Void)?
+    var onActive: ((Term) -> Void)?
+    var onCommit: ((CommittedBatch) -> Void)?
 
     func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         names = records.compactMap(Self.name)
@@ -35,7 +35,7 @@ final class Told: QuorumListener {
             #expect(batch.baseOffset == position.lastOffset.next, "Batches must be contiguous.")
             names += batch.records.compactMap(Self.name)
             position = batch.position
-            actsWhenTold?(batch)
+            onCommit?(batch)
         }
     }
 
@@ -44,9 +44,9 @@ final class Told: QuorumListener {
         if leadership.leader == nil { activeIn = nil }
     }
 
-    func leadershipActive(in term: Term, after predecessor: LeaderEnd?) {
+    func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?) {
         activeIn = term
-        actsWhenActive?(term)
+        onActive?(term)
     }
 
     static func record(_ name: String) -> MetadataRecord {
@@ -66,7 +66,7 @@ final class VirtualQuorum {
     struct Member {
         let disk: MemoryFileSystem
         var driver: RaftDriver?
-        var told = Told()
+        var listener = RecordingQuorumListener()
         var flusher: VirtualFlusher
         var isWriting = false
     }
@@ -107,7 +107,7 @@ final class VirtualQuorum {
                 log.dirs=/data
                 """)
         let disk = members[index].disk
-        let world = World(
+        let world = NodeEnvironment(
             fileSystem: disk, transport: network, entropy: VirtualEntropy(seed: starts),
             dataLoops: [loop], metadataLoop: loop)
         let logging = Logging(level: .error, clock: { Timestamp.none }, sink: { print($0) })
@@ -133,18 +133,18 @@ final class VirtualQuorum {
             listeners: ["CONTROLLER"])
         members[index].flusher = VirtualFlusher(loop, members[index].disk)
         members[index].flusher.latency = syncLatency
-        members[index].told = Told()
+        members[index].listener = RecordingQuorumListener()
         members[index].isWriting = false
         let driver = try RaftDriver(
             node: node,
             store: try MetadataStore(directory: "/data", fileSystem: disk, now: loop.wallTime),
             flusher: members[index].flusher, configuration: configuration, seed: starts)
-        driver.listener = members[index].told
+        driver.listener = members[index].listener
         driver.failed = { Issue.record("node \(index + 1) failed: \($0)") }
         members[index].driver = driver
-        network.servers[port(index)] = { [weak driver] frame, answer in
+        network.servers[port(index)] = { [weak driver] frame, reply in
             guard let driver else { return }
-            Self.serve(frame, by: driver, answer)
+            Self.serve(frame, by: driver, reply)
         }
         driver.start()
     }
@@ -163,38 +163,38 @@ final class VirtualQuorum {
     /// progress.
     func takeSnapshot(_ index: Int) {
         guard let driver = members[index].driver, !members[index].isWriting else { return }
-        let told = members[index].told
-        guard told.position.lastOffset.next > driver.newestSnapshotEnd else { return }
-        let names = told.names
+        let listener = members[index].listener
+        guard listener.position.lastOffset.next > driver.newestSnapshotEnd else { return }
+        let names = listener.names
         members[index].isWriting = true
-        driver.writeSnapshot(at: told.position) { [weak self] isWritten in
+        driver.writeSnapshot(at: listener.position) { [weak self] isWritten in
             #expect(isWritten)
             self?.members[index].isWriting = false
         } of: {
-            names.map(Told.record)
+            names.map(RecordingQuorumListener.record)
         }
     }
 
     var leader: Int? {
-        members.firstIndex { $0.driver?.raft.isLeader == true && $0.told.activeIn != nil }
+        members.firstIndex { $0.driver?.raft.isLeader == true && $0.listener.activeIn != nil }
     }
 
     /// The ApiVersions response of a controller listener.
     private static var versions: ApiVersionsResponse {
         var response = ApiVersionsResponse()
-        response.apiKeys = APITable.served.entries.filter { $0.listeners.contains(.controller) }.map
+        response.apiKeys = APITable.supported.entries.filter { $0.listeners.contains(.controller) }.map
         { entry in
-            var shown = ApiVersionsResponse.ApiVersion()
-            shown.apiKey = entry.key.rawValue
-            shown.minVersion = entry.versions.lowerBound
-            shown.maxVersion = entry.versions.upperBound
-            return shown
+            var advertised = ApiVersionsResponse.ApiVersion()
+            advertised.apiKey = entry.key.rawValue
+            advertised.minVersion = entry.versions.lowerBound
+            advertised.maxVersion = entry.versions.upperBound
+            return advertised
         }
         return response
     }
 
     private static func serve(
-        _ frame: SharedBytes, by driver: RaftDriver, _ answer: @escaping (SharedBytes) -> Void
+        _ frame: SharedBytes, by driver: RaftDriver, _ reply: @escaping (SharedBytes) -> Void
     ) {
         do {
             var reader = ByteReader(frame)
@@ -203,7 +203,7 @@ final class VirtualQuorum {
             let correlation = header.correlationID
             func send(_ message: some ResponseMessage) {
                 do {
-                    answer(
+                    reply(
                         try encodeResponse(message, version: version, correlationID: correlation))
                 } catch { Issue.record(error) }
             }

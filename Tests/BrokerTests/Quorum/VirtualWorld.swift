@@ -7,7 +7,7 @@ import WireMessages
 @testable import Broker
 
 /// A single-threaded event loop with virtual time, on which a test runs several drivers.
-final class VirtualLoop: Loop, @unchecked Sendable {
+final class VirtualLoop: EventLoop, @unchecked Sendable {
     // SAFETY: each test runs on a single thread.
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private var posted: [@Sendable () -> Void] = []
@@ -20,13 +20,13 @@ final class VirtualLoop: Loop, @unchecked Sendable {
     func post(_ work: @escaping @Sendable () -> Void) { posted.append(work) }
     func atEndOfTurn(_ work: @escaping () -> Void) { endings.append(work) }
 
-    func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
+    func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         nextTimer += 1
         timers.append((nextTimer, deadline, work))
         return TimerID(rawValue: nextTimer)
     }
 
-    func disarm(_ timer: TimerID) { timers.removeAll { $0.id == timer.rawValue } }
+    func cancelTimer(_ timer: TimerID) { timers.removeAll { $0.id == timer.rawValue } }
 
     /// Runs for `duration`, or until `isDone`.
     func run(_ duration: Duration, until isDone: () -> Bool = { false }) {
@@ -68,7 +68,7 @@ final class VirtualFlusher: Flusher, @unchecked Sendable {
     func perform(_ work: @escaping @Sendable () -> Void) {
         loop.post { [self] in
             freeAt = max(freeAt, loop.now) + latency
-            _ = loop.arm(at: freeAt) { [self] in
+            _ = loop.scheduleTimer(at: freeAt) { [self] in
                 isWorking = true
                 if !isDead { work() }
                 isWorking = false
@@ -77,7 +77,7 @@ final class VirtualFlusher: Flusher, @unchecked Sendable {
     }
 
     func sync(
-        _ files: [any File], paths: [SyncPath], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         perform { [disk] in
@@ -103,14 +103,14 @@ final class VirtualNetwork: Transport, @unchecked Sendable {
     init(_ loop: VirtualLoop) { self.loop = loop }
 
     func listen(
-        host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
+        host: String, port: UInt16, options: SocketOptions, loops: [any EventLoop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener {
         throw NetworkError(.failed, operation: "listen", address: host, reason: "not supported")
     }
 
     func connect(
-        host: String, port: UInt16, options: SocketOptions, on loop: any Loop,
+        host: String, port: UInt16, options: SocketOptions, on loop: any EventLoop,
         handler: any ConnectionHandler
     ) -> any Connection {
         let connection = VirtualConnection(port: port, network: self, handler: handler)
@@ -139,7 +139,7 @@ final class VirtualConnection: Connection, @unchecked Sendable {
     }
 
     var peer: String { "localhost:\(port)" }
-    var loop: any Loop { network.loop }
+    var loop: any EventLoop { network.loop }
     var unsentByteCount: Int { 0 }
     func setReading(_ isReading: Bool) {}
 
@@ -161,14 +161,14 @@ final class VirtualConnection: Connection, @unchecked Sendable {
         network.loop.post { [self] in last.take().closed(self, reason) }
     }
 
-    func send(_ pieces: [OutgoingPiece]) {
+    func send(_ pieces: [OutgoingChunk]) {
         for piece in pieces {
             guard case .bytes(let frame) = piece else { continue }
             network.loop.post { [self] in
                 guard handler != nil, let server = network.servers[port] else { return }
-                server(frame.suffix(from: 4)) { answer in
+                server(frame.suffix(from: 4)) { response in
                     self.network.loop.post {
-                        self.handler?.received([answer.suffix(from: 4)], on: self)
+                        self.handler?.received([response.suffix(from: 4)], on: self)
                     }
                 }
             }
@@ -176,7 +176,7 @@ final class VirtualConnection: Connection, @unchecked Sendable {
     }
 }
 
-final class VirtualEntropy: Entropy, @unchecked Sendable {
+final class VirtualEntropy: RandomSource, @unchecked Sendable {
     private var random: PRNG
     init(seed: UInt64) { random = PRNG(seed: seed) }
     func next() -> UInt64 { random.next() }

@@ -16,7 +16,7 @@ public struct FetchedChunk: Sendable {
     /// The total size of the batches in bytes.
     public let size: Int
 
-    /// Decodes the records and calls `body` for each in offset order. Throws `damagedBatch` at a corrupt batch.
+    /// Decodes the records and calls `body` for each in offset order. Throws `corruptBatch` at a corrupt batch.
     public func forEachRecord(_ body: (ConsumerRecord) -> Void) throws(ClientError) {
         for batch in batches { try forEachRecord(of: batch, body) }
     }
@@ -37,7 +37,7 @@ public struct FetchedChunk: Sendable {
                         value: record.value, headers: record.headers))
             }
         } catch {
-            throw .damagedBatch(partition, offset: batch.baseOffset, reason: "\(error)")
+            throw .corruptBatch(partition, offset: batch.baseOffset, reason: "\(error)")
         }
     }
 

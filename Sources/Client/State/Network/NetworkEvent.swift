@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Model
 
-/// A request result or connection state change that `Network` reports to the client's components.
+/// A request result or connection state change that `NetworkClient` reports to the client's components.
 enum NetworkEvent: Sendable {
     /// A response arrived. `body` excludes the response header.
-    case answered(RequestPurpose, version: Int16, body: SharedBytes)
+    case responded(RequestPurpose, version: Int16, body: SharedBytes)
     /// The request was sent and expects no response (acks=0).
     case sent(RequestPurpose)
     /// The request failed without a response. If `wasSent` is true, the server may have processed it.

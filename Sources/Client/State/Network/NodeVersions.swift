@@ -10,10 +10,10 @@ public struct NodeVersions: Hashable, Sendable {
 
     init() {}
 
-    init(_ answer: ApiVersionsResponse) {
-        identity = NodeIdentity(in: answer.unknownTaggedFields)
-        ranges.reserveCapacity(answer.apiKeys.count)
-        for api in answer.apiKeys where api.minVersion <= api.maxVersion {
+    init(_ response: ApiVersionsResponse) {
+        identity = NodeIdentity(in: response.unknownTaggedFields)
+        ranges.reserveCapacity(response.apiKeys.count)
+        for api in response.apiKeys where api.minVersion <= api.maxVersion {
             ranges[ApiKey(rawValue: api.apiKey)] = api.minVersion...api.maxVersion
         }
     }

@@ -8,20 +8,20 @@ public struct OutgoingRequest: Sendable {
     /// The versions that can express this request.
     let versions: ClosedRange<Int16>
     /// False for a produce request with acks=0.
-    let expectsAnswer: Bool
+    let expectsResponse: Bool
     /// The response timeout for a request that the server may hold for long. If nil, `request.timeout.ms` applies.
-    let answerLimit: Duration?
+    let responseTimeout: Duration?
     private let message: any RequestMessage
     private let sizeHint: Int
 
     public init<M: RequestMessage>(
-        _ message: M, versions: ClosedRange<Int16> = M.validVersions, expectsAnswer: Bool = true,
-        answerLimit: Duration? = nil, sizeHint: Int = 256
+        _ message: M, versions: ClosedRange<Int16> = M.validVersions, expectsResponse: Bool = true,
+        responseTimeout: Duration? = nil, sizeHint: Int = 256
     ) {
         apiKey = M.apiKey
         self.versions = versions.clamped(to: M.validVersions)
-        self.expectsAnswer = expectsAnswer
-        self.answerLimit = answerLimit
+        self.expectsResponse = expectsResponse
+        self.responseTimeout = responseTimeout
         self.message = message
         self.sizeHint = sizeHint
     }

@@ -20,7 +20,7 @@ public struct CallID: Hashable, Sendable {
     public let rawValue: UInt64
 }
 
-/// A tag that identifies the sender of a request. `Network` returns it with the result, which routes the result to the
+/// A tag that identifies the sender of a request. `NetworkClient` returns it with the result, which routes the result to the
 /// right component.
 enum RequestPurpose: Hashable, Sendable {
     case metadata
@@ -30,9 +30,9 @@ enum RequestPurpose: Hashable, Sendable {
     case produce(UInt64)
     case fetch(BrokerID)
     case listOffsets(BrokerID)
-    /// A consumer group request, with the value of `GroupCore.membership` at the time it was sent.
-    case group(GroupQuestion, membership: Int)
+    /// A consumer group request, with the value of `MembershipStateMachine.membership` at the time it was sent.
+    case group(CoordinatorRequestKind, membership: Int)
     /// A ShareFetch or ShareAcknowledge request to a partition leader.
     case share(BrokerID)
-    case shareGroup(ShareQuestion, membership: Int)
+    case shareGroup(ShareGroupRequestKind, membership: Int)
 }

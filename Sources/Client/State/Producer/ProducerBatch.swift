@@ -3,7 +3,7 @@ internal import Model
 internal import Records
 
 /// The producer ID and epoch, which brokers use to detect duplicates (KIP-98).
-struct ProducerIdentity: Hashable, Sendable {
+struct ProducerIDAndEpoch: Hashable, Sendable {
     let id: ProducerID
     let epoch: Int16
 }
@@ -21,10 +21,10 @@ final class ProducerBatch {
     let firstAppend: UInt64
 
     /// The base sequence number with its producer ID and epoch. Nil until the batch is first sent.
-    private(set) var sequence: (base: Int32, identity: ProducerIdentity)?
+    private(set) var sequence: (base: Int32, identity: ProducerIDAndEpoch)?
     var attempts = 0
     /// The ID of the in-flight request that carries the batch. Responses to other requests are stale for this batch.
-    var flight: UInt64?
+    var requestID: UInt64?
     var lastFailure: String?
     /// True if an attempt ended with an unknown outcome, so the broker may have written the batch.
     var mayBeWritten = false
@@ -43,13 +43,13 @@ final class ProducerBatch {
 
     /// Writes the producer ID, epoch and base sequence into the header and updates the CRC. Encoded requests hold a
     /// copy of the bytes, so in-flight requests are not affected.
-    func number(from base: Int32, identity: ProducerIdentity) {
+    func assignSequence(from base: Int32, identity: ProducerIDAndEpoch) {
         sequence = (base, identity)
-        bytes.overwrite(identity.id.rawValue, at: RecordBatchHeader.At.producerID)
-        bytes.overwrite(identity.epoch, at: RecordBatchHeader.At.producerEpoch)
-        bytes.overwrite(base, at: RecordBatchHeader.At.baseSequence)
-        let crc = bytes.crc32c(RecordBatchHeader.At.attributes..<bytes.count)
-        bytes.overwrite(crc, at: RecordBatchHeader.At.crc)
+        bytes.overwrite(identity.id.rawValue, at: RecordBatchHeader.FieldOffset.producerID)
+        bytes.overwrite(identity.epoch, at: RecordBatchHeader.FieldOffset.producerEpoch)
+        bytes.overwrite(base, at: RecordBatchHeader.FieldOffset.baseSequence)
+        let crc = bytes.crc32c(RecordBatchHeader.FieldOffset.attributes..<bytes.count)
+        bytes.overwrite(crc, at: RecordBatchHeader.FieldOffset.crc)
     }
 
     /// Splits the batch in two after a broker rejected it as too large. The records keep their sequence numbers, so the
@@ -63,7 +63,7 @@ final class ProducerBatch {
     private func part(_ range: Range<Int>) -> ProducerBatch {
         let half = bufferBytes / 2
         let part = ProducerBatch(
-            bytes: packed(range), tokens: Array(tokens[range]),
+            bytes: encodeRecords(range), tokens: Array(tokens[range]),
             recordCount: Int32(range.count),
             bufferBytes: range.lowerBound == 0 ? half : bufferBytes - half, createdAt: createdAt,
             // Each preceding record in the batch used one append number.
@@ -73,13 +73,13 @@ final class ProducerBatch {
         if let sequence {
             let first = RecordBatchHeader.sequence(
                 sequence.base, advancedBy: Int32(range.lowerBound))
-            part.number(from: first, identity: sequence.identity)
+            part.assignSequence(from: first, identity: sequence.identity)
         }
         return part
     }
 
     /// Encodes a range of the records as a new batch.
-    private func packed(_ range: Range<Int>) -> SharedBytes {
+    private func encodeRecords(_ range: Range<Int>) -> SharedBytes {
         do {
             let whole = try RecordBatchView(bytes)
             var options = RecordBatchBuilder.Options()
@@ -104,7 +104,7 @@ final class ProducerBatch {
 
     /// Clears the sequence number, so that the next send assigns one in the new epoch. The batch follows a batch that
     /// is not in the log, so it cannot be in the log either.
-    func unnumber() {
+    func resetSequence() {
         sequence = nil
         mayBeWritten = false
     }

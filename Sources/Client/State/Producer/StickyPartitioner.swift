@@ -27,7 +27,7 @@ struct StickyPartitioner: Sendable {
     }
 
     /// Clears the current partition after a leader was lost or the topic's partitions changed.
-    mutating func moveOn() { current = nil }
+    mutating func resetPartition() { current = nil }
 
     private func choose(available: [Int32], count: Int, using random: inout PRNG) -> Int32 {
         switch available.count {

@@ -7,22 +7,22 @@ internal import Model
 /// member has at least two more partitions than another member that could take one of them, one partition moves. Each
 /// move reduces the sum of the squared loads, so the algorithm terminates.
 struct StickyAssignment {
-    private let members: [GroupMember]
+    private let members: [MemberSubscription]
     /// Each member's partitions, indexed like `members`.
     private var owned: [[TopicPartition]]
-    private let readers: [Identifier: [Int]]
+    private let subscribers: [Identifier: [Int]]
 
     init(
-        _ members: [GroupMember], _ counts: [Identifier: Int32],
+        _ members: [MemberSubscription], _ counts: [Identifier: Int32],
         _ racks: [Identifier: [Set<Identifier>]] = [:]
     ) {
         self.members = members
         owned = Array(repeating: [], count: members.count)
-        var readers: [Identifier: [Int]] = [:]
+        var subscribers: [Identifier: [Int]] = [:]
         for (index, member) in members.enumerated() {
-            for topic in member.topics { readers[topic, default: []].append(index) }
+            for topic in member.topics { subscribers[topic, default: []].append(index) }
         }
-        self.readers = readers
+        self.subscribers = subscribers
         let owners = Self.owners(of: members)
         let places = Dictionary(uniqueKeysWithValues: members.enumerated().map { ($1.id, $0) })
         var unowned: [TopicPartition] = []
@@ -35,7 +35,7 @@ struct StickyAssignment {
                 unowned.append(partition)
             }
         }
-        spread(unowned, racks)
+        assignUnowned(unowned, racks)
         balance()
     }
 
@@ -46,7 +46,7 @@ struct StickyAssignment {
 
     /// Returns the current owner of each partition. Among conflicting claims, the highest generation wins. If two
     /// members claim a partition in that generation, it has no owner.
-    static func owners(of members: [GroupMember]) -> [TopicPartition: Identifier] {
+    static func owners(of members: [MemberSubscription]) -> [TopicPartition: Identifier] {
         var claims: [TopicPartition: (generation: Int32, member: Identifier?)] = [:]
         for member in members {
             for partition in member.owned {
@@ -64,52 +64,52 @@ struct StickyAssignment {
 
     /// Assigns unowned partitions to the least loaded members, starting with the partitions that have the fewest
     /// subscribers.
-    private mutating func spread(
+    private mutating func assignUnowned(
         _ partitions: [TopicPartition], _ racks: [Identifier: [Set<Identifier>]]
     ) {
         guard !partitions.isEmpty else { return }
         let ordered = partitions.sorted { a, b in
-            let (first, second) = (readers[a.topic]?.count ?? 0, readers[b.topic]?.count ?? 0)
+            let (first, second) = (subscribers[a.topic]?.count ?? 0, subscribers[b.topic]?.count ?? 0)
             return first != second ? first < second : a < b
         }
         let loads = owned.map(\.count)
-        var share = EvenShare(of: loads.reduce(partitions.count, +), having: loads)
+        var share = BalancedQuota(of: loads.reduce(partitions.count, +), having: loads)
         let far = ordered.filter { partition in
-            let near = (readers[partition.topic] ?? []).filter {
-                members[$0].isNear(partition, racks)
+            let near = (subscribers[partition.topic] ?? []).filter {
+                members[$0].sharesRack(partition, racks)
             }
             guard let least = near.min(by: { owned[$0].count < owned[$1].count }),
-                share.takes(having: owned[least].count)
+                share.tryAssign(having: owned[least].count)
             else { return true }
             owned[least].append(partition)
             return false
         }
         for partition in far {
-            let able = readers[partition.topic] ?? []
-            guard let least = able.min(by: { owned[$0].count < owned[$1].count }) else { continue }
+            let candidates = subscribers[partition.topic] ?? []
+            guard let least = candidates.min(by: { owned[$0].count < owned[$1].count }) else { continue }
             owned[least].append(partition)
         }
     }
 
     private mutating func balance() {
-        while let (partition, from, to) = improvement() {
+        while let (partition, from, to) = findBestMove() {
             owned[from].remove(at: partition)
             owned[to].append(moved)
         }
     }
-    /// The partition that the last call to `improvement` chose to move.
+    /// The partition that the last call to `findBestMove` chose to move.
     private var moved = TopicPartition("", 0)
 
     /// Returns the best move: from the most loaded member that can give a partition to a less loaded one.
-    private mutating func improvement() -> (partition: Int, from: Int, to: Int)? {
+    private mutating func findBestMove() -> (partition: Int, from: Int, to: Int)? {
         let fullest = members.indices.sorted { owned[$0].count > owned[$1].count }
         for from in fullest {
             var best: (partition: Int, from: Int, to: Int)?
             var tried: Set<Identifier> = []
             for (index, partition) in owned[from].enumerated().reversed() {
                 guard tried.insert(partition.topic).inserted else { continue }
-                let able = readers[partition.topic] ?? []
-                guard let least = able.min(by: { owned[$0].count < owned[$1].count }) else {
+                let candidates = subscribers[partition.topic] ?? []
+                guard let least = candidates.min(by: { owned[$0].count < owned[$1].count }) else {
                     continue
                 }
                 guard owned[least].count + 1 < owned[from].count else { continue }

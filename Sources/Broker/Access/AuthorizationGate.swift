@@ -1,0 +1,165 @@
+internal import Bytes
+internal import Model
+internal import Wire
+
+/// The authorization step that runs before an API's handler if an authorizer is configured. It removes unauthorized
+/// entries from the request and adds their errors to the response.
+///
+/// A gate only removes entries from a request and appends their errors to the response. It never removes anything
+/// from a response, and never matches response entries to request entries. A handler that can return resources that
+/// the request did not name checks them itself (decision 0076).
+struct AuthorizationGate: Sendable {
+    /// Authorizes a request. Returns the scope for the handler, or nil if the gate has already responded.
+    let authorize: @Sendable (RequestScope, RequestAuthorizer) throws(DecodeError) -> RequestScope?
+
+    /// A key path to a field of a message.
+    typealias FieldPath<Message, Value> = any WritableKeyPath<Message, Value> & Sendable
+
+    /// A gate that passes every request. The API needs no authorization, or its handler performs the checks.
+    static let passThrough = AuthorizationGate { scope, _ in scope }
+
+    /// The result of authorizing a request.
+    enum AuthorizationResult<Response: ResponseMessage> {
+        /// The handler serves the request, and the response is sent unchanged.
+        case allowed
+        /// The request is served, and the closure appends the errors of the entries that were removed.
+        case partiallyDenied(@Sendable (inout Response) -> Void)
+        case denied(Response)
+    }
+
+    /// Returns a gate that decodes the request and runs `check`, which may remove entries from it.
+    static func checking<Request: RequestMessage>(
+        _ type: Request.Type,
+        _ check:
+            @escaping @Sendable (inout Request, RequestScope, RequestAuthorizer) -> AuthorizationResult<
+                Request.Response
+            >
+    ) -> AuthorizationGate {
+        AuthorizationGate { (scope, access) throws(DecodeError) in
+            var request: Request = try scope.request()
+            switch check(&request, scope, access) {
+            case .allowed:
+                return scope.restricted(to: request, nil)
+            case .partiallyDenied(let modify):
+                return scope.restricted(to: request, ResponseFilter(modify: modify))
+            case .denied(let response):
+                scope.context.respond(response)
+                return nil
+            }
+        }
+    }
+
+    /// Returns a gate that authorizes each element of a list. It removes the unauthorized elements from the request and
+    /// appends an error result for each to the response.
+    static func perEntry<Request: RequestMessage, Part: Sendable, Result>(
+        _ type: Request.Type, _ parts: FieldPath<Request, [Part]>,
+        _ results: FieldPath<Request.Response, [Result]>,
+        allowIf isAllowed: @escaping @Sendable (Part, RequestScope, RequestAuthorizer) -> Bool,
+        else errorResult: @escaping @Sendable (Part) -> Result
+    ) -> AuthorizationGate {
+        checking(type) { request, scope, access in
+            let denied = request[keyPath: parts].extractDenied { isAllowed($0, scope, access) }
+            guard !denied.isEmpty else { return .allowed }
+            return .partiallyDenied { $0[keyPath: results] += denied.map(errorResult) }
+        }
+    }
+
+    /// Returns a gate that requires `operation` on the cluster and reports a denial in the top-level error code.
+    static func cluster<Request: RequestMessage>(
+        _ type: Request.Type, _ operation: AclOperation,
+        _ code: FieldPath<Request.Response, ErrorCode>
+    ) -> AuthorizationGate {
+        cluster(type, operation) { $0[keyPath: code] = .clusterAuthorizationFailed }
+    }
+
+    /// Returns a gate that requires `operation` on the cluster and reports a denial with an error code and a message.
+    static func cluster<Request: RequestMessage>(
+        _ type: Request.Type, _ operation: AclOperation,
+        _ code: FieldPath<Request.Response, ErrorCode>, _ message: FieldPath<Request.Response, String?>
+    ) -> AuthorizationGate {
+        cluster(type, operation) {
+            $0[keyPath: code] = .clusterAuthorizationFailed
+            $0[keyPath: message] = "Cluster authorization failed."
+        }
+    }
+
+    private static func cluster<Request: RequestMessage>(
+        _ type: Request.Type, _ operation: AclOperation,
+        onDenial setError: @escaping @Sendable (inout Request.Response) -> Void
+    ) -> AuthorizationGate {
+        AuthorizationGate { scope, access in
+            guard !access.authorize(operation) else { return scope }
+            var response = Request.Response()
+            setError(&response)
+            scope.context.respond(response)
+            return nil
+        }
+    }
+}
+
+/// A modification that is applied to a response before it is encoded.
+protocol AnyResponseFilter: Sendable {
+    func apply<Response: ResponseMessage>(_ response: Response) -> Response
+}
+
+struct ResponseFilter<Target: ResponseMessage>: AnyResponseFilter {
+    let modify: @Sendable (inout Target) -> Void
+
+    func apply<Response: ResponseMessage>(_ response: Response) -> Response {
+        guard var target = response as? Target else { return response }
+        modify(&target)
+        return target as? Response ?? response
+    }
+}
+
+extension RequestScope {
+    /// Authorizes the request and returns the scope for its handler, or nil if the request is already complete. A
+    /// broker does not authorize requests that it forwards; the controller does.
+    var authorizedScope: RequestScope? {
+        get throws(DecodeError) {
+            // Check this first, because every request runs this code and most clusters have no authorizer.
+            guard let access else { return self }
+            let api = context.header.apiKey
+            let isForwarded = context.listener.kind == .broker && api.descriptor?.isForwarded == true
+            guard !isForwarded else { return self }
+            guard access.isReady || AuthorizationGate.servedBeforeAclsLoad.contains(api) else {
+                rejectDuringStartup()
+                return nil
+            }
+            guard let gate = AuthorizationGate.all[api] else {
+                preconditionFailure("\(api) has no authorization gate.")
+            }
+            return try gate.authorize(self, access)
+        }
+    }
+
+    /// Rejects a request that arrives during startup, before the ACLs are loaded. A forwarding broker receives
+    /// NOT_CONTROLLER. Any other client is disconnected, which makes it retry.
+    private func rejectDuringStartup() {
+        if context.isForwarded { context.redirect() } else { context.closeConnection() }
+    }
+
+    /// Returns a scope that holds the authorized part of the request and applies `filter` to the response.
+    fileprivate func restricted(
+        to request: any RequestMessage, _ filter: (any AnyResponseFilter)?
+    ) -> RequestScope {
+        var scope = RequestScope(
+            context: filter.map { RequestContext(context, filteredBy: $0) } ?? context,
+            shard: shard, connection: connection)
+        scope.authorizedRequest = request
+        return scope
+    }
+}
+
+extension Array {
+    /// Removes the elements that fail `isAllowed` and returns them.
+    mutating func extractDenied(unless isAllowed: (Element) -> Bool) -> [Element] {
+        var denied: [Element] = []
+        var allowed: [Element] = []
+        for element in self {
+            if isAllowed(element) { allowed.append(element) } else { denied.append(element) }
+        }
+        if !denied.isEmpty { self = allowed }
+        return denied
+    }
+}

@@ -1,0 +1,134 @@
+internal import Metadata
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// Authorization of the topic and record APIs.
+extension AuthorizationGate {
+    /// The gates of the APIs that read and write records.
+    static let records: [ApiKey: AuthorizationGate] = [
+        .produce: .checking(ProduceRequest.self) { request, scope, access in
+            let id = request.transactionalID
+            guard id.map({ access.authorize(.write, .transactionalID, $0) }) ?? true else {
+                let denied = request.topicData
+                request.topicData = []
+                return .partiallyDenied {
+                    $0.responses += denied.map {
+                        .init($0, deniedWith: .transactionalIdAuthorizationFailed)
+                    }
+                }
+            }
+            let denied = request.topicData.extractDenied {
+                access.authorize(.write, topic: $0.name, $0.topicID, scope)
+            }
+            guard !denied.isEmpty else { return .allowed }
+            return .partiallyDenied {
+                $0.responses += denied.map { .init($0, deniedWith: .topicAuthorizationFailed) }
+            }
+        },
+        // On a broker the handler authorizes each partition, because incremental fetches omit the partitions of their
+        // session. On a controller only nodes may fetch.
+        .fetch: AuthorizationGate { scope, access in
+            guard scope.context.listener.kind == .controller, !access.authorize(.clusterAction) else {
+                return scope
+            }
+            var response = FetchResponse()
+            response.errorCode = .clusterAuthorizationFailed
+            scope.context.respond(response)
+            return nil
+        },
+        .listOffsets: .perEntry(
+            ListOffsetsRequest.self, \.topics, \.topics,
+            allowIf: { $2.authorize(.describe, .topic, $0.name) },
+            else: { topic in
+                .init(
+                    name: topic.name,
+                    partitions: topic.partitions.map {
+                        .init(
+                            partitionIndex: $0.partitionIndex, errorCode: .topicAuthorizationFailed)
+                    })
+            }),
+        .deleteRecords: .perEntry(
+            DeleteRecordsRequest.self, \.topics, \.topics,
+            allowIf: { $2.authorize(.delete, .topic, $0.name) },
+            else: { topic in
+                .init(
+                    name: topic.name,
+                    partitions: topic.partitions.map {
+                        .init(
+                            partitionIndex: $0.partitionIndex, lowWatermark: -1,
+                            errorCode: .topicAuthorizationFailed)
+                    })
+            }),
+        .offsetForLeaderEpoch: .perEntry(
+            OffsetForLeaderEpochRequest.self, \.topics, \.topics,
+            allowIf: { topic, _, access in
+                access.isAllowed(.clusterAction) || access.authorize(.describe, .topic, topic.topic)
+            },
+            else: { topic in
+                .init(
+                    topic: topic.topic,
+                    partitions: topic.partitions.map {
+                        .init(errorCode: .topicAuthorizationFailed, partition: $0.partition)
+                    })
+            }),
+        .describeProducers: .perEntry(
+            DescribeProducersRequest.self, \.topics, \.topics,
+            allowIf: { $2.authorize(.read, .topic, $0.name) },
+            else: { topic in
+                .init(
+                    name: topic.name,
+                    partitions: topic.partitionIndexes.map {
+                        .init(partitionIndex: $0, errorCode: .topicAuthorizationFailed)
+                    })
+            }),
+    ]
+
+    /// The gates of the APIs that describe, create and alter topics.
+    static let topics: [ApiKey: AuthorizationGate] = [
+        // These two handlers authorize each topic against the metadata image from which they respond.
+        .metadata: .passThrough,
+        .describeTopicPartitions: .passThrough,
+        .createTopics: .checking(CreateTopicsRequest.self) { request, _, access in
+            guard !access.isAllowed(.create) else { return .allowed }
+            let denied = request.topics.extractDenied { access.authorize(.create, .topic, $0.name) }
+            return .partiallyDenied { response in
+                response.topics += denied.map {
+                    .init(
+                        name: $0.name, errorCode: .topicAuthorizationFailed,
+                        errorMessage: "Authorization failed.")
+                }
+            }
+        },
+        // The controller authorizes each topic, because only it can reliably resolve topic IDs.
+        .deleteTopics: .passThrough,
+        .createPartitions: .perEntry(
+            CreatePartitionsRequest.self, \.topics, \.results,
+            allowIf: { $2.authorize(.alter, .topic, $0.name) },
+            else: { .init(name: $0.name, errorCode: .topicAuthorizationFailed) }),
+    ]
+}
+
+extension RequestAuthorizer {
+    /// Whether the client may perform `operation` on a topic that is given by name or by ID. An unknown ID passes, so
+    /// that the handler reports it. The handler must therefore use the same metadata image, on this event loop and in
+    /// this turn.
+    func authorize(
+        _ operation: AclOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
+    ) -> Bool {
+        guard name.isEmpty else { return authorize(operation, .topic, name) }
+        guard let known = scope.shard.image.topic(TopicID(id)) else { return true }
+        return authorize(operation, .topic, known.name)
+    }
+}
+
+extension ProduceResponse.TopicProduceResponse {
+    fileprivate init(_ topic: ProduceRequest.TopicProduceData, deniedWith error: ErrorCode) {
+        self.init()
+        name = topic.name
+        topicID = topic.topicID
+        partitionResponses = topic.partitionData.map {
+            .init(index: $0.index, errorCode: error, baseOffset: -1)
+        }
+    }
+}

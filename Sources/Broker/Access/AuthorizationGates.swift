@@ -1,0 +1,181 @@
+internal import Metadata
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// The ACLs that each API requires, following Kafka's table of operations and resources. A broker does not authorize
+/// requests that it forwards. The controller authorizes them as the original client.
+extension AuthorizationGate {
+    /// The gate of each supported API.
+    static let all: [ApiKey: AuthorizationGate] = {
+        // The share fetch handlers authorize each partition, because requests omit the partitions of their session. The
+        // delegation token handlers first check how the client authenticated.
+        var all: [ApiKey: AuthorizationGate] = [
+            .apiVersions: .passThrough, .saslHandshake: .passThrough, .saslAuthenticate: .passThrough,
+            .shareFetch: .passThrough, .shareAcknowledge: .passThrough,
+            .createDelegationToken: .passThrough, .renewDelegationToken: .passThrough,
+            .expireDelegationToken: .passThrough, .describeDelegationToken: .passThrough,
+        ]
+        for gates in [
+            records, groups, transactions, shareGroups, shareState, streamsGroups, topics, cluster,
+            interNode,
+        ] {
+            all.merge(gates) { _, _ in preconditionFailure("An API has more than one gate.") }
+        }
+        return all
+    }()
+
+    /// The APIs that a node serves before it has loaded the ACLs. The node needs them to replicate the metadata log,
+    /// which contains the ACLs.
+    static let servedBeforeAclsLoad: Set<ApiKey> = [
+        .apiVersions, .saslHandshake, .saslAuthenticate, .vote, .beginQuorumEpoch, .endQuorumEpoch,
+        .fetch, .fetchSnapshot, .updateRaftVoter,
+    ]
+
+    /// The gates of the cluster administration APIs.
+    private static let cluster: [ApiKey: AuthorizationGate] = [
+        .describeAcls: .cluster(DescribeAclsRequest.self, .describe, \.errorCode, \.errorMessage),
+        .createAcls: .checking(CreateAclsRequest.self) { request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            var response = CreateAclsResponse()
+            response.results = request.creations.map { _ in
+                .init(errorCode: .clusterAuthorizationFailed, errorMessage: nil)
+            }
+            return .denied(response)
+        },
+        .deleteAcls: .checking(DeleteAclsRequest.self) { request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            var response = DeleteAclsResponse()
+            response.filterResults = request.filters.map { _ in
+                .init(errorCode: .clusterAuthorizationFailed, errorMessage: nil)
+            }
+            return .denied(response)
+        },
+        .alterReplicaLogDirs: .checking(AlterReplicaLogDirsRequest.self) { request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            var response = AlterReplicaLogDirsResponse()
+            response.results = request.dirs.flatMap(\.topics).map { topic in
+                .init(
+                    topicName: topic.name,
+                    partitions: topic.partitions.map {
+                        .init(partitionIndex: $0, errorCode: .clusterAuthorizationFailed)
+                    })
+            }
+            return .denied(response)
+        },
+        .describeLogDirs: .cluster(DescribeLogDirsRequest.self, .describe, \.errorCode),
+        .electLeaders: .checking(ElectLeadersRequest.self) { request, scope, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            return .denied(
+                ElectLeadersHandler.unauthorized(request, version: scope.context.version))
+        },
+        .alterPartitionReassignments: .cluster(
+            AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
+        .listPartitionReassignments: .cluster(
+            ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
+        .describeClientQuotas: .cluster(
+            DescribeClientQuotasRequest.self, .describeConfigs, \.errorCode, \.errorMessage),
+        .alterClientQuotas: .checking(AlterClientQuotasRequest.self) { request, _, access in
+            guard !access.authorize(.alterConfigs) else { return .allowed }
+            var response = AlterClientQuotasResponse()
+            response.entries = request.entries.map { entry in
+                .init(
+                    errorCode: .clusterAuthorizationFailed, errorMessage: nil,
+                    entity: entry.entity.map {
+                        .init(entityType: $0.entityType, entityName: $0.entityName)
+                    })
+            }
+            return .denied(response)
+        },
+        .describeUserScramCredentials: .cluster(
+            DescribeUserScramCredentialsRequest.self, .describe, \.errorCode, \.errorMessage),
+        .alterUserScramCredentials: .checking(AlterUserScramCredentialsRequest.self) {
+            request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            return .denied(
+                AlterUserScramCredentialsHandler.errorResponse(request, .clusterAuthorizationFailed, nil))
+        },
+        .describeQuorum: .cluster(
+            DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
+        .updateFeatures: .cluster(
+            UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
+        .unregisterBroker: .cluster(
+            UnregisterBrokerRequest.self, .alter, \.errorCode, \.errorMessage),
+        .addRaftVoter: .cluster(AddRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
+        .removeRaftVoter: .cluster(
+            RemoveRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
+        .listConfigResources: .cluster(
+            ListConfigResourcesRequest.self, .describeConfigs, \.errorCode),
+        // As in Kafka, a controller describes the cluster only to a client that may alter it (KIP-919).
+        .describeCluster: .checking(DescribeClusterRequest.self) { _, scope, access in
+            guard scope.context.listener.kind == .controller, !access.authorize(.alter) else {
+                return .allowed
+            }
+            return .denied(.init(errorCode: .clusterAuthorizationFailed))
+        },
+        .describeConfigs: .perEntry(
+            DescribeConfigsRequest.self, \.resources, \.results,
+            allowIf: { $2.authorize(.describeConfigs, ofKind: $0.resourceType, $0.resourceName) },
+            else: {
+                .init(
+                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType), errorMessage: nil,
+                    resourceType: $0.resourceType, resourceName: $0.resourceName)
+            }),
+        .alterConfigs: .perEntry(
+            AlterConfigsRequest.self, \.resources, \.responses,
+            allowIf: { $2.authorize(.alterConfigs, ofKind: $0.resourceType, $0.resourceName) },
+            else: {
+                .init(
+                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType), errorMessage: nil,
+                    resourceType: $0.resourceType, resourceName: $0.resourceName)
+            }),
+        .incrementalAlterConfigs: .perEntry(
+            IncrementalAlterConfigsRequest.self, \.resources, \.responses,
+            allowIf: { $2.authorize(.alterConfigs, ofKind: $0.resourceType, $0.resourceName) },
+            else: {
+                .init(
+                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType), errorMessage: nil,
+                    resourceType: $0.resourceType, resourceName: $0.resourceName)
+            }),
+    ]
+
+    /// The gates of the inter-node APIs, which all require CLUSTER_ACTION.
+    private static let interNode: [ApiKey: AuthorizationGate] = [
+        .vote: .cluster(VoteRequest.self, .clusterAction, \.errorCode),
+        .beginQuorumEpoch: .cluster(BeginQuorumEpochRequest.self, .clusterAction, \.errorCode),
+        .endQuorumEpoch: .cluster(EndQuorumEpochRequest.self, .clusterAction, \.errorCode),
+        .fetchSnapshot: .cluster(FetchSnapshotRequest.self, .clusterAction, \.errorCode),
+        .updateRaftVoter: .cluster(UpdateRaftVoterRequest.self, .clusterAction, \.errorCode),
+        .envelope: .cluster(EnvelopeRequest.self, .clusterAction, \.errorCode),
+        .alterPartition: .cluster(AlterPartitionRequest.self, .clusterAction, \.errorCode),
+        .brokerRegistration: .cluster(BrokerRegistrationRequest.self, .clusterAction, \.errorCode),
+        .brokerHeartbeat: .cluster(BrokerHeartbeatRequest.self, .clusterAction, \.errorCode),
+        .allocateProducerIds: .cluster(
+            AllocateProducerIdsRequest.self, .clusterAction, \.errorCode),
+        .controllerRegistration: .cluster(
+            ControllerRegistrationRequest.self, .clusterAction, \.errorCode, \.errorMessage),
+        .assignReplicasToDirs: .cluster(
+            AssignReplicasToDirsRequest.self, .clusterAction, \.errorCode),
+    ]
+}
+
+extension RequestAuthorizer {
+    /// Whether the client may perform `operation` on a config resource. `kind` is the resource type from the request.
+    fileprivate func authorize(
+        _ operation: AclOperation, ofKind kind: Int8, _ name: Identifier
+    ) -> Bool {
+        switch ConfigResourceKind(rawValue: kind) {
+        case .topic: authorize(operation, .topic, name)
+        case .group: authorize(operation, .group, name)
+        default: authorize(operation)
+        }
+    }
+
+    fileprivate static func authorizationError(ofKind kind: Int8) -> ErrorCode {
+        switch ConfigResourceKind(rawValue: kind) {
+        case .topic: .topicAuthorizationFailed
+        case .group: .groupAuthorizationFailed
+        default: .clusterAuthorizationFailed
+        }
+    }
+}

@@ -1,0 +1,121 @@
+internal import Configuration
+internal import Model
+internal import Security
+internal import Telemetry
+
+/// The authorization checks for the client of one request.
+struct RequestAuthorizer: Sendable {
+    let authorizer: Authorizer
+    /// The client's principal, such as `User:ann`.
+    let principal: Identifier
+    /// The client's address.
+    let host: Identifier
+    let log: Log
+
+    /// Whether the client may perform `operation` on a resource. A denial is logged, subject to rate limiting.
+    func authorize(
+        _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
+    ) -> Bool {
+        if isAllowed(operation, kind, name) { return true }
+        logDenial(operation, "\(kind) \(name)")
+        return false
+    }
+
+    /// Whether the client may perform `operation` on the cluster. A denial is logged.
+    func authorize(_ operation: AclOperation) -> Bool {
+        authorize(operation, .cluster, AclResourceType.clusterName)
+    }
+
+    /// Like `authorize`, but does not log a denial. Used to filter listings and to compute authorized operations, where the
+    /// client did not request the resource.
+    func isAllowed(
+        _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
+    ) -> Bool {
+        authorizer.allows(principal, from: host, to: operation, kind, name)
+    }
+
+    func isAllowed(_ operation: AclOperation) -> Bool {
+        isAllowed(operation, .cluster, AclResourceType.clusterName)
+    }
+
+    /// True if the client can be authorized now, because the ACLs are loaded or the client is a super user.
+    var isReady: Bool { authorizer.hasLoadedAcls || authorizer.isSuperUser(principal) }
+
+    /// Whether the client may produce idempotently. That requires IDEMPOTENT_WRITE on the cluster or WRITE on any
+    /// topic.
+    var mayProduceIdempotently: Bool {
+        if isAllowed(.idempotentWrite) { return true }
+        if authorizer.allowsAnyResource(principal, from: host, to: .write, .topic) { return true }
+        logDenial(.idempotentWrite, "cluster \(AclResourceType.clusterName)")
+        return false
+    }
+
+    private func logDenial(_ operation: AclOperation, _ resource: String) {
+        log.write(
+            .info, "accessDenied", peer: host.text,
+            [
+                "principal": principal, "host": host, "operation": "\(operation)",
+                "resource": resource,
+            ])
+    }
+}
+
+/// Checks for handlers that list resources. They skip a hidden resource before it can reach a response, a cursor or a
+/// count. Nil stands for a cluster without an authorizer.
+extension RequestAuthorizer? {
+    /// Whether the client may learn of a resource that it did not name. A denial is not logged.
+    func canSee(_ kind: AclResourceType, _ name: Identifier) -> Bool {
+        self?.isAllowed(.describe, kind, name) ?? true
+    }
+
+    /// Whether the client may describe a topic that it named. A denial is logged.
+    func mayDescribe(topic name: Identifier) -> Bool { self?.authorize(.describe, .topic, name) ?? true }
+
+    /// Whether the client may learn of all of `topics`.
+    func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {
+        self == nil || Set(topics()).allSatisfy { canSee(.topic, $0) }
+    }
+
+    /// The operations that the client may perform on a topic (KIP-430).
+    func operations(onTopic name: Identifier) -> Int32 {
+        map { AuthorizedOperations.topic(name, $0) } ?? AuthorizedOperations.topic
+    }
+
+    /// The operations that the client may perform on a group (KIP-430).
+    func operations(onGroup name: Identifier) -> Int32 {
+        map { AuthorizedOperations.group(name, $0) } ?? AuthorizedOperations.group
+    }
+
+    /// The operations that the client may perform on the cluster (KIP-430). None without DESCRIBE, as in Kafka.
+    var clusterOperations: Int32 {
+        map { $0.isAllowed(.describe) ? AuthorizedOperations.cluster($0) : 0 }
+            ?? AuthorizedOperations.cluster
+    }
+}
+
+extension RequestAuthorizer {
+    /// The error message for a group that uses a topic that the client may not describe.
+    static let hiddenTopicsMessage =
+        "The group has described topic(s) that the client is not authorized to describe."
+}
+
+extension RequestScope {
+    /// The authorization checks for this request's client. Nil if no authorizer is configured.
+    var access: RequestAuthorizer? {
+        shard.authorizer.map {
+            RequestAuthorizer(
+                authorizer: $0, principal: context.principal,
+                host: PeerAddress.aclHost(of: context.peer), log: shard.node.log)
+        }
+    }
+}
+
+extension NodeConfiguration {
+    /// The authorizer settings, such as `super.users`. Nil if no authorizer is configured.
+    var authorization: Authorizer.Settings? {
+        guard settings.hasAuthorizer else { return nil }
+        return Authorizer.Settings(
+            superUsers: superUsers,
+            allowsEveryoneIfNoAclFound: settings.flag("allow.everyone.if.no.acl.found"))
+    }
+}

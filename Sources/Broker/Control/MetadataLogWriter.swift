@@ -1,0 +1,25 @@
+internal import Controller
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// The controller's interface for appending to the metadata log as the quorum leader. Used only on the metadata loop.
+protocol MetadataLogWriter: AnyObject {
+    /// The offset the next record will get.
+    var logEndOffset: Offset { get }
+
+    /// The voters and `kraft.version`, which metadata records do not contain.
+    var quorumMembership: QuorumMembership { get }
+
+    /// True if this leader has recently had contact with a majority of the voters.
+    var hasMajorityContact: Bool { get }
+
+    /// Appends control records with the new `kraft.version` and the voter set. Returns the offset of the last record.
+    func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError>
+
+    /// Appends records in one operation. The records are reported as committed later, or never.
+    ///
+    /// - Parameter versions: The record versions that every node of the cluster can read.
+    /// - Returns: The offset of the last record, or nil if this node is not the leader in `term` or cannot write.
+    func append(_ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term) -> Offset?
+}

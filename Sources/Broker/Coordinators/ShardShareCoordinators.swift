@@ -1,0 +1,70 @@
+internal import Metadata
+internal import Model
+internal import Ports
+internal import ShareState
+internal import WireMessages
+
+/// The share coordinators of one loop: one for each partition of `__share_group_state` that the loop leads.
+final class ShardShareCoordinators {
+    private unowned let shard: Shard
+    private(set) var coordinators: [PartitionKey: ShareStateCoordinator] = [:]
+    let metrics: ShareStateMetrics
+
+    init(_ shard: Shard) {
+        self.shard = shard
+        metrics = ShareStateMetrics(registry: shard.node.metrics)
+    }
+
+    /// Called once a second.
+    func updateGauges() { metrics.updateGauges(inOrder) }
+
+    private var inOrder: [ShareStateCoordinator] {
+        coordinators.values.sorted { $0.key.partition < $1.key.partition }
+    }
+
+    func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
+        leadershipEnded(partition)
+        let coordinator = ShareStateCoordinator(partition, epoch: epoch, shard: shard)
+        coordinators[partition.key] = coordinator
+        coordinator.begin(at: partition)
+    }
+
+    func leadershipEnded(_ partition: Partition) {
+        coordinators.removeValue(forKey: partition.key)?.close()
+    }
+
+    /// Notifies the coordinators that topics were deleted, so that they remove the corresponding share state.
+    func partitionsDeleted() {
+        for coordinator in inOrder { coordinator.partitionsDeleted() }
+    }
+}
+
+extension Shard {
+    /// Passes each partition of `request` to its share coordinator on this broker. `done` runs on this loop.
+    func handleShareStateRequest<Request: ShareStateRequest>(
+        _ request: Request, _ done: @escaping (Request.Response) -> Void
+    ) {
+        let parts = request.parts
+        let gather = ResultCollector<Request.Result>(count: parts.count) { results in
+            done(Request.Response(Array(zip(parts.map(\.key.partition.topicID.uuid), results))))
+        }
+        let home = LoopBound(gather, on: loop)
+        for (index, (key, part)) in parts.enumerated() {
+            let finish: @Sendable (ShareStateReply) -> Void = { reply in
+                let result = Request.result(key, reply)
+                home.run { $0.record(index, result) }
+            }
+            withShareCoordinator(key) {
+                finish(.rejected($0))
+            } _: { coordinator in
+                // The partition may be too new for this broker's metadata. A sender that knows the partition retries.
+                guard !Request.needsPartition || coordinator.exists(key.partition) else {
+                    return finish(.rejected(.unknownTopicOrPartition))
+                }
+                coordinator.handle(key, finish) { stateMachine, ticket, time in
+                    Request.apply(&stateMachine, key, part, ticket, time)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,228 @@
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Telemetry
+internal import Transactions
+internal import WireMessages
+
+/// The sender of WriteTxnMarkers requests, like Kafka's `TransactionMarkerChannelManager`. It retries until every
+/// partition of an ended transaction has its marker. Confined to the loop of the coordinators that it serves.
+///
+/// At most one request per broker is in flight. Markers queued in the meantime are batched into the next request.
+final class TransactionMarkerSender {
+    /// The most partitions in one request.
+    static let requestMax = 1_000
+    static let backoffMin = Duration.milliseconds(20)
+    static let backoffMax = Duration.seconds(1)
+    /// The number of attempts after which an unknown partition counts as deleted. Local metadata may be stale.
+    static let unknownPartitionAttemptsMax = 5
+
+    /// The markers to write for one transaction, on behalf of one coordinator epoch.
+    private final class PendingTransaction {
+        let order: TransactionMarkerRequest
+        let coordinatorEpoch: LeaderEpoch
+        weak var coordinator: TransactionCoordinator?
+
+        init(_ order: TransactionMarkerRequest, _ coordinator: TransactionCoordinator) {
+            self.order = order
+            self.coordinator = coordinator
+            coordinatorEpoch = coordinator.epoch
+        }
+
+        /// True while the coordinator that requested the markers is still active.
+        var isCurrent: Bool { coordinator.map { $0.rejection == nil } ?? false }
+    }
+
+    /// A marker for one partition.
+    private struct Marker {
+        let transaction: PendingTransaction
+        let partition: TopicPartition
+        var attempts = 0
+    }
+
+    private unowned let shard: Shard
+    private let channels: BrokerChannels
+    private var queues: [BrokerID: [Marker]] = [:]
+    private var brokersInFlight: Set<BrokerID> = []
+    /// The number of markers that wait for a retry.
+    private(set) var waitingCount = 0
+
+    init(_ shard: Shard) {
+        self.shard = shard
+        channels = BrokerChannels(shard, for: "markers")
+    }
+
+    func send(_ order: TransactionMarkerRequest, for coordinator: TransactionCoordinator) {
+        let transaction = PendingTransaction(order, coordinator)
+        route(order.partitions.map { Marker(transaction: transaction, partition: $0) })
+    }
+
+    /// Updates the connection to a broker whose registration has changed.
+    func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
+
+    /// Queues each marker for the leader of its partition.
+    private func route(_ markers: [Marker]) {
+        var leaders: Set<BrokerID> = []
+        var later: [Marker] = []
+        var deleted: [Marker] = []
+        for marker in markers where marker.transaction.isCurrent {
+            let place = marker.partition
+            let topic = shard.image.topic(named: place.topic)
+            if topic?.partition(place.partition) == nil, marker.attempts >= Self.unknownPartitionAttemptsMax {
+                deleted.append(marker)
+            } else if let leader = topic?.partition(place.partition)?.leader {
+                queues[leader, default: []].append(marker)
+                leaders.insert(leader)
+            } else {
+                later.append(marker)
+            }
+        }
+        if !deleted.isEmpty { reportWritten(deleted) }
+        retry(later, because: .leaderNotAvailable)
+        for leader in leaders.sorted() { flush(leader) }
+    }
+
+    private func flush(_ leader: BrokerID) {
+        guard !brokersInFlight.contains(leader), let queue = queues[leader], !queue.isEmpty else { return }
+        let markers = Array(queue.prefix(Self.requestMax)).filter(\.transaction.isCurrent)
+        queues[leader] = queue.count > Self.requestMax ? Array(queue[Self.requestMax...]) : nil
+        guard !markers.isEmpty else {
+            flush(leader)
+            return
+        }
+        brokersInFlight.insert(leader)
+        let groups = Self.grouped(markers)
+        let request = Self.request(groups)
+        let markersInOrder = groups.flatMap { $0 }
+        if leader == shard.nodeID {
+            WriteTxnMarkersHandler.write(request, by: shard) { [weak self] response in
+                self?.handleResponse(leader, markersInOrder, .success(response))
+            }
+        } else if let channel = channels.channel(to: leader) {
+            channel.send(
+                request, versions: WriteTxnMarkersHandler.versions,
+                timeout: shard.brokerSettings.duration("request.timeout.ms") + .seconds(1)
+            ) { [weak self] result in
+                self?.handleResponse(leader, markersInOrder, result)
+            }
+        } else {
+            brokersInFlight.remove(leader)
+            retry(markersInOrder, because: .leaderNotAvailable)
+        }
+    }
+
+    /// Groups markers by transaction and sorts each group by partition, which is the order used in the request.
+    private static func grouped(_ markers: [Marker]) -> [[Marker]] {
+        var groups: [[Marker]] = []
+        var places: [ObjectIdentifier: Int] = [:]
+        for marker in markers {
+            let transaction = ObjectIdentifier(marker.transaction)
+            if let place = places[transaction] {
+                groups[place].append(marker)
+            } else {
+                places[transaction] = groups.count
+                groups.append([marker])
+            }
+        }
+        return groups.map { $0.sorted { $0.partition < $1.partition } }
+    }
+
+    private static func request(_ groups: [[Marker]]) -> WriteTxnMarkersRequest {
+        var request = WriteTxnMarkersRequest()
+        request.markers = groups.map { markers in
+            let transaction = markers[0].transaction
+            var entry = WriteTxnMarkersRequest.WritableTxnMarker()
+            entry.producerID = transaction.order.producerID.rawValue
+            entry.producerEpoch = transaction.order.epoch
+            entry.transactionResult = transaction.order.isCommit
+            entry.coordinatorEpoch = transaction.coordinatorEpoch.rawValue
+            entry.transactionVersion = Int8(clamping: transaction.order.clientVersion)
+            entry.topics = markers.map(\.partition).byTopic.map { topic, partitions in
+                var listed = WriteTxnMarkersRequest.WritableTxnMarkerTopic()
+                listed.name = topic
+                listed.partitionIndexes = partitions
+                return listed
+            }
+            return entry
+        }
+        return request
+    }
+
+    private func handleResponse(
+        _ leader: BrokerID, _ markers: [Marker],
+        _ result: Result<WriteTxnMarkersResponse, PeerError>
+    ) {
+        brokersInFlight.remove(leader)
+        guard case .success(let response) = result else {
+            // Reroute the queued markers too, because their partitions may also have a new leader.
+            retry(markers + (queues.removeValue(forKey: leader) ?? []), because: .networkException)
+            return
+        }
+        defer { flush(leader) }
+        let codes = response.codes
+        var done: [Marker] = []
+        var failed: [ErrorCode: [Marker]] = [:]
+        for marker in markers {
+            let producer = marker.transaction.order.producerID.rawValue
+            let code = codes[producer]?[marker.partition] ?? .unknownServerError
+            if code == .none {
+                done.append(marker)
+            } else {
+                failed[code, default: []].append(marker)
+            }
+        }
+        reportWritten(done)
+        for (code, markers) in failed.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
+            retry(markers, because: code)
+        }
+    }
+
+    private func reportWritten(_ markers: [Marker]) {
+        for group in Self.grouped(markers) {
+            let transaction = group[0].transaction
+            transaction.coordinator?.markersWritten(transaction.order, in: group.map(\.partition))
+        }
+    }
+
+    private func retry(_ markers: [Marker], because cause: ErrorCode) {
+        guard let first = markers.first else { return }
+        let most = markers.map(\.attempts).max() ?? 0
+        // Warn only after enough attempts for a normal leader election to have finished.
+        if most >= Self.unknownPartitionAttemptsMax {
+            shard.node.log.write(
+                .warn, "markerWriteFailed", peer: first.partition.topic.text,
+                [
+                    "id": first.transaction.order.id, "partition": first.partition,
+                    "markers": markers.count, "cause": cause.name,
+                ])
+        }
+        let backoff = Self.backoffMin.doubled(most, upTo: Self.backoffMax)
+        let again = markers.map { marker in
+            var marker = marker
+            marker.attempts += 1
+            return marker
+        }
+        waitingCount += again.count
+        shard.loop.scheduleTimer(at: shard.loop.now + backoff) { [weak self] in
+            self?.waitingCount -= again.count
+            self?.route(again)
+        }
+    }
+}
+
+extension WriteTxnMarkersResponse {
+    /// The error codes by producer ID and partition. Other broker implementations may return results in any order.
+    fileprivate var codes: [Int64: [TopicPartition: ErrorCode]] {
+        var codes: [Int64: [TopicPartition: ErrorCode]] = [:]
+        for marker in markers {
+            for topic in marker.topics {
+                for partition in topic.partitions {
+                    let place = TopicPartition(topic.name, partition.partitionIndex)
+                    codes[marker.producerID, default: [:]][place] = partition.errorCode
+                }
+            }
+        }
+        return codes
+    }
+}

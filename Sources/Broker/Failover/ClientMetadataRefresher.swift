@@ -1,0 +1,85 @@
+internal import Configuration
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// Makes one shard's clients refresh their metadata after the controller has replaced an unresponsive leader.
+///
+/// A frozen broker's kernel keeps its connections open, so its clients wait for their request timeout. The protocol
+/// has no way to push metadata, but clients refresh it when any connection closes. The shard therefore closes, once,
+/// each connection of a librdkafka client that has used an affected topic. Other clients are left alone: the Java
+/// producer and Sarama keep waiting for the frozen broker, and the refresh would stall their healthy partitions too.
+///
+/// A producer's connection closes in place of the response to its next Produce request, which the broker does not
+/// process. The retry can therefore not create a duplicate. The failed request also makes librdkafka repeat its
+/// Metadata request until a broker responds; after an idle disconnect it sends only one, possibly to the frozen
+/// broker. See `docs/decisions/0065-surviving-brokers-speed-up-metadata-refresh.md`.
+final class ClientMetadataRefresher {
+    /// How long the shard waits for a Produce request before it closes the connection anyway.
+    static let idleTimeout = Duration.seconds(1)
+
+    private unowned let shard: Shard
+    /// The open connections that have used a topic, by `ConnectionUsage.registration`.
+    private var connections: [UInt64: ClientConnection] = [:]
+    private var nextRegistration: UInt64 = 0
+
+    init(_ shard: Shard) { self.shard = shard }
+
+    func register(_ connection: ClientConnection) {
+        connection.usage.registration = nextRegistration
+        connections[nextRegistration] = connection
+        nextRegistration += 1
+    }
+
+    func unregister(_ connection: ClientConnection) {
+        guard let registration = connection.usage.registration else { return }
+        connections[registration] = nil
+    }
+
+    /// Drops all connections when a simulated process ends.
+    func removeAll() { connections = [:] }
+
+    /// Starts a refresh for the clients of `topics`, in which `leader` lost partitions at `time`.
+    func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant) {
+        guard shard.brokerSettings.flag("failover.client.disconnect.enable") else { return }
+        let affected = connections.filter {
+            $0.value.identity.software.isLibrdkafka
+                && $0.value.usage.needsRefresh(of: topics, movedAt: time)
+        }.keys.sorted()
+        guard !affected.isEmpty else { return }
+        for registration in affected { connections[registration]?.usage.refresh = .pending }
+        shard.node.log.write(
+            .info, "disconnectingClients", peer: "broker \(leader.rawValue)",
+            [
+                "unresponsiveBroker": leader.rawValue,
+                "cause": "Clients may still be waiting for that broker. A disconnect makes them "
+                    + "refresh their metadata (failover.client.disconnect.enable).",
+            ])
+        shard.loop.scheduleTimer(at: shard.loop.now + Self.idleTimeout) { self.closeIdle(affected) }
+    }
+
+    private func closeIdle(_ registrations: [UInt64]) {
+        for registration in registrations {
+            guard let connection = connections[registration], connection.usage.refresh == .pending
+            else { continue }
+            connection.usage.refresh = .closing
+            connection.completeParkedFetches()
+            connection.enqueueOutput(.close)
+        }
+    }
+}
+
+extension ClientConnection {
+    /// Records that the client produces to, consumes from or has requested metadata for `topic`.
+    func recordTopicUse(_ topic: TopicID) {
+        usage.add(topic)
+        if usage.registration == nil, !isClosed { server.shard.clientRefresher.register(self) }
+    }
+}
+
+extension ClientSoftware {
+    /// True for librdkafka and for the bindings that report a name of their own, such as `confluent-kafka-go`.
+    fileprivate var isLibrdkafka: Bool {
+        name.hasSuffix("rdkafka") || name.hasPrefix("rdkafka") || name.hasPrefix("confluent-kafka-")
+    }
+}

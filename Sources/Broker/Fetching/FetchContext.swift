@@ -1,0 +1,57 @@
+internal import Model
+
+/// The partitions that one fetch request reads, and the session it belongs to. Idle partitions of the session are added
+/// if they change while the fetch is parked.
+final class FetchContext {
+    /// The session ID, or 0 for a sessionless fetch.
+    let sessionID: Int32
+    /// The session's epoch when this fetch began. It stays current until a later request arrives.
+    let epoch: Int32
+    /// True if the response includes only the partitions that changed.
+    let isIncremental: Bool
+    /// True if the fetch started without some of the session's partitions.
+    let isPartial: Bool
+    private(set) var targets: [FetchTarget]
+    /// For each target its position in the session; empty without a session.
+    private(set) var positions: [Int]
+    /// The operation to notify when a partition joins. The two objects retain each other until the fetch completes.
+    var operation: FetchOperation?
+
+    /// Creates the state for a sessionless fetch.
+    init(_ targets: [FetchTarget]) {
+        self.targets = targets.count > 1 ? Self.deduplicated(targets) : targets
+        (sessionID, epoch, positions) = (0, 0, [])
+        (isIncremental, isPartial) = (false, false)
+    }
+
+    init(_ session: FetchSession, _ positions: [Int], isIncremental: Bool) {
+        self.positions = positions
+        self.isIncremental = isIncremental
+        (sessionID, epoch) = (session.id, session.epoch)
+        isPartial = positions.count < session.targets.count
+        targets = positions.map { session.targets[$0] }
+    }
+
+    /// Keeps one target for each partition, as a session and Kafka do: the last one, in the position of the first.
+    private static func deduplicated(_ targets: [FetchTarget]) -> [FetchTarget] {
+        var positions: [FetchKey: Int] = [:]
+        var distinct: [FetchTarget] = []
+        for target in targets {
+            if let position = positions[target.key] {
+                distinct[position] = target
+            } else {
+                positions[target.key] = distinct.count
+                distinct.append(target)
+            }
+        }
+        return distinct
+    }
+
+    /// Adds a previously idle partition of the session to this fetch.
+    func addTarget(_ target: FetchTarget, at position: Int) {
+        guard isPartial else { return }
+        targets.append(target)
+        positions.append(position)
+        operation?.targetJoined()
+    }
+}

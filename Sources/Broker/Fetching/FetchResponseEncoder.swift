@@ -1,0 +1,148 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import Wire
+
+/// An encoder for Fetch responses that leaves the records in their files or shared buffers instead of copying them.
+///
+/// The generated `FetchResponse` needs the records in memory. This encoder writes the same bytes, which a test verifies
+/// for every version, and inserts each run of records by reference.
+struct FetchResponseEncoder: ~Copyable {
+    /// The partition results of one topic, in response order.
+    struct Topic {
+        let reference: TopicReference
+        var partitions: [(index: Int32, result: FetchPartitionResult)]
+    }
+
+    struct Node {
+        let id: BrokerID
+        let host: String
+        let port: Int32
+        let rack: Identifier?
+    }
+
+    private let version: Int16
+    private var isFlexible: Bool { version >= 12 }
+    private var frame: FrameWriter
+
+    private init(version: Int16, capacity: Int, correlationID: Int32) {
+        self.version = version
+        frame = FrameWriter(
+            correlationID: correlationID, isFlexible: version >= 12, capacity: capacity)
+    }
+
+    /// Returns the complete frame, including the length prefix. `version` must be between 4 and 18.
+    static func render(
+        version: Int16, correlationID: Int32, error: ErrorCode, sessionID: Int32, topics: [Topic],
+        nodes: [Node], throttleTime: Duration = .zero
+    ) throws(EncodeError) -> [OutgoingChunk] {
+        let partitions = topics.reduce(0) { $0 + $1.partitions.count }
+        var renderer = FetchResponseEncoder(
+            version: version, capacity: 64 + partitions * 80, correlationID: correlationID)
+        renderer.header(error, sessionID, throttleTime)
+        renderer.count(topics.count)
+        for topic in topics { try renderer.topic(topic) }
+        renderer.nodes(nodes)
+        return try renderer.frame.finish()
+    }
+
+    private mutating func header(_ error: ErrorCode, _ sessionID: Int32, _ throttleTime: Duration) {
+        frame.writer.int32(Int32(clamping: throttleTime.inMilliseconds))
+        if version >= 7 {
+            frame.writer.int16(error.rawValue)
+            frame.writer.int32(sessionID)
+        }
+    }
+
+    private mutating func count(_ count: Int) {
+        if isFlexible {
+            frame.writer.unsignedVarint(UInt32(count + 1))
+        } else {
+            frame.writer.int32(Int32(count))
+        }
+    }
+
+    private mutating func topic(_ topic: Topic) throws(EncodeError) {
+        switch topic.reference {
+        case .id(let id):
+            frame.writer.uint64(id.uuid.high)
+            frame.writer.uint64(id.uuid.low)
+        case .name(let name):
+            try frame.writer.identifier(name, "FetchResponse.Topic", flexible: isFlexible)
+        }
+        count(topic.partitions.count)
+        for (index, result) in topic.partitions { partition(index, result) }
+        if isFlexible { frame.writer.unsignedVarint(0) }
+    }
+
+    private mutating func partition(_ index: Int32, _ result: FetchPartitionResult) {
+        frame.writer.int32(index)
+        frame.writer.int16(result.error.downgradingStorageError(before: 6, in: version).rawValue)
+        frame.writer.int64(result.highWatermark.rawValue)
+        frame.writer.int64(result.lastStableOffset.rawValue)
+        if version >= 5 { frame.writer.int64(result.logStartOffset.rawValue) }
+        aborted(result.abortedTransactions)
+        if version >= 11 { frame.writer.int32((result.preferredReplica ?? .none).rawValue) }
+        records(result.records)
+        if isFlexible { partitionTags(result) }
+    }
+
+    private mutating func aborted(_ list: [FetchPartitionResult.AbortedTransaction]?) {
+        guard let list else {
+            if isFlexible { frame.writer.unsignedVarint(0) } else { frame.writer.int32(-1) }
+            return
+        }
+        count(list.count)
+        for entry in list {
+            frame.writer.int64(entry.producerID.rawValue)
+            frame.writer.int64(entry.firstOffset.rawValue)
+            if isFlexible { frame.writer.unsignedVarint(0) }
+        }
+    }
+
+    private mutating func records(_ runs: [OutgoingChunk]) {
+        // Encode "no records" as an empty record set, because some clients fail on null.
+        count(runs.reduce(0) { $0 + $1.count })
+        frame.add(runs)
+    }
+
+    private mutating func partitionTags(_ result: FetchPartitionResult) {
+        let tags = (result.divergingEpoch == nil ? 0 : 1) + (result.currentLeader == nil ? 0 : 1)
+        frame.writer.unsignedVarint(UInt32(tags))
+        if let diverging = result.divergingEpoch {
+            frame.writer.unsignedVarint(0)
+            frame.writer.unsignedVarint(13)
+            frame.writer.int32(diverging.epoch.rawValue)
+            frame.writer.int64(diverging.offset.rawValue)
+            frame.writer.unsignedVarint(0)
+        }
+        if let leader = result.currentLeader {
+            frame.writer.unsignedVarint(1)
+            frame.writer.unsignedVarint(9)
+            frame.writer.int32(leader.id.rawValue)
+            frame.writer.int32(leader.epoch.rawValue)
+            frame.writer.unsignedVarint(0)
+        }
+    }
+
+    private mutating func nodes(_ nodes: [Node]) {
+        guard isFlexible else { return }
+        guard version >= 16, !nodes.isEmpty else {
+            frame.writer.unsignedVarint(0)
+            return
+        }
+        var list = ByteWriter()
+        list.unsignedVarint(UInt32(nodes.count + 1))
+        for node in nodes {
+            list.int32(node.id.rawValue)
+            list.compact(node.host)
+            list.int32(node.port)
+            list.compact(node.rack?.text)
+            list.unsignedVarint(0)
+        }
+        frame.writer.unsignedVarint(1)
+        frame.writer.unsignedVarint(0)
+        frame.writer.unsignedVarint(UInt32(list.count))
+        frame.writer.bytes(list.finish())
+    }
+}

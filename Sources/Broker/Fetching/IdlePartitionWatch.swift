@@ -1,0 +1,41 @@
+internal import Model
+internal import Ports
+internal import Synchronization
+
+/// A watch on an idle partition of a fetch session, meaning one for which the client is fully up to date.
+///
+/// The session's fetches skip the partition until the watch fires, which it does once, on any change. The cost of a
+/// fetch therefore depends on the number of changed partitions and not on the size of the session (decision 0061).
+final class IdlePartitionWatch: Sendable {
+    let key: FetchKey
+    let isFollower: Bool
+    /// An ID rather than a reference, because partitions remove dead watches lazily and would retain the session.
+    private let sessionID: Int32
+    private let home: LoopBound<Shard>
+    private let dead = Atomic(false)
+
+    init(_ key: FetchKey, in sessionID: Int32, isFollower: Bool, on home: LoopBound<Shard>) {
+        self.key = key
+        self.home = home
+        self.isFollower = isFollower
+        self.sessionID = sessionID
+    }
+
+    var isDead: Bool { dead.load(ordering: .relaxed) }
+
+    /// Wakes the partition in its session. Called on the partition's loop.
+    func fire() {
+        guard !dead.exchange(true, ordering: .relaxed) else { return }
+        home.runCoalesced { $0.sessions[self.sessionID]?.handleFiredWatch(self) }
+    }
+
+    /// Cancels the watch from the session's loop without waking the partition's loop.
+    func cancel() { dead.store(true, ordering: .relaxed) }
+}
+
+/// A record that a partition was read and has nothing more for its reader until it changes.
+struct CaughtUpState: Sendable {
+    let partition: PartitionKey
+    /// `PartitionWatchers.changeCount` at that time.
+    let changeCount: Int
+}

@@ -1,0 +1,19 @@
+/// A map that numbers keys from 0 in order of first appearance. It is optimized for consecutive equal keys, such as the
+/// topic of successive partitions, and does not hash or allocate until the first run of equal keys ends.
+struct KeyIndexer<Key: Hashable> {
+    private var current: (key: Key, position: Int)?
+    private var count = 0
+    /// Keys whose run has ended.
+    private var earlierPositions: [Key: Int] = [:]
+
+    mutating func position(of key: Key) -> Int {
+        if let current {
+            if current.key == key { return current.position }
+            earlierPositions[current.key] = current.position
+        }
+        let position = earlierPositions[key] ?? count
+        if position == count { count += 1 }
+        current = (key, position)
+        return position
+    }
+}

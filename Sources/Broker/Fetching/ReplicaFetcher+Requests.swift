@@ -1,0 +1,126 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replication
+internal import Wire
+internal import WireMessages
+
+/// Builds fetch requests. Within a session, a request lists only the partitions that changed.
+extension ReplicaFetcher {
+    func nextRequest() -> FetchRequest {
+        let settings = shard.node.fetchSettings
+        var request = FetchRequest()
+        request.replicaState.replicaID = shard.nodeID.rawValue
+        request.replicaState.replicaEpoch = shard.brokerEpoch.rawValue
+        // A request that opens a session does not wait, so that partitions added in the meantime are not delayed.
+        let wait = sessionID == 0 && !isWithoutSession ? .zero : settings.waitMax
+        request.maxWaitMs = Int32(wait.inMilliseconds)
+        request.minBytes = 1
+        // All members are in one directory.
+        let directory = members.values.first?.partition.directory
+        let isFull = directory?.isFull == true || directory?.isStalled == true
+        let least = Int32(FetchParams.fullDiskMaxBytes)
+        request.maxBytes = isFull ? least : max(settings.responseMaxBytes, least + 1)
+        request.sessionID = sessionID
+        request.sessionEpoch = sessionEpoch
+        if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }
+        let keys = sessionID == 0 ? fullKeys() : changed
+        changed = []
+        var topics = KeyIndexer<TopicID>()
+        for key in keys {
+            // A partition that was removed and added again appears in the list twice.
+            guard let member = members[key], member.isChanged || sessionID == 0,
+                let fetchPartition = makeFetchPartition(member)
+            else { continue }
+            let position = topics.position(of: key.topicID)
+            if position < request.topics.count {
+                request.topics[position].partitions.append(fetchPartition)
+            } else {
+                var topic = FetchRequest.FetchTopic()
+                topic.topicID = key.topicID.uuid
+                topic.partitions = [fetchPartition]
+                request.topics.append(topic)
+            }
+        }
+        if sessionID != 0 {
+            // Do not forget a partition that was added again above. A Kafka leader applies removals last.
+            for key in forgotten where members[key]?.isInSession != true {
+                var topic = FetchRequest.ForgottenTopic()
+                topic.topicID = key.topicID.uuid
+                topic.partitions = [key.partition]
+                request.forgottenTopicsData.append(topic)
+            }
+        }
+        forgotten = []
+        return request
+    }
+
+    /// All members by name, so that a full request does not depend on hash order.
+    private func fullKeys() -> [PartitionKey] {
+        for member in members.values { member.isChanged = false }
+        return members.values.sorted { $0.partition.name < $1.partition.name }
+            .map(\.partition.key)
+    }
+
+    /// The delay before rechecking a partition that is blocked, throttled or being repaired.
+    private static let recheckDelay = Duration.milliseconds(100)
+
+    /// Removes a partition from the session and reconsiders it after `duration`.
+    private func exclude(_ member: PartitionFetchState, for duration: Duration) {
+        removeFromSession(member)
+        refetch(member.partition.key, at: shard.loop.now + duration)
+    }
+
+    /// Removes a partition from the leader's session with the next request, if the session contains it.
+    private func removeFromSession(_ member: PartitionFetchState) {
+        guard member.isInSession else { return }
+        member.isInSession = false
+        forgotten.append(member.partition.key)
+    }
+
+    private func makeFetchPartition(_ member: PartitionFetchState) -> FetchRequest.FetchPartition? {
+        member.isChanged = false
+        guard !member.isSyncing else { return nil }
+        let partition = member.partition
+        guard let follower = partition.follower else { return nil }
+        // Every fetch implicitly repeats the session's last offset, which is a false acknowledgement after a
+        // truncation.
+        if member.sentFetchOffset > follower.logEnd { removeFromSession(member) }
+        guard member.backoffUntil <= shard.loop.now else {
+            removeFromSession(member)
+            return nil
+        }
+        // Also discard the records of any response that is in flight.
+        if partition.areAppendsBlocked { member.sentRequestNumber = .max }
+        guard !partition.areAppendsBlocked, !partition.isOverReplicationQuota, !partition.isBeingRepaired else {
+            exclude(member, for: Self.recheckDelay)
+            return nil
+        }
+        guard partition.canAcknowledgeLogEnd else {
+            // A truncation, or records from before this leader epoch, must be synced before the partition is fetched.
+            member.isSyncing = true
+            syncing += 1
+            partition.syncIfNeeded()
+            return nil
+        }
+        member.isInSession = true
+        member.sentFetchOffset = follower.logEnd
+        member.sentLogStartOffset = partition.log.logStartOffset
+        member.sentLeaderEpoch = follower.leaderEpoch
+        member.sentRequestNumber = requestNumber
+        var fetchPartition = FetchRequest.FetchPartition()
+        fetchPartition.partition = partition.key.partition
+        fetchPartition.currentLeaderEpoch = follower.leaderEpoch.rawValue
+        fetchPartition.fetchOffset = follower.logEnd.rawValue
+        fetchPartition.lastFetchedEpoch = (partition.log.latestEpoch ?? .none).rawValue
+        fetchPartition.logStartOffset = partition.log.logStartOffset.rawValue
+        fetchPartition.partitionMaxBytes = shard.node.fetchSettings.partitionMaxBytes
+        // Consumers may read from this follower, so it needs high watermark updates without waiting for the next
+        // record.
+        if shard.node.fetchSettings.usesRackAwareReplicas {
+            fetchPartition.highWatermark = follower.highWatermark.rawValue
+        }
+        return fetchPartition
+    }
+}

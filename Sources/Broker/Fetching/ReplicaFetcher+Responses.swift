@@ -1,0 +1,203 @@
+internal import Bytes
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replication
+internal import Telemetry
+internal import Wire
+internal import WireMessages
+
+/// Handles fetch responses: records, truncations, and partition-level and request-level errors.
+extension ReplicaFetcher {
+    func handleResponse(_ result: Result<FetchResponse, PeerError>, to number: UInt64) {
+        inFlight -= 1
+        switch result {
+        case .failure(let error):
+            handleRequestFailure("\(error)")
+        case .success(let response) where response.errorCode == .fetchSessionIdNotFound:
+            sessionNotFound()
+        case .success(let response) where response.errorCode != .none:
+            handleRequestFailure(response.errorCode.name)
+        case .success(let response):
+            failures = 0
+            if sessionID == 0, response.sessionID != 0 {
+                sessionID = response.sessionID
+                sessionEpoch = 1
+            } else if sessionID != 0, response.sessionID == 0 {
+                // The leader closed a session that had become empty.
+                sessionID = 0
+                sessionEpoch = 0
+                forgotten = []
+            }
+            for topic in response.responses {
+                for partition in topic.partitions {
+                    handlePartitionData(
+                        partition,
+                        of: PartitionKey(TopicID(topic.topicID), partition.partitionIndex),
+                        to: number)
+                }
+            }
+            isWithoutSession = sessionID == 0
+            if sessionID == 0 { for member in members.values { member.isInSession = false } }
+            scheduleFetch()
+        }
+    }
+
+    /// Handles a request-level failure. Closes the connection and, after a backoff, fetches all partitions in a new
+    /// session.
+    func handleRequestFailure(_ cause: String) {
+        if failures == 0 {
+            shard.node.log.info(
+                "replicaFetchFailed", ["leader": leader.rawValue, "cause": cause])
+        }
+        if let connection { peerBackoff = connection.backoff }
+        connection?.close()
+        connection = nil
+        resetSession()
+        backOff()
+    }
+
+    /// The leader has closed or evicted the session. That is not a failure: the next request opens a new session on the
+    /// same connection (KIP-227).
+    private func sessionNotFound() {
+        // The previous response has already closed the session, and this request was in flight behind it.
+        guard sessionID != 0 else { return scheduleFetch() }
+        shard.node.log.debug("fetchSessionEvicted", ["leader": leader.rawValue])
+        resetSession()
+        backOff()
+    }
+
+    private func resetSession() {
+        sessionID = 0
+        sessionEpoch = 0
+        forgotten = []
+        for member in members.values { member.isInSession = false }
+    }
+
+    func backOff() {
+        backoffUntil = shard.loop.now + Self.backoff.doubled(failures, upTo: Self.backoffMax)
+        failures += 1
+        shard.loop.scheduleTimer(at: backoffUntil) { self.scheduleFetch() }
+    }
+
+    private func handlePartitionData(
+        _ data: FetchResponse.PartitionData, of key: PartitionKey, to number: UInt64
+    ) {
+        guard let member = members[key], let follower = member.partition.follower else { return }
+        // Ignore the result if the partition changed while the request was in flight. It will be fetched again.
+        guard member.sentRequestNumber <= number, member.sentLeaderEpoch == follower.leaderEpoch,
+            member.sentFetchOffset == follower.logEnd, !member.isSyncing
+        else { return }
+        guard data.errorCode == .none else {
+            handlePartitionError(data.errorCode, member.partition)
+            return
+        }
+        let isIdle = data.records?.isEmpty != false && data.divergingEpoch.endOffset < 0
+        guard isIdle || shard.descriptors.mayOpenFiles() else { return delayPartition(key) }
+        do throws(LogError) {
+            if data.divergingEpoch.endOffset >= 0 {
+                try member.partition.truncate(
+                    divergingEpoch: LeaderEpoch(data.divergingEpoch.epoch),
+                    leaderEnd: Offset(data.divergingEpoch.endOffset))
+            } else {
+                try append(data, to: member)
+            }
+            member.failures = 0
+        } catch {
+            handleLogError(error, member.partition)
+        }
+    }
+
+    private func append(
+        _ data: FetchResponse.PartitionData, to member: PartitionFetchState
+    ) throws(LogError) {
+        let partition = member.partition
+        let records = data.records ?? .empty
+        if partition.isThrottledFollower, !records.isEmpty {
+            shard.node.followerQuota.record(records.count, at: shard.loop.now)
+        }
+        try partition.appendFetched(records)
+        partition.applyLeaderHighWatermark(
+            Offset(data.highWatermark), logStart: Offset(data.logStartOffset))
+        member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)
+        // Report the new log start offset promptly, because a DeleteRecords request may be waiting for it.
+        if member.sentLogStartOffset != partition.log.logStartOffset { markChanged(member) }
+        guard !records.isEmpty, partition.follower != nil else { return }
+        if partition.canAcknowledgeLogEnd {
+            markChanged(member)
+        } else {
+            member.isSyncing = true
+            syncing += 1
+        }
+    }
+
+    private func handlePartitionError(_ error: ErrorCode, _ partition: Partition) {
+        if error == .offsetOutOfRange {
+            handleOffsetOutOfRange(partition)
+            return
+        }
+        delayPartition(partition.key)
+    }
+
+    private func handleLogError(_ error: LogError, _ partition: Partition) {
+        shard.node.log.write(
+            .warn, "replicaAppendFailed", peer: partition.name.description, ["cause": error])
+        switch error {
+        case .file where error.isNoSpace:
+            partition.storageFailed(error)
+            delayPartition(partition.key)
+        case .file, .partialWrite, .closed: partition.storageFailed(error)
+        default: delayPartition(partition.key)
+        }
+    }
+
+    /// Backs off one partition after an error, which usually means that the leader's metadata is behind or ahead of
+    /// ours.
+    private func delayPartition(_ key: PartitionKey) {
+        guard let member = members[key] else { return }
+        let backoff = Self.partitionBackoff.doubled(member.failures, upTo: Self.backoffMax)
+        let until = shard.loop.now + backoff
+        member.failures += 1
+        member.backoffUntil = until
+        markChanged(member)
+        refetch(key, at: until)
+    }
+
+    /// Handles OFFSET_OUT_OF_RANGE by requesting the leader's log start offset and restarting the log there.
+    private func handleOffsetOutOfRange(_ partition: Partition) {
+        guard let connection, let follower = partition.follower else { return }
+        var request = ListOffsetsRequest()
+        request.replicaID = shard.nodeID.rawValue
+        var topic = ListOffsetsRequest.ListOffsetsTopic()
+        topic.name = partition.name.topic
+        var requestPartition = ListOffsetsRequest.ListOffsetsPartition()
+        requestPartition.partitionIndex = partition.name.partition
+        requestPartition.currentLeaderEpoch = follower.leaderEpoch.rawValue
+        requestPartition.timestamp = -2
+        topic.partitions = [requestPartition]
+        request.topics = [topic]
+        let epoch = follower.leaderEpoch
+        connection.send(request, versions: 4...9, timeout: timeout) { result in
+            guard self.members[partition.key]?.partition === partition else { return }
+            guard partition.follower?.leaderEpoch == epoch,
+                case .success(let response) = result,
+                let partitionResponse = response.topics.first?.partitions.first, partitionResponse.errorCode == .none
+            else {
+                self.delayPartition(partition.key)
+                return
+            }
+            do throws(LogError) {
+                let before = partition.log.logEndOffset
+                try partition.restart(at: Offset(partitionResponse.offset))
+                guard partition.log.logEndOffset != before else {
+                    // The log end offset is unchanged, so back off to avoid a busy loop of OFFSET_OUT_OF_RANGE errors.
+                    self.delayPartition(partition.key)
+                    return
+                }
+                self.offsetsChanged(partition)
+            } catch {
+                self.handleLogError(error, partition)
+            }
+        }
+    }
+}

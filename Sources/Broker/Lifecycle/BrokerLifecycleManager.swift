@@ -1,0 +1,374 @@
+internal import Bytes
+internal import Configuration
+internal import Controller
+internal import Model
+internal import Ports
+internal import Replication
+internal import Telemetry
+internal import Wire
+internal import WireMessages
+
+/// The manager of the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
+/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Confined to the metadata loop.
+///
+///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── shutdown ▶ pendingControlledShutdown
+///        ▲                         │                        │                       │ may stop
+///        └──── registration lost ──┴────────────────────────┘                       ▼ shuttingDown
+///
+/// Heartbeats are sent at a fixed interval on a dedicated connection, so that slow requests cannot delay them. Each
+/// successful heartbeat extends the broker's lease. A broken connection is replaced immediately, because the controller
+/// fences the broker after a short grace period.
+final class BrokerLifecycleManager {
+    /// The contents of this broker's BrokerRegistration request.
+    struct Registration {
+        let brokerID: BrokerID
+        let clusterID: String
+        var incarnationID: UUID
+        let endpoints: [Endpoint]
+        let features: [(name: String, levels: ClosedRange<Int16>)]
+        let rack: Identifier?
+        /// The log directories, including failed ones whose ID is known. Heartbeats report which have failed.
+        let directories: [DirectoryID]
+        /// The broker epoch under which the directories were last used, or `.none` after an unclean shutdown.
+        var previousEpoch = BrokerEpoch.none
+    }
+
+    /// Version 4 is the first that can report a feature whose minimum level is 0.
+    static let registrationVersions: ClosedRange<Int16> = 4...4
+    /// Version 1 is the first that can report offline directories.
+    static let heartbeatVersions: ClosedRange<Int16> = 1...1
+    /// The initial backoff after a rejected request. It doubles up to `retryBackoffMax`. The values are small because a
+    /// newly elected controller becomes active within milliseconds.
+    static let retryBackoff = Duration.milliseconds(2)
+    static let retryBackoffMax = Duration.milliseconds(50)
+    /// The initial backoff after a lost connection. It doubles up to `reconnectBackoffMax`, so that four attempts fit in
+    /// the controller's grace period. The discovery of a new controller does not depend on these attempts.
+    static let reconnectBackoff = Duration.milliseconds(20)
+    static let reconnectBackoffMax = Duration.milliseconds(160)
+    /// The least timeout of a heartbeat. A timeout closes the connection, which the controller takes as a sign of a
+    /// crash, so it must not happen merely because a commit is slow. Failover does not depend on it.
+    static let heartbeatTimeoutMin = Duration.seconds(10)
+
+    private var registration: Registration
+    private let node: Node
+    private let loop: any EventLoop
+    private let channel: ControllerChannel
+    private(set) var epoch = BrokerEpoch.none
+    /// Returns the metadata offset that all loops have applied.
+    var appliedOffset: () -> Offset = { .none }
+    /// Returns the reason why the quorum has no leader, if known.
+    var quorumFailureCause: () -> String? = { nil }
+    /// The log directories that have failed since startup.
+    var offlineDirectories: [DirectoryID] = []
+    /// Called with the new broker epoch. The callee must persist it and call `registrationPersisted` before the broker can
+    /// be unfenced.
+    var registered: ((BrokerEpoch) -> Void)?
+    /// Called when the controller unfences this broker for the first time.
+    var unfenced: (() -> Void)?
+    /// Called when the controlled shutdown has finished and the process may stop.
+    var shutdownCompleted: (() -> Void)?
+    /// Called with the reason when the broker cannot join the cluster.
+    var failed: ((String) -> Void)?
+
+    /// The number of failed attempts since the last successful request.
+    private var failedAttempts = 0
+    /// The number of connections lost since the last heartbeat response or controller change.
+    private var connectionLosses = 0
+    /// The cause of the last failed registration. A cause is logged only when it differs from the previous one.
+    private var lastFailureCause: String?
+    private var isHeartbeatInFlight = false
+    /// True if another heartbeat was requested while one was in flight.
+    private var mustRepeat = false
+    private var hasServed = false
+    /// True if heartbeats request that this broker be fenced, because its storage is stalled.
+    private var wantsFence = false
+    /// True once the current broker epoch is persisted in the log directories.
+    private var isEpochPersisted = false
+    private var isShuttingDown = false
+    private var isStopped = false
+    private var registrationDeadline: Instant?
+    private var controllerID: BrokerID?
+    private var lease: LeadershipLease {
+        didSet { node.lease.set(lease) }
+    }
+
+    init(registration: Registration, node: Node) {
+        self.registration = registration
+        self.node = node
+        loop = node.world.metadataLoop
+        lease = LeadershipLease(node.configuration.leaseTiming)
+        channel = ControllerChannel(
+            clientID: "broker-\(registration.brokerID.rawValue)-heartbeat", loop: loop,
+            transport: node.world.transport, security: node.controllerSecurity)
+        channel.disconnected = { [weak self] reason in self?.connectionLost(reason) }
+    }
+
+    /// The incarnation ID to register with, unless a previous process crashed during its own registration.
+    var incarnationID: UUID { registration.incarnationID }
+
+    /// - Parameters:
+    ///   - previousEpoch: The broker epoch under which the directories were last used.
+    ///   - incarnationID: The incarnation ID to register with. It must already be persisted in the directories.
+    func start(previousEpoch: BrokerEpoch, as incarnationID: UUID) {
+        registration.previousEpoch = previousEpoch
+        registration.incarnationID = incarnationID
+        registrationDeadline = loop.now + node.configuration.registrationTimeout
+        register()
+        scheduleHeartbeat()
+    }
+
+    func controllerChanged(to id: BrokerID?, _ endpoint: Endpoint?) {
+        channel.controllerChanged(to: id, endpoint)
+        if id != controllerID { lease.controllerChanged(at: loop.now) }
+        controllerID = id
+        connectionLosses = 0
+        // A new controller gives Martlet brokers only half a second to send a heartbeat.
+        if id != nil, epoch != .none { sendHeartbeat() }
+    }
+
+    // MARK: Registration
+
+    private func register() {
+        guard !isStopped else { return }
+        var request = BrokerRegistrationRequest()
+        request.brokerID = registration.brokerID.rawValue
+        request.clusterID = registration.clusterID
+        request.incarnationID = registration.incarnationID
+        request.listeners = registration.endpoints.map {
+            var listener = BrokerRegistrationRequest.Listener()
+            listener.name = $0.listener
+            listener.host = $0.host
+            listener.port = $0.port
+            listener.securityProtocol = $0.securityProtocol.rawValue
+            return listener
+        }
+        request.features = registration.features.map {
+            var feature = BrokerRegistrationRequest.Feature()
+            feature.name = $0.name
+            feature.minSupportedVersion = $0.levels.lowerBound
+            feature.maxSupportedVersion = $0.levels.upperBound
+            return feature
+        }
+        request.rack = registration.rack
+        request.logDirs = registration.directories.map(\.uuid)
+        request.previousBrokerEpoch = registration.previousEpoch.rawValue
+        channel.send(
+            request, versions: Self.registrationVersions, timeout: .seconds(5)
+        ) { [weak self] in self?.handleRegistrationResponse($0) }
+    }
+
+    private func handleRegistrationResponse(_ result: Result<BrokerRegistrationResponse, PeerError>) {
+        guard !isStopped else { return }
+        switch result {
+        case .success(let response) where response.errorCode == .none:
+            failedAttempts = 0
+            lastFailureCause = nil
+            epoch = BrokerEpoch(response.brokerEpoch)
+            isEpochPersisted = false
+            registrationDeadline = nil
+            if node.state == .starting { node.state = .recovery }
+            node.log.info(
+                "brokerRegistered",
+                ["broker": registration.brokerID.rawValue, "epoch": epoch.rawValue])
+            registered?(epoch)
+        case .success(let response):
+            handleRegistrationFailure(
+                response.errorCode.name, isFatal: response.errorCode.isFatalForRegistration)
+        case .failure(let error):
+            handleRegistrationFailure("\(error)", isFatal: false)
+        }
+    }
+
+    private func handleRegistrationFailure(_ cause: String, isFatal: Bool) {
+        if isFatal {
+            failed?("The controller rejected this broker's registration: \(cause)")
+            return
+        }
+        if let registrationDeadline, loop.now >= registrationDeadline {
+            failed?(
+                "The broker did not register within initial.broker.registration.timeout.ms. "
+                    + "Last error: \(quorumFailureCause() ?? cause). "
+                    + "Check that a majority of the controllers is running and reachable.")
+            return
+        }
+        if cause != lastFailureCause { node.log.info("registrationRejected", ["cause": cause]) }
+        lastFailureCause = cause
+        loop.scheduleTimer(at: loop.now + nextBackoff()) { [weak self] in self?.register() }
+    }
+
+    private func nextBackoff() -> Duration {
+        let backoff = Self.retryBackoff.doubled(failedAttempts, upTo: Self.retryBackoffMax)
+        failedAttempts += 1
+        return backoff
+    }
+
+    /// Starts heartbeats after `epoch` is persisted in the log directories. Only then may the broker be unfenced and
+    /// acknowledge writes.
+    func registrationPersisted(_ epoch: BrokerEpoch) {
+        guard epoch == self.epoch else { return }
+        isEpochPersisted = true
+        sendHeartbeat()
+    }
+
+    // MARK: Heartbeats
+
+    private func scheduleHeartbeat() {
+        guard !isStopped else { return }
+        loop.scheduleTimer(at: loop.now + node.configuration.heartbeatInterval) { [weak self] in
+            self?.sendHeartbeat()
+            self?.scheduleHeartbeat()
+        }
+    }
+
+    private func sendHeartbeat() {
+        guard epoch != .none, isEpochPersisted, !isStopped else { return }
+        guard !isHeartbeatInFlight else {
+            mustRepeat = true
+            return
+        }
+        isHeartbeatInFlight = true
+        mustRepeat = false
+        var request = BrokerHeartbeatRequest()
+        request.brokerID = registration.brokerID.rawValue
+        request.brokerEpoch = epoch.rawValue
+        request.currentMetadataOffset = appliedOffset().rawValue
+        request.wantShutDown = isShuttingDown
+        request.wantFence = wantsFence
+        request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
+        let sentAt = loop.now
+        channel.send(
+            request, versions: Self.heartbeatVersions,
+            timeout: max(node.configuration.brokerSessionTimeout, Self.heartbeatTimeoutMin)
+        ) { [weak self] in self?.handleHeartbeatResponse($0, sentAt: sentAt) }
+    }
+
+    private func handleHeartbeatResponse(
+        _ result: Result<BrokerHeartbeatResponse, PeerError>, sentAt: Instant
+    ) {
+        isHeartbeatInFlight = false
+        guard !isStopped, case .success(let response) = result else { return }
+        connectionLosses = 0
+        switch response.errorCode {
+        case .none:
+            failedAttempts = 0
+            lease.heartbeatTook(loop.now - sentAt, now: loop.now)
+            if response.isFenced { lease.revoke() } else { lease.heartbeatSucceeded(sentAt: sentAt) }
+            applyHeartbeatResponse(response)
+            if mustRepeat { sendHeartbeat() }
+        case .staleBrokerEpoch, .brokerIdNotRegistered:
+            node.log.warn("registrationLost", ["cause": response.errorCode])
+            lease.revoke()
+            epoch = .none
+            register()
+        default:
+            if response.errorCode == .notController { lease.controllerChanged(at: loop.now) }
+            // Retry before the next interval. Once the controller is active, it soon fences brokers without a
+            // heartbeat.
+            loop.scheduleTimer(at: loop.now + nextBackoff()) { [weak self] in self?.sendHeartbeat() }
+            node.log.write(
+                .info, "heartbeatRejected", peer: "controller", ["cause": response.errorCode])
+        }
+    }
+
+    private func applyHeartbeatResponse(_ response: BrokerHeartbeatResponse) {
+        if response.shouldShutDown, isShuttingDown {
+            node.state = .shuttingDown
+            shutdownCompleted?()
+            return
+        }
+        if !response.isFenced, node.state == .recovery {
+            node.state = .running
+            if !hasServed { unfenced?() }
+            hasServed = true
+        } else if response.isFenced, node.state == .running {
+            node.log.warn("brokerFenced", ["epoch": epoch.rawValue])
+            node.state = .recovery
+        }
+    }
+
+    /// Reconnects quickly and sends a heartbeat, because the controller's grace period is short.
+    private func connectionLost(_ reason: CloseReason) {
+        isHeartbeatInFlight = false
+        lease.connectionLost(at: loop.now)
+        if case .failed(let error) = reason, error.kind == .refused { lease.controllerIsDown() }
+        guard !isStopped else { return }
+        let backoff = Self.reconnectBackoff.doubled(connectionLosses, upTo: Self.reconnectBackoffMax)
+        connectionLosses += 1
+        loop.scheduleTimer(at: loop.now + backoff) { [weak self] in self?.sendHeartbeat() }
+    }
+
+    /// Reports a failed log directory, so that the controller moves the leadership of its partitions.
+    func directoryFailed(_ id: DirectoryID) {
+        guard !offlineDirectories.contains(id) else { return }
+        offlineDirectories.append(id)
+        sendHeartbeat()
+    }
+
+    /// Requests to be fenced while the storage is stalled, and to be unfenced afterwards.
+    ///
+    /// Fencing helps only if another broker can take over and the controller can commit the change. Otherwise it would
+    /// take effect after the stall, and prolong the outage.
+    func storageChecked(isStalled: Bool, hasActivePeer: @autoclosure () -> Bool) {
+        let wanted =
+            isStalled
+            && (wantsFence || node.state == .recovery
+                || (node.lease.isRenewing(at: loop.now) && hasActivePeer()))
+        guard wanted != wantsFence else { return }
+        wantsFence = wanted
+        sendHeartbeat()
+    }
+
+    /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset.
+    func appliedOffsetAdvanced() {
+        if epoch != .none, appliedOffset().rawValue >= epoch.rawValue { node.isOpen = true }
+        guard node.state == .recovery || isShuttingDown else { return }
+        sendHeartbeat()
+    }
+
+    // MARK: Shutdown
+
+    /// Begins a controlled shutdown: leaderships move first, then `shutdownCompleted` is called.
+    func beginControlledShutdown() {
+        isShuttingDown = true
+        guard epoch != .none, node.state == .running || node.state == .recovery else {
+            shutdownCompleted?()
+            return
+        }
+        node.state = .pendingControlledShutdown
+        sendHeartbeat()
+    }
+
+    func stop() {
+        isStopped = true
+        channel.disconnected = nil
+        channel.close()
+    }
+}
+
+extension NodeConfiguration {
+    /// True if a deposed controller writes a no-op record before its configured check-quorum timeout expires.
+    var hasFrequentNoOps: Bool {
+        noOpInterval > .zero && noOpInterval <= quorumFetchTimeout * 3 / 2
+    }
+
+    /// The timing parameters of this broker's lease.
+    var leaseTiming: LeadershipLease.Timeouts {
+        // Without no-op records, only the check-quorum timeout reveals to a controller that it was deposed.
+        let check = quorumFetchTimeout * 3 / 2
+        return LeadershipLease.Timeouts(
+            longest: min(brokerSessionTimeout, ControllerSettings.leaseMax),
+            quorumFetchTimeout: quorumFetchTimeout,
+            idleMax: noOpInterval > .zero ? min(noOpInterval, check) : check,
+            heartbeatInterval: heartbeatInterval,
+            connectionGrace: ControllerSettings.connectionGrace,
+            activationGrace: ControllerSettings.activationGrace)
+    }
+}
+
+extension ErrorCode {
+    /// True for registration errors that are not retriable.
+    fileprivate var isFatalForRegistration: Bool {
+        self == .inconsistentClusterId || self == .invalidRegistration
+            || self == .unsupportedVersion || self == .invalidRequest
+    }
+}

@@ -1,0 +1,344 @@
+internal import Bytes
+internal import Configuration
+internal import Controller
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Raft
+internal import Telemetry
+
+/// The node's control plane: the Raft quorum, the controller, the broker lifecycle and all clients of the active
+/// controller. It owns every component on the metadata loop and is confined to that loop.
+final class ControlPlane {
+    let node: Node
+    let loop: any EventLoop
+    let shards: [LoopBound<Shard>]
+    /// The shards that serve connections: `shards`, and that of the controller listeners if there is one.
+    private let servingShards: [LoopBound<Shard>]
+    private let stalls: DiskStallMonitor
+    private let storage: BrokerStorage
+    let quorum: RaftDriver
+    let publisher: MetadataPublisher
+    let snapshots: SnapshotGenerator
+    /// Nil unless the node has the controller role.
+    let controller: ControllerDriver?
+    /// Nil unless the node has the broker role.
+    let lifecycle: BrokerLifecycleManager?
+    /// The channel for all controller requests except broker registration and heartbeats.
+    let channel: ControllerChannel
+    let alterPartitionManager: AlterPartitionManager
+    let producerIDs: ProducerIDManager
+    let directoryAssignments: DirectoryAssignmentsManager
+    let topicCreation: AutoTopicCreationManager
+    let barrier: MetadataBarrier
+    let forwarder: ForwardingManager
+    let isolationMonitor: IsolationMonitor?
+    private let controllerRegistration: ControllerRegistrationManager?
+    /// The directories whose registration file is still being written. `whenPersisted` runs when none is left.
+    private var pendingDirectories: Set<DirectoryID> = []
+    private var whenPersisted: (() -> Void)?
+    private var persistGeneration = 0
+    private var isShuttingDown = false
+    private var publishedKRaftVersion: Int16 = 0
+    /// Called when the checkpoint files must be written soon.
+    var requestCheckpoints: (() -> Void)?
+    /// Called with the reason after a fatal error.
+    var failed: ((String) -> Void)?
+    /// Called when the broker starts to serve clients.
+    var serving: (() -> Void)?
+
+    init(
+        node: Node, shards: [LoopBound<Shard>], quorum: RaftDriver, controller: ControllerDriver?,
+        registration: BrokerLifecycleManager.Registration?, storage: BrokerStorage,
+        listenerShard: LoopBound<Shard>?
+    ) {
+        self.storage = storage
+        self.node = node
+        self.shards = shards
+        servingShards = shards + (listenerShard.map { [$0] } ?? [])
+        stalls = DiskStallMonitor(
+            node: node, shards: shards, directories: storage.directories,
+            metadataLog: (quorum.store.directory, quorum.flusher))
+        self.quorum = quorum
+        self.controller = controller
+        loop = node.world.metadataLoop
+        let publisher = MetadataPublisher(node: node, shards: shards)
+        self.publisher = publisher
+        publisher.listenerShard = listenerShard
+        publisher.storedEnd = quorum.raft.log.end
+        let interval = node.configuration.snapshotInterval
+        snapshots = SnapshotGenerator(
+            loop: node.world.metadataLoop, store: quorum,
+            bytesMax: Int64(node.configuration.snapshotAfterBytes),
+            interval: interval > .zero ? interval : nil, image: { publisher.snapshotImage })
+        lifecycle = registration.map { BrokerLifecycleManager(registration: $0, node: node) }
+        lifecycle?.offlineDirectories = storage.directories.filter(\.isOffline).map(\.id)
+        let channel = ControllerChannel(
+            clientID: "broker-\(node.configuration.nodeID.rawValue)", loop: loop,
+            transport: node.world.transport, security: node.controllerSecurity)
+        self.channel = channel
+        alterPartitionManager = AlterPartitionManager(node: node, channel: channel, shards: shards)
+        producerIDs = ProducerIDManager(node: node, channel: channel)
+        directoryAssignments = DirectoryAssignmentsManager(node: node, channel: channel)
+        topicCreation = AutoTopicCreationManager(node: node, channel: channel)
+        barrier = MetadataBarrier(
+            loop: loop, logEndOffset: { [weak quorum] in quorum?.raft.log.end ?? .zero },
+            appliedOffset: { publisher.appliedOffset })
+        forwarder = ForwardingManager(node: node, channel: channel, barrier: barrier)
+        isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
+        controllerRegistration = controller.map { _ in
+            ControllerRegistrationManager(node: node, channel: channel) { publisher.image }
+        }
+    }
+
+    func start() {
+        quorum.listener = self
+        quorum.failed = { [weak self] in self?.failed?($0) }
+        channel.negotiated = { [weak self] versions in
+            for shard in self?.servingShards ?? [] {
+                shard.post { $0.controllerVersions = versions }
+            }
+        }
+        publisher.appliedOffsetAdvanced = { [weak self] in
+            self?.lifecycle?.appliedOffsetAdvanced()
+            self?.barrier.release()
+        }
+        if let lifecycle { join(lifecycle) }
+        quorum.start()
+        snapshots.start()
+        stalls.start()
+        isolationMonitor?.start()
+    }
+
+    /// Persists the incarnation ID and then registers the broker. Called when all logs are open.
+    func logsLoaded(after run: PreviousBrokerRun) {
+        guard !isShuttingDown, let lifecycle else { return }
+        let incarnationID = run.pendingIncarnationID ?? lifecycle.incarnationID
+        persistRegistration(StoredRegistration(run.epoch, pendingIncarnationID: incarnationID)) { [weak self] in
+            guard self?.isShuttingDown == false else { return }
+            lifecycle.start(previousEpoch: run.epoch, as: incarnationID)
+        }
+    }
+
+    private func join(_ lifecycle: BrokerLifecycleManager) {
+        lifecycle.appliedOffset = { [weak self] in self?.publisher.appliedOffset ?? .none }
+        lifecycle.quorumFailureCause = { [weak self] in self?.quorum.clusterIDMismatch }
+        lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
+        lifecycle.unfenced = { [weak self] in self?.serving?() }
+        lifecycle.failed = { [weak self] in self?.failed?($0) }
+        stalls.checked = { [weak self] needsFencing in
+            guard let self else { return }
+            self.lifecycle?.storageChecked(
+                isStalled: needsFencing, hasActivePeer: self.hasActivePeer)
+        }
+    }
+
+    /// True if another broker is unfenced and not shutting down.
+    private var hasActivePeer: Bool {
+        publisher.image.allBrokers.contains { $0.isActive && $0.id != node.configuration.nodeID }
+    }
+
+    private func registered(_ epoch: BrokerEpoch) {
+        alterPartitionManager.brokerEpoch = epoch
+        persistRegistration(StoredRegistration(epoch)) { [weak self] in self?.lifecycle?.registrationPersisted(epoch) }
+        producerIDs.brokerEpoch = epoch
+        directoryAssignments.brokerEpoch = epoch
+        publisher.registered(at: epoch)
+        for shard in shards {
+            shard.post { shard in
+                shard.brokerEpoch = epoch
+                for fetcher in shard.fetchersInOrder { fetcher.scheduleFetch() }
+            }
+        }
+    }
+
+    /// Writes the registration to every online directory and then calls `done`. If a restart finds it in all
+    /// directories, the broker still has all data acknowledged under that registration, even after a crash.
+    private func persistRegistration(_ registration: StoredRegistration, then done: @escaping () -> Void) {
+        let fileSystem = node.world.fileSystem
+        let all = storage.directories
+        let online = all.filter { !$0.isOffline }
+        persistGeneration += 1
+        let number = persistGeneration
+        pendingDirectories = Set(online.map(\.id))
+        whenPersisted = done
+        let me = LoopBound(self, on: loop)
+        for handle in online {
+            let file = RegistrationFile(in: handle.path, on: fileSystem)
+            handle.flusher.perform {
+                var failure: FileError?
+                do throws(FileError) {
+                    try file.replace(with: registration, all)
+                } catch {
+                    failure = error
+                }
+                let cause = failure
+                me.post { controlPlane in
+                    if let cause { controlPlane.registrationWriteFailed(in: handle, cause) }
+                    if controlPlane.persistGeneration == number { controlPlane.registrationWritten(handle.id) }
+                }
+            }
+        }
+        if online.isEmpty { registrationWritten(.lost) }
+    }
+
+    private func registrationWritten(_ directory: DirectoryID) {
+        pendingDirectories.remove(directory)
+        guard pendingDirectories.isEmpty, let done = whenPersisted else { return }
+        whenPersisted = nil
+        done()
+    }
+
+    /// Takes a directory offline after its registration file could not be written, so that a restart does not rely on
+    /// the stale file.
+    private func registrationWriteFailed(in handle: LogDirectoryHandle, _ cause: FileError) {
+        guard handle.fail() else { return }
+        node.log.error("logDirectoryFailed", ["directory": handle.path, "cause": cause])
+        for shard in shards { shard.post { $0.goOffline(handle.id) } }
+        directoryFailed(handle.id)
+    }
+
+    /// Deletes the registration files before the broker requests a controlled shutdown. If the process is killed during
+    /// the shutdown, the restart must not be mistaken for a clean one.
+    private func deleteRegistrationFiles(then completion: @escaping () -> Void) {
+        var missing = 1
+        let directoryDone = {
+            missing -= 1
+            if missing == 0 { completion() }
+        }
+        let bound = LoopBound(directoryDone, on: loop)
+        let fileSystem = node.world.fileSystem
+        for handle in storage.directories where !handle.isOffline {
+            missing += 1
+            let file = RegistrationFile(in: handle.path, on: fileSystem)
+            handle.flusher.perform { [log = node.log] in
+                do throws(FileError) {
+                    try file.remove()
+                } catch {
+                    log.warn(
+                        "registrationFileDeleteFailed", ["directory": handle.path, "cause": error])
+                }
+                bound.post { $0() }
+            }
+        }
+        directoryDone()
+    }
+
+    func directoryFailed(_ id: DirectoryID) {
+        lifecycle?.directoryFailed(id)
+        registrationWritten(id)
+    }
+
+    /// Transfers this node's partition and quorum leadership and then calls `done`. Repeated calls have no effect.
+    func shutDown(_ done: @escaping () -> Void) {
+        guard !isShuttingDown else { return }
+        isShuttingDown = true
+        var isDone = false
+        let finish = { [weak self] in
+            guard !isDone else { return }
+            isDone = true
+            self?.resignAndStop(done)
+        }
+        guard let lifecycle, node.configuration.settings.flag("controlled.shutdown.enable") else {
+            finish()
+            return
+        }
+        lifecycle.shutdownCompleted = finish
+        lifecycle.failed = { _ in finish() }
+        deleteRegistrationFiles { lifecycle.beginControlledShutdown() }
+        // A controller that cannot be reached must not keep a node from stopping.
+        loop.scheduleTimer(at: loop.now + Self.controlledShutdownTimeout, finish)
+        abortIfNoController(since: loop.now, finish)
+    }
+
+    /// Ends the controlled shutdown early if no controller is known for a while, as when the whole cluster stops.
+    private func abortIfNoController(since: Instant, _ finish: @escaping () -> Void) {
+        guard loop.now - since < Self.controllerAbsenceMax else {
+            finish()
+            return
+        }
+        let isKnown = channel.controller != nil
+        loop.scheduleTimer(at: loop.now + .milliseconds(100)) { [weak self] in
+            guard let self else { return }
+            self.abortIfNoController(since: isKnown ? self.loop.now : since, finish)
+        }
+    }
+
+    /// How long a controlled shutdown may take before the node stops anyway.
+    static let controlledShutdownTimeout = Duration.seconds(10)
+    /// How long a stopping node waits for a controller to become known.
+    static let controllerAbsenceMax = Duration.seconds(1)
+    /// How long a stopping quorum leader waits for the other voters to learn of its resignation.
+    static let resignationTimeout = Duration.milliseconds(500)
+
+    private func resignAndStop(_ done: @escaping () -> Void) {
+        lifecycle?.stop()
+        controllerRegistration?.stop()
+        quorum.handle { raft, now, effects in raft.shutDown(now: now, &effects) }
+        var isDone = false
+        let finish = { [weak self] in
+            guard !isDone else { return }
+            isDone = true
+            self?.channel.close()
+            self?.snapshots.stop()
+            self?.quorum.stop()
+            done()
+        }
+        quorum.whenHandedOver(finish)
+        loop.scheduleTimer(at: loop.now + Self.resignationTimeout, finish)
+    }
+}
+
+extension MetadataRecord {
+    fileprivate var isFeatureLevel: Bool {
+        if case .featureLevel = self { true } else { false }
+    }
+}
+
+extension ControlPlane: QuorumListener {
+    func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        publisher.loaded(records, endingAt: position)
+        controller?.snapshotLoaded(records, endingAt: position)
+        publishKRaftVersion()
+    }
+
+    /// Publishes `kraft.version` to the shards, which report it to clients. The metadata image does not contain it.
+    private func publishKRaftVersion() {
+        let level = quorum.raft.log.voters.kraftVersion
+        guard level != publishedKRaftVersion else { return }
+        publishedKRaftVersion = level
+        for shard in servingShards { shard.post { $0.kraftVersion = level } }
+    }
+
+    func committed(_ batches: [CommittedBatch]) {
+        for batch in batches { publisher.committed(batch.records, endingAt: batch.position) }
+        for batch in batches {
+            controller?.committed(batch.records, endingAt: batch.position)
+        }
+        if batches.contains(where: { $0.records.contains(where: \.isFeatureLevel) }) {
+            // A higher metadata.version may support the controller registration that was rejected before.
+            controllerRegistration?.register()
+        }
+        publishKRaftVersion()
+    }
+
+    func leadershipChanged(_ leadership: LeaderAndTerm, address: QuorumAddress?) {
+        controller?.leadershipChanged(to: leadership.leader, in: leadership.term)
+        let listener = node.configuration.controllerListenerNames.first ?? ""
+        let endpoint = address.map {
+            Endpoint(listener: listener, host: $0.host, port: $0.port)
+        }
+        channel.controllerChanged(to: leadership.leader, endpoint)
+        lifecycle?.controllerChanged(to: leadership.leader, endpoint)
+        if leadership.leader != nil { controllerRegistration?.register() }
+        // A broker opens once it is registered. A controller-only node is open while it knows the quorum leader.
+        if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
+        let leader = leadership.leader
+        for shard in servingShards { shard.post { $0.controllerID = leader } }
+    }
+
+    func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?) {
+        controller?.leadershipActive(in: term, after: predecessor)
+    }
+}

@@ -1,0 +1,156 @@
+internal import Bytes
+internal import Configuration
+internal import Model
+internal import Ports
+internal import SASL
+internal import Security
+internal import Telemetry
+internal import Wire
+
+/// The identity and authentication state of a client, kept for the lifetime of its connection.
+struct ClientIdentity {
+    /// The SASL state machine. Nil if the listener does not use SASL.
+    var login: SASLServerAuthenticator?
+    /// The principal, such as `User:ann`. Nil until authentication or the first request sets it.
+    var principal: Identifier?
+    /// True if the client authenticated with a delegation token.
+    var isTokenAuthenticated = false
+    /// The software name and version from the client's ApiVersions request (KIP-511).
+    var software = ClientSoftware.unknown
+    /// False for a connection that was accepted over the limit (`ProvisionalConnections`).
+    var countsTowardsLimit = true
+}
+
+/// SASL authentication, which a client must complete before the node serves its other requests.
+extension ClientConnection {
+    /// The authentication timeout. It prevents unauthenticated clients from holding connections open.
+    static let authenticationTimeout = Duration.seconds(30)
+
+    /// True if the listener requires authentication and the client has not completed it.
+    var isUnauthenticated: Bool {
+        identity.login.map { $0.identity == nil } ?? false
+    }
+
+    /// Applies the request size limit and the timeout for unauthenticated clients. Called on SASL listeners only.
+    func awaitAuthentication() {
+        connection.setFrameLimit(server.shard.node.authConfig.requestMaxBytes)
+        connection.loop.scheduleTimer(at: connection.loop.now + Self.authenticationTimeout) { [weak self] in
+            guard let self, self.isUnauthenticated else { return }
+            self.closeUnauthenticated(
+                "The client did not authenticate within \(Self.authenticationTimeout.inMilliseconds) ms.")
+        }
+    }
+
+    /// Returns true if the authentication state allows the request in `frame`. Otherwise this method consumes the frame
+    /// as a raw SASL token, ignores it, or closes the connection.
+    func admits(_ frame: SharedBytes) -> Bool {
+        guard !hasFailedAuthentication, let login = identity.login else { return false }
+        guard !login.awaitsRawToken else {
+            process(rawToken: frame)
+            return false
+        }
+        switch login.decision(on: SASLServerAuthenticator.RequestKind(frame), at: connection.loop.now) {
+        case .allowed: return true
+        case .expired:
+            server.listenerMetrics.sessionExpired()
+            close()
+        case .illegalState(let cause): closeUnauthenticated(cause)
+        }
+        return false
+    }
+
+    private func closeUnauthenticated(_ cause: String) {
+        recordAuthenticationFailure(cause)
+        close()
+    }
+
+    private func recordAuthenticationFailure(_ cause: String) {
+        let host = PeerAddress.host(of: peer)
+        let login = identity.login
+        server.listenerMetrics.authenticationFailed(isReauthentication: login?.isReauthenticating ?? false)
+        server.shard.node.log.write(
+            .warn, "authenticationFailed", peer: host,
+            [
+                "peer": peer, "listener": server.listener.name,
+                "mechanism": login?.mechanismName ?? "none", "cause": cause,
+            ])
+    }
+
+    /// Starts authentication with the mechanism from a SaslHandshake request, and returns the response's error code.
+    func beginAuthentication(_ mechanism: String, isFramed: Bool) -> ErrorCode {
+        let nonce = SASLNonce.make { server.shard.node.world.entropy.next() }
+        let wasAuthenticated = identity.login?.identity != nil
+        guard
+            let error = identity.login?.handshake(
+                mechanism, isFramed: isFramed, nonce: nonce, at: connection.loop.now)
+        else { return .illegalSaslState }
+        if error != .none, !wasAuthenticated {
+            recordAuthenticationFailure("The broker rejected the SASL mechanism \(mechanism).")
+        }
+        return error
+    }
+
+    /// Processes a SASL token from the client. Call this only while the state machine expects a token.
+    func received(token: SharedBytes) -> SASLServerAuthenticator.Outcome {
+        guard var login = identity.login,
+            let authConfig = server.shard.node.authConfig.serverConfig(of: server.listener.name)
+        else { preconditionFailure("A SASL token arrived on a listener without SASL.") }
+        let isReauthentication = login.isReauthenticating
+        let outcome = login.received(
+            token, server.shard.authenticationContext(of: authConfig), at: connection.loop.now)
+        switch outcome {
+        case .challenge: identity.login = login
+        case .authenticated:
+            identity.login = login
+            guard let authenticated = login.identity else {
+                preconditionFailure("An authenticated client must have an identity.")
+            }
+            identity.principal = authenticated.principal
+            identity.isTokenAuthenticated = authenticated.isTokenAuthenticated
+            connection.setFrameLimit(server.shard.node.configuration.requestMaxBytes)
+            server.listenerMetrics.authenticationSucceeded(isReauthentication: isReauthentication)
+        case .rejected(_, let cause): recordAuthenticationFailure(cause)
+        }
+        return outcome
+    }
+
+    /// Processes a SASL token that follows SaslHandshake v0. Tokens in both directions have no Kafka header, so a
+    /// failure closes the connection without an error message.
+    private func process(rawToken token: SharedBytes) {
+        switch received(token: token) {
+        case .challenge(let reply), .authenticated(let reply, _):
+            var writer = ByteWriter(capacity: reply.count + 4)
+            writer.int32(Int32(reply.count))
+            writer.bytes(reply)
+            enqueueOutput(.pieces([.bytes(writer.finish())]))
+        case .rejected: closeAfterAuthenticationDelay {}
+        }
+    }
+
+    /// Sends the response to a failed authentication after a delay, and then closes the connection. The delay slows
+    /// down password guessing (KIP-306).
+    func closeAfterAuthenticationDelay(_ reply: @escaping () -> Void) {
+        stopReading()
+        let delay = server.shard.node.authConfig.failedAuthenticationDelay
+        connection.loop.scheduleTimer(at: connection.loop.now + delay) { [weak self] in
+            reply()
+            self?.enqueueOutput(.close)
+        }
+    }
+}
+
+extension SASLServerAuthenticator.RequestKind {
+    /// Classifies a request by the API key in the first two bytes of its frame.
+    fileprivate init(_ frame: SharedBytes) {
+        guard frame.count >= 2 else {
+            self = .other
+            return
+        }
+        switch ApiKey(rawValue: frame.integer(at: 0)) {
+        case .apiVersions: self = .versions
+        case .saslHandshake: self = .handshake
+        case .saslAuthenticate: self = .token
+        default: self = .other
+        }
+    }
+}

@@ -1,0 +1,66 @@
+internal import LogStorage
+internal import Model
+internal import Replication
+
+/// A range of offsets whose records are corrupt on this replica's disk. These records are never served.
+struct CorruptRange: Equatable {
+    let from: Offset
+    /// The first offset after the range.
+    let to: Offset
+    /// True if no repair is in progress: no other replica has the records, or the repair is blocked until the next
+    /// scrub round.
+    var isUnrepaired = false
+    /// True if the range is waiting for the scrubber, because a read hit it or a repair may have become possible.
+    var isSuspected = false
+}
+
+extension Partition {
+    /// Records a corrupt range. A known range that could not be repaired keeps that state unless `hole` requests a
+    /// re-examination.
+    func addCorruptRange(_ corruptRange: CorruptRange) {
+        if let known = corruptRanges.firstIndex(where: { $0.from == corruptRange.from }) {
+            guard corruptRange.isSuspected, corruptRanges[known].isUnrepaired else { return }
+            corruptRanges[known] = corruptRange
+        } else {
+            corruptRanges.append(corruptRange)
+        }
+        fetchWatches.recordChange()
+    }
+
+    /// Has the scrubber retry the unrepaired ranges. Called when the leader changes or a replica comes back.
+    func retryUnrepairedRanges() {
+        for corruptRange in corruptRanges where corruptRange.isUnrepaired { shard.reportCorruption(in: key, corruptRange.from..<corruptRange.to) }
+    }
+
+    /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
+    var isBeingRepaired: Bool {
+        guard !corruptRanges.isEmpty, corruptRanges.contains(where: { !$0.isUnrepaired && !$0.isSuspected })
+        else { return false }
+        return !assigned.inSyncReplicas.contains(shard.nodeID)
+    }
+
+    func removeCorruptRange(at offset: Offset) { corruptRanges.removeAll { $0.from == offset } }
+
+    /// Marks the range that starts at `offset` as unrepaired because no replica could supply its records.
+    func markUnrepaired(at offset: Offset) {
+        for index in corruptRanges.indices where corruptRanges[index].from == offset { corruptRanges[index].isUnrepaired = true }
+    }
+
+    /// Marks all ranges as unrepaired after a resync from the leader was abandoned.
+    func markAllUnrepaired() { for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true } }
+
+    /// Removes the suspected ranges in `range` once the scrubber has checked it or it is no longer part of the log.
+    func clearSuspectedRanges(in range: Range<Offset>) {
+        corruptRanges.removeAll { $0.isSuspected && range.contains($0.from) }
+    }
+
+    /// Removes the corrupt ranges that extend past the log end offset after a truncation.
+    func removeTruncatedCorruptRanges() { corruptRanges.removeAll { $0.to > log.logEndOffset } }
+
+    /// Returns the first corrupt range that a read from `offset` would hit. The read fails with a retriable error
+    /// during a repair, and with CORRUPT_MESSAGE if the range cannot be repaired.
+    func firstCorruptRange(from offset: Offset) -> CorruptRange? {
+        guard !corruptRanges.isEmpty, offset >= log.logStartOffset else { return nil }
+        return corruptRanges.filter { $0.to > offset }.min { $0.from < $1.from }
+    }
+}

@@ -1,0 +1,79 @@
+internal import Bytes
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// The API versions that another node supports, from its ApiVersions response (KIP-35). The nodes of a cluster may run
+/// different builds, so requests use only versions that the peer has advertised.
+struct PeerAPIVersions: Hashable, Sendable {
+    private var offered: [ApiKey: ClosedRange<Int16>] = [:]
+    /// Nil if the peer does not report its identity.
+    let identity: NodeIdentity?
+
+    init(_ response: ApiVersionsResponse) {
+        identity = NodeIdentity(in: response.unknownTaggedFields)
+        offered.reserveCapacity(response.apiKeys.count)
+        for api in response.apiKeys where api.minVersion <= api.maxVersion {
+            offered[ApiKey(rawValue: api.apiKey)] = api.minVersion...api.maxVersion
+        }
+    }
+
+    /// The supported versions of an API, or nil if the peer does not support it.
+    subscript(_ key: ApiKey) -> ClosedRange<Int16>? { offered[key] }
+
+    /// Returns the newest version in `wanted` that the peer supports.
+    func latestUsableVersion(of wanted: ClosedRange<Int16>, for key: ApiKey) -> Int16? {
+        guard let offered = offered[key], offered.overlaps(wanted) else { return nil }
+        return min(offered.upperBound, wanted.upperBound)
+    }
+
+    // MARK: ApiVersions request
+
+    static let latestRequestVersion = ApiVersionsRequest.validVersions.upperBound
+
+    /// The client software name by which a node recognizes another node's connection from its first request.
+    static let softwareName = "martlet"
+
+    /// An ApiVersions request with this node's client software name and version.
+    static var apiVersionsRequest: ApiVersionsRequest {
+        var request = ApiVersionsRequest()
+        request.clientSoftwareName = softwareName
+        request.clientSoftwareVersion = "0.1.0"
+        return request
+    }
+
+    static func encodedRequest(
+        _ version: Int16, correlationID: Int32, clientID: Identifier
+    ) -> SharedBytes {
+        let request = version >= 3 ? apiVersionsRequest : ApiVersionsRequest()
+        do throws(EncodeError) {
+            return try encodeRequest(
+                request, version: version, correlationID: correlationID, clientID: clientID)
+        } catch {
+            preconditionFailure("Encoding an ApiVersions request must not fail: \(error)")
+        }
+    }
+
+    enum NegotiationResult: Equatable {
+        case versions(PeerAPIVersions)
+        /// The peer does not support the request's version. Retry with the given one.
+        case retry(Int16)
+        case invalid(DecodeError)
+    }
+
+    /// Decodes the response to an ApiVersions request of `version`. `frame` excludes the length prefix.
+    static func read(_ frame: SharedBytes, to version: Int16) -> NegotiationResult {
+        do throws(DecodeError) {
+            let response = try ApiVersionsResponse.negotiated(version: version, from: frame).message
+            let versions = PeerAPIVersions(response)
+            guard response.errorCode == .unsupportedVersion else {
+                return response.errorCode == .none
+                    ? .versions(versions) : .invalid(.invalidValue("ApiVersions errorCode"))
+            }
+            let known = min(versions[.apiVersions]?.upperBound ?? 0, version - 1)
+            return known < 0 ? .invalid(.invalidValue("ApiVersions version")) : .retry(known)
+        } catch {
+            return .invalid(error)
+        }
+    }
+}

@@ -1,0 +1,33 @@
+internal import Ports
+
+/// The marker file `.martlet_forgotten`, which records that a controller lost part of its metadata log to corruption
+/// and has not caught up yet. While this empty file exists, the controller neither votes nor becomes a candidate.
+struct DataLossMarker: Sendable {
+    private static let name = ".martlet_forgotten"
+
+    private let directory: String
+    private let fileSystem: any FileSystem
+
+    init(in directory: String, on fileSystem: any FileSystem) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+    }
+
+    var path: String { "\(directory)/\(Self.name)" }
+
+    /// An explanation of the marker for operators.
+    var explanation: String {
+        "Part of the metadata log was lost to corruption. This controller does not vote until it "
+            + "has fetched that part from the other controllers. If a majority of the controllers "
+            + "reports this, no leader can be elected. In that case, delete \(path) on the node "
+            + "with the highest logEnd and restart that node."
+    }
+
+    var exists: Bool { fileSystem.exists(path) }
+
+    /// Creates the marker. Blocks on disk I/O.
+    func write() throws(FileError) { try fileSystem.createMarkerFile(Self.name, in: directory) }
+
+    /// Deletes the marker without a sync. If it reappears after a power loss, the controller deletes it again.
+    func remove() throws(FileError) { try fileSystem.remove(path) }
+}

@@ -1,0 +1,37 @@
+internal import Model
+
+/// The state of this node's connection to the current or most recent quorum leader. It records whether the connection
+/// broke and no response has arrived since.
+///
+/// Only a connection that has carried a response counts as broken. Failed connection attempts are ignored.
+struct LeaderConnectionState: Equatable, Sendable {
+    private var leader: BrokerID?
+    private var hasResponded = false
+    private var brokenSince: Instant?
+
+    /// Starts to track `leader`, unless it is already tracked.
+    mutating func track(_ leader: BrokerID) {
+        guard leader != self.leader else { return }
+        self = LeaderConnectionState()
+        self.leader = leader
+    }
+
+    mutating func recordResponse(from peer: BrokerID) {
+        guard peer == leader else { return }
+        hasResponded = true
+        brokenSince = nil
+    }
+
+    mutating func connectionBroke(to peer: BrokerID, at now: Instant) {
+        guard peer == leader, hasResponded else { return }
+        hasResponded = false
+        brokenSince = now
+    }
+
+    /// Returns the leader whose connection broke, if any, and resets the state so that the loss is reported only once.
+    mutating func takeLost() -> LostLeader? {
+        guard let leader, let since = brokenSince else { return nil }
+        self = LeaderConnectionState()
+        return LostLeader(id: leader, since: since)
+    }
+}

@@ -1,0 +1,88 @@
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// A large request frame that has been received only in part.
+struct PartialFrame {
+    /// The time after which a partial frame closes its connection if other requests are waiting for memory. A client's
+    /// own request timeout has expired by then.
+    static let timeout = Duration.seconds(30)
+
+    /// The largest frame that bypasses the budget on a connection that may be a node's but has not proven it.
+    static let unverifiedPeerBytesMax = 1 << 20
+
+    let byteCount: Int
+    let startedAt: Instant
+    /// True if the frame is charged to the budget. False while the connection is queued for memory.
+    var isCharged = false
+}
+
+/// Memory accounting for partial frames, which have a separate `RequestBudget`. A frame that has been admitted can
+/// always finish, unless it exceeds `PartialFrame.timeout` while other connections wait for memory.
+extension ClientConnection {
+    func frameStarted(frameOf byteCount: Int, on connection: any Connection) {
+        guard !isClosed, !isExempt(frameOf: byteCount), let budget = server.partialFrameBudget else { return }
+        partialFrame = PartialFrame(byteCount: byteCount, startedAt: connection.loop.now)
+        if !budget.isFull || !waitForMemory(for: budget) { chargePartialFrame(in: budget) }
+        armPartialFrameTimer()
+        updateFlowControl()
+    }
+
+    /// Whether a frame bypasses the budget. Any client can send a node's software name, which therefore exempts only
+    /// small frames. Small frames on a controller listener never wait, so the quorum does not depend on the budget.
+    private func isExempt(frameOf byteCount: Int) -> Bool {
+        guard byteCount <= PartialFrame.unverifiedPeerBytesMax else { return isFromNode == true }
+        return mayBeFromNode || server.listener.kind == .controller
+    }
+
+    private func waitForMemory(for budget: RequestBudget) -> Bool {
+        let bound = LoopBound(self, on: connection.loop)
+        return budget.enqueueWaiter { bound.post { $0.admitPartialFrame(by: budget) } }
+    }
+
+    private func chargePartialFrame(in budget: RequestBudget) {
+        guard let partialFrame, !partialFrame.isCharged else { return }
+        budget.acquire(partialFrame.byteCount)
+        self.partialFrame?.isCharged = true
+    }
+
+    private func admitPartialFrame(by budget: RequestBudget) {
+        chargePartialFrame(in: budget)
+        budget.resumeNextWaiter()
+        updateFlowControl()
+    }
+
+    /// Releases the memory of the partial frame. Called when the frame is complete or the connection has closed.
+    func releasePartialFrame() {
+        guard let partialFrame else { return }
+        self.partialFrame = nil
+        if partialFrame.isCharged { server.partialFrameBudget?.release(partialFrame.byteCount) }
+    }
+
+    /// Arms the timeout check. All frames of a connection share one timer, because most frames complete quickly.
+    private func armPartialFrameTimer() {
+        guard !isPartialFrameTimerArmed, let partialFrame else { return }
+        isPartialFrameTimerArmed = true
+        let end = max(
+            partialFrame.startedAt + PartialFrame.timeout, connection.loop.now + PartialFrame.timeout / 8)
+        connection.loop.scheduleTimer(at: end) { [weak self] in self?.checkPartialFrameTimeout() }
+    }
+
+    private func checkPartialFrameTimeout() {
+        isPartialFrameTimerArmed = false
+        guard !isClosed, let partialFrame else { return }
+        let isOverdue = connection.loop.now - partialFrame.startedAt >= PartialFrame.timeout
+        guard partialFrame.isCharged, isOverdue, server.partialFrameBudget?.isFull == true else {
+            return armPartialFrameTimer()
+        }
+        server.listenerMetrics.requestRejected()
+        server.shard.node.log.write(
+            .warn, "partialRequestTimedOut", peer: PeerAddress.host(of: peer),
+            [
+                "peer": peer, "bytes": partialFrame.byteCount,
+                "cause": "The client did not finish sending the request in time, and other "
+                    + "requests are waiting for its memory.",
+            ])
+        close()
+    }
+}

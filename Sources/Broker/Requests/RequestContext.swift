@@ -1,0 +1,242 @@
+public import Bytes
+public import Model
+public import Ports
+internal import Synchronization
+public import Wire
+
+/// The context of one request and the route for its response, like Kafka's `RequestContext`.
+///
+/// A handler must complete the exchange exactly once, and may do so from any event loop.
+public final class RequestContext: Sendable {
+    /// The destination of the response.
+    enum Origin: Sendable {
+        /// A client connection. `slot` is the position of the response in the request order.
+        case connection(LoopBound<ClientConnection>, slot: UInt64)
+        /// The Envelope in which a broker forwarded the request (KIP-590). The closure receives the response without
+        /// its length prefix, or nil if the handler closed the connection.
+        case envelope(@Sendable (SharedBytes?) -> Void)
+    }
+
+    public let header: RequestHeader
+    /// The request's body, after the header.
+    public let body: SharedBytes
+    /// The listener that received the request.
+    public let listener: ListenerContext
+    /// `address:port` of the client.
+    public let peer: String
+    public let receivedAt: Instant
+    let frame: SharedBytes
+    /// The client's principal, such as `User:ann`.
+    let principal: Identifier
+    /// True if the client authenticated with a delegation token. Such a client may not use the token APIs (KIP-48).
+    let isTokenAuthenticated: Bool
+    private let origin: Origin
+    private let onRedirect: (@Sendable () -> Void)?
+    /// The budget to which the request frame is charged until this object is released.
+    private let budget: RequestBudget?
+    /// The amendment that adds authorization errors to the response, and the original exchange.
+    private let responseFilter: (by: any AnyResponseFilter, of: RequestContext)?
+
+    /// The budget that a large response reserves its memory from.
+    private let responseBudget: ResponseBudget?
+    /// The memory that this request has already waited for.
+    private let reservation: ResponseReservation?
+    private let chargedEntryBytes = Atomic<Int>(0)
+
+    /// - Parameter onRedirect: For a forwarded request, notifies the broker that this controller is not active.
+    init(
+        header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
+        peer: String, principal: Identifier = AclBinding.anonymous, isTokenAuthenticated: Bool = false,
+        receivedAt: Instant, origin: Origin,
+        onRedirect: (@Sendable () -> Void)? = nil, budget: RequestBudget? = nil,
+        responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil
+    ) {
+        self.responseBudget = responseBudget
+        self.reservation = reservation
+        self.principal = principal
+        self.isTokenAuthenticated = isTokenAuthenticated
+        responseFilter = nil
+        self.onRedirect = onRedirect
+        self.budget = budget
+        budget?.acquire(frame.count)
+        self.header = header
+        self.body = body
+        self.frame = frame
+        self.listener = listener
+        self.peer = peer
+        self.receivedAt = receivedAt
+        self.origin = origin
+    }
+
+    /// Creates an exchange for the same request that applies `responseFilter` to the response before sending it.
+    init(_ original: RequestContext, filteredBy responseFilter: any AnyResponseFilter) {
+        header = original.header
+        body = original.body
+        frame = original.frame
+        listener = original.listener
+        peer = original.peer
+        principal = original.principal
+        isTokenAuthenticated = original.isTokenAuthenticated
+        receivedAt = original.receivedAt
+        origin = original.origin
+        onRedirect = original.onRedirect
+        budget = nil
+        responseBudget = original.responseBudget
+        reservation = original.reservation
+        self.responseFilter = (by: responseFilter, of: original)
+    }
+
+    deinit { budget?.release(frame.count + entryBytes) }
+
+    /// The memory that is charged for the decoded entries of the request, in addition to its frame.
+    var entryBytes: Int { responseFilter?.of.entryBytes ?? chargedEntryBytes.load(ordering: .relaxed) }
+
+    /// Raises `entryBytes` to at least `count` and returns the increase. Called on the connection's loop.
+    func raiseEntryBytes(to count: Int) -> Int {
+        if let responseFilter { return responseFilter.of.raiseEntryBytes(to: count) }
+        let added = max(count - entryBytes, 0)
+        chargedEntryBytes.add(added, ordering: .relaxed)
+        budget?.acquire(added)
+        return added
+    }
+
+    /// The client's address as bytes, as Envelope carries it; empty if it is not an IP address.
+    var peerAddress: SharedBytes { PeerAddress.bytes(of: peer) }
+
+    public var version: Int16 { header.requestApiVersion }
+
+    /// Encodes `response` on the caller's event loop and sends it. `version` defaults to the version of the request.
+    public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
+        let response = responseFilter?.by.apply(response) ?? response
+        do throws(EncodeError) {
+            let version = version ?? header.requestApiVersion
+            switch try encodeOrMeasureResponse(
+                response, version: version, correlationID: header.correlationID,
+                retainedMax: ResponseBudget.smallMax, sizeMax: responseBudget?.responseMax ?? .max)
+            {
+            case .frame(let frame): respond(pieces: [.bytes(frame)])
+            case .measured(let size): try respond(response, version: version, ofSize: size)
+            case .tooLarge: rejectOversizedResponse()
+            }
+        } catch {
+            encodingFailed(error)
+        }
+    }
+
+    /// Reserves memory for a large response and then encodes it.
+    private func respond(
+        _ response: some ResponseMessage, version: Int16, ofSize size: Int
+    ) throws(EncodeError) {
+        func encoded() throws(EncodeError) -> RequestOutcome {
+            let frame = try encodeResponse(
+                response, version: version, correlationID: header.correlationID, capacity: size)
+            return .pieces([.bytes(frame)])
+        }
+        let canWait = header.apiKey.canWaitForResponseMemory
+        // Quorum and controller traffic never depends on the budget.
+        guard case .connection(let connection, let slot) = origin, let responseBudget,
+            canWait || listener.kind == .broker
+        else { return deliver(try encoded()) }
+        guard let reserved = reservation ?? responseBudget.reserve(size, canWait: canWait) else {
+            return connection.run { connection in
+                guard canWait else { return connection.closeForLackOfMemory() }
+                connection.waitForResponseMemory(size, for: self, slot: slot)
+            }
+        }
+        let outcome = try encoded()
+        connection.run { connection in
+            // The connection takes the charge over.
+            withExtendedLifetime(reserved) { connection.complete(outcome, for: self, slot: slot) }
+        }
+    }
+
+    private func rejectOversizedResponse() {
+        guard case .connection(let connection, let slot) = origin,
+            let limit = responseBudget?.responseMax
+        else { return deliver(.close) }
+        connection.run { connection in
+            connection.reportLimitExceeded(
+                .responseSize,
+                "The \(self.header.apiKey) response would exceed \(limit) bytes. "
+                    + "Request fewer resources at once, or raise socket.request.max.bytes.")
+            connection.complete(.close, for: self, slot: slot)
+        }
+    }
+
+    /// Sends the response frame that `render` writes, for handlers that do not use a generated message.
+    func respond(rendering render: () throws(EncodeError) -> [OutgoingChunk]) {
+        do throws(EncodeError) {
+            respond(pieces: try render())
+        } catch {
+            encodingFailed(error)
+        }
+    }
+
+    /// Logs the failure and closes the connection, so that the client does not wait for the response.
+    private func encodingFailed(_ error: EncodeError) {
+        if case .connection(let connection, _) = origin {
+            connection.run { [header, peer] in
+                $0.server.logEncodingFailure(to: header, error, peer: peer)
+            }
+        }
+        deliver(.close)
+    }
+
+    /// The user name for quota lookups: the principal without its type prefix.
+    var user: Identifier {
+        principal.utf8.contains(UInt8(ascii: ":")) ? principal.principalName : principal
+    }
+
+    /// Whether the request came inside an Envelope.
+    var isForwarded: Bool { onRedirect != nil }
+
+    /// Returns NOT_CONTROLLER to the broker that forwarded the request, so that it retries at the active controller.
+    func redirect() {
+        guard let onRedirect else { preconditionFailure("The request was not forwarded.") }
+        onRedirect()
+    }
+
+    /// Sends a complete response frame, including the length prefix.
+    public func respond(pieces: [OutgoingChunk]) { deliver(.pieces(pieces)) }
+
+    /// Completes the request without a response (Produce with acks=0). If authorization failed for part of the request,
+    /// this method closes the connection, which is the only way to signal the error.
+    public func completeWithoutResponse() { deliver(responseFilter == nil ? .none : .close) }
+
+    /// Closes the client's connection instead of responding.
+    public func closeConnection() { deliver(.close) }
+
+    private func deliver(_ outcome: RequestOutcome) {
+        switch origin {
+        case .connection(let connection, let slot) where connection.loop.isCurrent:
+            connection.take().complete(outcome, for: self, slot: slot)
+        case .connection(let connection, let slot):
+            connection.postCoalesced { $0.complete(outcome, for: self, slot: slot) }
+        case .envelope(let wrap):
+            guard case .pieces(let pieces) = outcome, case .bytes(let frame)? = pieces.first else {
+                wrap(nil)
+                return
+            }
+            precondition(pieces.count == 1, "A forwarded response must be one buffer.")
+            wrap(frame.suffix(from: 4))
+        }
+    }
+}
+
+/// The listener that received a request. It determines the available APIs and the endpoints in responses.
+public struct ListenerContext: Hashable, Sendable {
+    /// The listener name, in upper case.
+    public let name: String
+    public let kind: ListenerKind
+
+    public init(name: String, kind: ListenerKind) {
+        self.name = name
+        self.kind = kind
+    }
+}
+
+/// Broker listeners and controller listeners serve different APIs.
+public enum ListenerKind: Hashable, Sendable {
+    case broker
+    case controller
+}

@@ -1,0 +1,37 @@
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+
+/// A pool of connections to other replicas, one per broker, opened on first use. Confined to one event loop.
+final class ReplicaConnections {
+    private unowned let shard: Shard
+    private var peers: [BrokerID: PeerConnection] = [:]
+
+    init(_ shard: Shard) { self.shard = shard }
+
+    /// Returns the connection to `replica`, or nil if the metadata has no endpoint for it.
+    func peer(of replica: BrokerID) -> PeerConnection? {
+        let listener = shard.node.configuration.interBrokerListener
+        let endpoint = shard.image.broker(replica)?.endpoint(of: listener)
+        if let known = peers[replica], known.host == endpoint?.host, known.port == endpoint?.port {
+            return known
+        }
+        peers.removeValue(forKey: replica)?.close()
+        guard let endpoint else { return nil }
+        let peer = PeerConnection(
+            host: endpoint.host, port: endpoint.port,
+            clientID: "broker-\(shard.nodeID.rawValue)-repair-\(shard.index)", loop: shard.loop,
+            transport: shard.node.world.transport,
+            security: shard.node.interBrokerSecurity.expecting(replica))
+        peers[replica] = peer
+        return peer
+    }
+
+    func close() {
+        let all = peers
+        peers = [:]
+        // Close in broker ID order to keep the simulation deterministic.
+        for (_, peer) in all.sorted(by: { $0.key < $1.key }) { peer.close() }
+    }
+}

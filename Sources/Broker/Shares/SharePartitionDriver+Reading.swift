@@ -1,0 +1,248 @@
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+internal import Replication
+internal import Shares
+internal import Telemetry
+
+extension SharePartitionDriver {
+    /// The most batches to scan in one loop iteration. If none has available records, the fetch tries again.
+    private static let scanBatchesMax = 1000
+
+    /// Acquires available records for a member and returns them with the batches that contain them.
+    func acquire(_ request: ShareAcquireRequest) -> SharePartitionResult {
+        memberJoined(request.member.id)
+        load()
+        var result = SharePartitionResult()
+        result.seenChangeCount = changeCount
+        guard !isAwaitingEpochCheck(to: request.member.id) else { return result }
+        let log = partition.log
+        stateMachine?.logStartMoved(to: log.logStartOffset)
+        let end = partition.readableEnd(for: reader)
+        guard isAcquirable, let next = stateMachine?.nextOffset else { return result }
+        guard next >= end || partition.shard.descriptors.mayOpenFiles() else {
+            result.error = .kafkaStorageError
+            return result
+        }
+        guard !request.isMeasuring else {
+            do throws(LogError) {
+                result.availableBytes = Int(clamping: try log.bytes(from: next, upTo: end))
+            } catch {
+                result.error = readFailed(error, at: next)
+            }
+            return result
+        }
+        guard confirmLeadership() else { return result }
+        acquire(request, upTo: end, &result)
+        armLockTimer()
+        store()
+        return result
+    }
+
+    private func acquire(_ request: ShareAcquireRequest, upTo end: Offset, _ result: inout SharePartitionResult) {
+        guard var claim = stateMachine?.beginAcquisition(request.options, now: partition.shard.loop.now) else { return }
+        var records: [OutgoingChunk]?
+        do throws(LogError) {
+            records = try read(for: &claim, request, upTo: end, &result)
+        } catch {
+            result.error = readFailed(error, at: claim.position)
+        }
+        guard let records else {
+            stateMachine?.undoAcquisition(claim)
+            return
+        }
+        result.records = records
+        result.acquired = claim.acquired
+        result.count = Int(clamping: claim.count)
+    }
+
+    /// Handles a failed log read at `offset` and returns the error code for the member.
+    private func readFailed(_ error: LogError, at offset: Offset) -> ErrorCode {
+        if case .corruptBatch = error {
+            reportCorruption(at: offset)
+            return .kafkaStorageError
+        }
+        let code = partition.errorCode(reading: error)
+        // An out-of-range offset is not an error here, because the next fetch picks up the new log start offset.
+        return code == .offsetOutOfRange ? .none : code
+    }
+
+    /// Reports corruption as for a checksum mismatch. The segment is scrubbed immediately, and the affected records are
+    /// not served until then.
+    private func reportCorruption(at offset: Offset) {
+        partition.shard.reportCorruption(in: partition.key, offset..<offset.next)
+    }
+
+    /// Reads and claims the available records for a member. Returns nil if the claimed batches are corrupt.
+    private func read(
+        for claim: inout ShareAcquisition, _ request: ShareAcquireRequest, upTo end: Offset, _ result: inout SharePartitionResult
+    ) throws(LogError) -> [OutgoingChunk]? {
+        var records: [OutgoingChunk] = []
+        var run = SelectedBatches(remainingBytes: request.bytesMax, minOneBatch: request.minOneBatch)
+        var remainingBatches = Self.scanBatchesMax
+        defer { result.isScanIncomplete = remainingBatches == 0 && claim.count == 0 }
+        while !claim.isFull, !run.isFull, remainingBatches > 0, claim.position < end {
+            let corruptRange = partition.firstCorruptRange(from: claim.position)
+            if let corruptRange, corruptRange.from <= claim.position {
+                if corruptRange.isUnrepaired, partition.assigned.replicas.count == 1 {
+                    skip(corruptRange, for: &claim)
+                    remainingBatches -= 1
+                    continue
+                }
+                if claim.count == 0 {
+                    result.error = corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError
+                }
+                return records
+            }
+            let bound = min(end, corruptRange?.from ?? end)
+            let slice = try partition.log.read(
+                from: claim.position, upTo: bound, maxBytes: max(run.remainingBytes, 1), minOneBatch: true)
+            guard !slice.isEmpty else { return records }
+            let isIntact = try claimRecords(slice, for: &claim, &run, &remainingBatches)
+            guard let more = try run.drain(partition) else {
+                result.error = .kafkaStorageError
+                return nil
+            }
+            records += more
+            guard isIntact else { return records }
+        }
+        return records
+    }
+
+    /// Claims the available records in `slice`. Returns false if a corrupt batch follows the claimed records; the next
+    /// fetch receives the error.
+    private func claimRecords(
+        _ slice: LogSlice, for claim: inout ShareAcquisition, _ run: inout SelectedBatches, _ remainingBatches: inout Int
+    ) throws(LogError) -> Bool {
+        let aborted = try abortedTransactions(in: slice)
+        var walk = slice.batches
+        do throws(LogError) {
+            while !claim.isFull, remainingBatches > 0, let (header, bytes) = try walk.next() {
+                remainingBatches -= 1
+                let batch = LogBatchRange(
+                    header.baseOffset..<header.nextOffset,
+                    isUndeliverable: header.isControl || aborted.contains(header))
+                guard batch.isUndeliverable || run.hasCapacity(for: bytes.count) else { break }
+                if stateMachine?.acquire(batch, for: &claim) == true { run.add(bytes, of: slice, header) }
+            }
+            return true
+        } catch {
+            guard claim.count > 0, case .corruptBatch = error else { throw error }
+            reportCorruption(at: claim.position)
+            return false
+        }
+    }
+
+    /// Skips corrupt records that have no other replica. The group could otherwise never advance past them.
+    private func skip(_ corruptRange: CorruptRange, for claim: inout ShareAcquisition) {
+        partition.shard.node.log.error(
+            "shareRecordsLost",
+            [
+                "group": group, "partition": partition.name, "from": claim.position.rawValue,
+                "to": corruptRange.to.rawValue,
+            ])
+        _ = stateMachine?.acquire(LogBatchRange(claim.position..<corruptRange.to, isUndeliverable: true), for: &claim)
+    }
+
+    private func abortedTransactions(in slice: LogSlice) throws(LogError) -> AbortedRanges {
+        guard stateMachine?.settings.isReadCommitted == true else { return AbortedRanges([]) }
+        return AbortedRanges(
+            try partition.log.abortedTransactions(from: slice.start.offset, to: slice.end))
+    }
+}
+
+/// The offset ranges of aborted transactions, by producer.
+private struct AbortedRanges {
+    private var ranges: [ProducerID: [ClosedRange<Offset>]] = [:]
+
+    init(_ transactions: [AbortedTransaction]) {
+        for one in transactions where one.firstOffset <= one.lastOffset {
+            ranges[one.producerID, default: []].append(one.firstOffset...one.lastOffset)
+        }
+    }
+
+    func contains(_ batch: RecordBatchHeader) -> Bool {
+        guard batch.isTransactional, !ranges.isEmpty else { return false }
+        return ranges[batch.producerID]?.contains { $0.contains(batch.baseOffset) } ?? false
+    }
+}
+
+/// The batches selected for a response. Adjacent batches are merged into one byte range.
+private struct SelectedBatches {
+    private(set) var remainingBytes: Int
+    private var minOneBatch: Bool
+    private var slice: LogSlice?
+    private var runs: [(bytes: Range<Int>, from: Offset, end: Offset)] = []
+    private(set) var isFull = false
+
+    init(remainingBytes: Int, minOneBatch: Bool) {
+        self.remainingBytes = remainingBytes
+        self.minOneBatch = minOneBatch
+    }
+
+    /// Returns true if a batch of `count` bytes fits. After a false result, no later batch may be added.
+    mutating func hasCapacity(for count: Int) -> Bool {
+        isFull = count > remainingBytes && !minOneBatch
+        return !isFull
+    }
+
+    mutating func add(_ bytes: Range<Int>, of slice: LogSlice, _ header: RecordBatchHeader) {
+        minOneBatch = false
+        remainingBytes = max(remainingBytes - bytes.count, 0)
+        self.slice = slice
+        if let last = runs.last, last.bytes.upperBound == bytes.lowerBound {
+            runs[runs.count - 1].bytes = last.bytes.lowerBound..<bytes.upperBound
+            runs[runs.count - 1].end = header.nextOffset
+        } else {
+            runs.append((bytes, header.baseOffset, header.nextOffset))
+        }
+    }
+
+    /// Returns and clears the batches added from the current slice, as response buffers. Returns nil on corruption.
+    mutating func drain(_ partition: Partition) throws(LogError) -> [OutgoingChunk]? {
+        defer { runs = [] }
+        var pieces: [OutgoingChunk] = []
+        for run in runs {
+            guard let slice,
+                let more = try partition.pieces(
+                    of: slice.part(run.bytes, from: run.from, upTo: run.end))
+            else { return nil }
+            pieces += more
+        }
+        return pieces
+    }
+}
+
+extension Partition {
+    /// Returns the initial start offset for a share group under the given reset strategy, or nil if it is not known
+    /// yet.
+    func initialShareOffset(_ strategy: ShareSettings.AutoOffsetReset) -> Offset? {
+        switch strategy {
+        case .earliest:
+            return log.logStartOffset
+        case .latest:
+            // A new leader's high watermark may be behind the offsets that consumers have already seen (KIP-207).
+            return leader?.isHighWatermarkCurrent == true ? highWatermark : nil
+        case .age(let length):
+            guard shard.descriptors.mayOpenFiles() else { return nil }
+            do throws(LogError) {
+                let time = shard.loop.wallTime + (.zero - length)
+                // Starting at the beginning of a large batch delivers some older records but skips none.
+                let found: Offset? =
+                    switch try log.search(
+                        time, from: .zero, decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
+                    {
+                    case .finished(let record): record?.offset
+                    case .largeBatch(let batch): batch.firstOffset
+                    }
+                if let found, found < highWatermark { return found }
+                return self.initialShareOffset(.latest)
+            } catch {
+                _ = errorCode(reading: error)
+                return nil
+            }
+        }
+    }
+}

@@ -1,0 +1,158 @@
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Shares
+
+/// The share partitions of one loop, by group (KIP-932), like Kafka's `SharePartitionManager`.
+final class SharePartitionManager {
+    /// The most share partitions (pairs of group and partition) per loop. This stops clients from exhausting memory
+    /// with arbitrary group IDs.
+    static let countMax = 100_000
+
+    private unowned let shard: Shard
+    private var groups: [Identifier: [PartitionKey: SharePartitionDriver]] = [:]
+    /// A cache of the settings per group, invalidated by config changes.
+    private var settings: [Identifier: ShareSettings] = [:]
+    private static let settingsMax = 1000
+    private var count = 0
+    let metrics: ShareMetrics
+
+    init(_ shard: Shard) {
+        self.shard = shard
+        metrics = ShareMetrics(registry: shard.node.metrics)
+    }
+
+    // MARK: Members
+
+    /// Acquires available records for a member from `parts`, in order, up to the limits in the request.
+    func acquire(_ parts: [ShareFetchPartitionEntry], _ request: ShareAcquireRequest) -> [(Int, SharePartitionResult)] {
+        shard.resetCopyAllowance()
+        var request = request
+        return parts.map { part in
+            guard let partition = shard.partitions[part.key] else {
+                return (part.index, SharePartitionResult(rejection: shard.missingPartitionResult(of: part.key)))
+            }
+            if let rejection = partition.rejection(currentLeaderEpoch: .none) {
+                return (part.index, SharePartitionResult(rejection: rejection))
+            }
+            // Do not add a member without a share session, because nothing would ever remove it.
+            let known = groups[request.member.group]?[part.key]
+            guard known?.has(request.member.id) == true || shard.node.shareSessions.has(request.member)
+            else {
+                var result = SharePartitionResult()
+                result.isSessionClosed = true
+                return (part.index, result)
+            }
+            guard let driver = known ?? begin(partition, with: request.member.group) else {
+                return (part.index, SharePartitionResult(error: .offsetNotAvailable))
+            }
+            let result = driver.acquire(request)
+            request.options.recordsMax = max(request.options.recordsMax - result.count, 0)
+            request.bytesMax = max(request.bytesMax - result.recordBytes, 0)
+            if result.count > 0 { request.minOneBatch = false }
+            return (part.index, result)
+        }
+    }
+
+    /// Parks a fetch. `watch` fires when a partition has changed since its `seenChangeCount` change count.
+    func watch(
+        _ parts: [(key: PartitionKey, seenChangeCount: UInt64)], of group: Identifier, _ watch: ShareFetchWatch
+    ) {
+        for part in parts {
+            guard let driver = groups[group]?[part.key] else { return watch.fire() }
+            driver.watch(watch, seenChangeCount: part.seenChangeCount)
+        }
+    }
+
+    /// Applies a member's acknowledgements to one partition. `done` is called once, on this loop.
+    func acknowledge(
+        _ acknowledgements: ShareAcknowledgement, of key: PartitionKey, by member: ShareSessionKey,
+        _ done: @escaping (SharePartitionResult) -> Void
+    ) {
+        guard let partition = shard.partitions[key] else {
+            return done(SharePartitionResult(rejection: shard.missingPartitionResult(of: key)))
+        }
+        if let rejection = partition.rejection(currentLeaderEpoch: .none) {
+            return done(SharePartitionResult(rejection: rejection))
+        }
+        // Without a share partition, as after a leader change, the member has no acquired records here.
+        guard let driver = groups[member.group]?[key] else {
+            return done(SharePartitionResult(error: .invalidRecordState))
+        }
+        driver.acknowledge(acknowledgements, by: member.id) { error in
+            var result = SharePartitionResult(error: error)
+            if error == .notLeaderOrFollower { result.currentLeader = partition.currentLeader }
+            done(result)
+        }
+    }
+
+    /// Releases a member's acquired records after its share session has ended.
+    func memberLeft(_ member: ShareSessionKey) {
+        for driver in inOrder(groups[member.group]) { driver.memberLeft(member.id) }
+    }
+
+    private func begin(_ partition: Partition, with group: Identifier) -> SharePartitionDriver? {
+        guard count < Self.countMax else { return nil }
+        let driver = SharePartitionDriver(group: group, partition, self)
+        groups[group, default: [:]][partition.key] = driver
+        partition.sharePartitions.append(driver)
+        count += 1
+        return driver
+    }
+
+    private func inOrder(_ some: [PartitionKey: SharePartitionDriver]?) -> [SharePartitionDriver] {
+        (some ?? [:]).values.sorted { $0.partition.name < $1.partition.name }
+    }
+
+    // MARK: Lifecycle and settings
+
+    func end(_ driver: SharePartitionDriver) {
+        guard !driver.isEnded else { return }
+        let key = driver.partition.key
+        groups[driver.group]?[key] = nil
+        if groups[driver.group]?.isEmpty == true { groups[driver.group] = nil }
+        driver.partition.sharePartitions.removeAll { $0 === driver }
+        count -= 1
+        driver.end()
+    }
+
+    func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
+        for driver in partition.sharePartitions where !driver.leadershipBegan(epoch) { end(driver) }
+    }
+
+    func leadershipEnded(_ partition: Partition) {
+        for driver in partition.sharePartitions { end(driver) }
+    }
+
+    func settings(of group: Identifier) -> ShareSettings {
+        if let known = settings[group] { return known }
+        var overrides: [String: String] = [:]
+        for (name, value) in shard.image.config(of: ConfigResource(.group, group)) {
+            overrides[name] = value
+        }
+        let newSettings = ShareSettings(shard.brokerSettings, overrides: overrides)
+        if settings.count >= Self.settingsMax { settings = [:] }
+        settings[group] = newSettings
+        return newSettings
+    }
+
+    /// Reloads the settings of `group`, or of all groups if it is nil, after a config change.
+    func settingsChanged(of group: Identifier? = nil) {
+        if let group { settings[group] = nil } else { settings = [:] }
+        for group in group.map({ [$0] }) ?? groups.keys.sorted() {
+            for driver in inOrder(groups[group]) { driver.settingsChanged(settings(of: group)) }
+        }
+    }
+
+    /// Called once a second.
+    func countRecords() {
+        var inFlight: Int64 = 0
+        for partitions in groups.values {
+            for driver in partitions.values { inFlight += driver.stateMachine?.inFlightCount ?? 0 }
+        }
+        metrics.count(
+            partitions: count, inFlight: inFlight,
+            sessions: shard.index == 0 ? shard.node.shareSessions.count : 0)
+    }
+}

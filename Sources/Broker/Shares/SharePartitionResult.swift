@@ -1,0 +1,54 @@
+internal import Model
+internal import Ports
+internal import Shares
+
+/// A request to one shard to acquire records for a share group member.
+struct ShareAcquireRequest: Sendable {
+    let member: ShareSessionKey
+    /// The acquisition options, with the remaining record limit.
+    var options: ShareAcquireParams
+    /// The remaining byte limit of the response.
+    var bytesMax: Int
+    /// Whether the first batch is sent even if it exceeds `bytesMax` (KIP-74).
+    var minOneBatch: Bool
+    /// If true, the shard only reports the available bytes and acquires nothing.
+    let isMeasuring: Bool
+}
+
+/// The result of a share fetch or an acknowledgement for one partition.
+struct SharePartitionResult: Sendable {
+    var error = ErrorCode.none
+    /// The current leader, returned with NOT_LEADER_OR_FOLLOWER (KIP-951).
+    var currentLeader: FetchPartitionResult.Leader?
+    /// Whole batches, in order.
+    var records: [OutgoingChunk] = []
+    /// The offset ranges within `records` that the member acquired.
+    var acquired: [AcquiredRecords] = []
+    var count = 0
+    /// The number of available bytes. Set only for `ShareAcquireRequest.isMeasuring`.
+    var availableBytes = 0
+    /// The partition's change count when this result was built. Only a later change wakes the fetch.
+    var seenChangeCount: UInt64 = 0
+    /// True if the scan reached its batch limit without acquiring a record. The fetch should retry immediately.
+    var isScanIncomplete = false
+    /// True if the member's share session has ended, so that no client waits for the response.
+    var isSessionClosed = false
+
+    var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
+
+    init() {}
+
+    init(rejection: FetchPartitionResult) {
+        error = rejection.error
+        currentLeader = rejection.currentLeader
+    }
+
+    init(error: ErrorCode) { self.error = error }
+}
+
+/// One partition of a share fetch, as sent to the partition's loop.
+struct ShareFetchPartitionEntry: Sendable {
+    /// Position among the partitions of the request.
+    let index: Int
+    let key: PartitionKey
+}

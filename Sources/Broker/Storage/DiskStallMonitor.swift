@@ -1,0 +1,98 @@
+internal import Configuration
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// Detects log directories whose syncs do not complete, and moves load away from them until they do. Runs on the
+/// metadata loop.
+///
+/// A stall is temporary: the directory stays online, and no sync is assumed to have succeeded before it returns. If
+/// the broker as a whole cannot work, it requests to be fenced. If other directories are healthy, only the
+/// replicas in the stalled one leave their ISRs. See decision 0078.
+final class DiskStallMonitor {
+    static let interval = Duration.seconds(1)
+
+    private struct MonitoredDirectory {
+        let path: String
+        let flusher: any Flusher
+        /// Nil for the metadata log.
+        let handle: LogDirectoryHandle?
+        var detector: SyncStallDetector
+        var stalledSince: Instant?
+    }
+
+    private let node: Node
+    private let loop: any EventLoop
+    private let shards: [LoopBound<Shard>]
+    private let gauge: Gauge
+    private var directories: [MonitoredDirectory]
+    /// Called after each check with whether the broker should be fenced.
+    var checked: ((_ needsFencing: Bool) -> Void)?
+
+    init(
+        node: Node, shards: [LoopBound<Shard>], directories: [LogDirectoryHandle],
+        metadataLog: (path: String, flusher: any Flusher)
+    ) {
+        self.node = node
+        self.shards = shards
+        loop = node.world.metadataLoop
+        gauge = node.metrics.gauge(MetricCatalog.stalledDirectories)
+        let detector = SyncStallDetector(limit: node.configuration.flushStallTimeout, gapMax: Self.interval * 2)
+        self.directories =
+            directories.map {
+                MonitoredDirectory(path: $0.path, flusher: $0.flusher, handle: $0, detector: detector)
+            }
+            + [
+                MonitoredDirectory(
+                    path: metadataLog.path, flusher: metadataLog.flusher, handle: nil, detector: detector)
+            ]
+    }
+
+    /// Starts the periodic check.
+    func start() {
+        loop.scheduleTimer(at: loop.now + Self.interval) { [weak self] in
+            self?.check()
+            self?.start()
+        }
+    }
+
+    private func check() {
+        node.health.metadataLoopRan(at: loop.now)
+        for index in directories.indices { update(&directories[index]) }
+        let stalled = directories.filter { $0.stalledSince != nil }
+        gauge.set(Int64(stalled.count))
+        node.health.stalledDirectories = stalled.map(\.path)
+        let online = directories.compactMap(\.handle).filter { !$0.isOffline }
+        // A voter does not fetch metadata while its log is not durable.
+        let lacksMetadata = node.configuration.isController && stalled.contains { $0.handle == nil }
+        let needsFencing = lacksMetadata || (!online.isEmpty && online.allSatisfy(\.isStalled))
+        checked?(needsFencing)
+        guard !needsFencing else { return }
+        for id in stalled.compactMap({ $0.handle?.id }) {
+            for shard in shards { shard.post { $0.leaveISRs(inStalled: id) } }
+        }
+    }
+
+    private func update(_ directory: inout MonitoredDirectory) {
+        let isOffline = directory.handle?.isOffline == true
+        let since = isOffline ? nil : directory.flusher.busySince
+        let isStalled = directory.detector.isOverdue(busySince: since, now: loop.now)
+        directory.handle?.isStalled = isStalled
+        if isStalled, directory.stalledSince == nil {
+            directory.stalledSince = since
+            node.log.error(
+                "flushStalled",
+                [
+                    "directory": directory.path,
+                    "cause": "A sync exceeds log.flush.stall.ms. Check the disk. "
+                        + "The directory recovers without a restart when the sync completes.",
+                ])
+        } else if !isStalled, let began = directory.stalledSince {
+            directory.stalledSince = nil
+            guard !isOffline else { return }
+            node.log.info(
+                "flushResumed",
+                ["directory": directory.path, "stalledMs": (loop.now - began).inMilliseconds])
+        }
+    }
+}

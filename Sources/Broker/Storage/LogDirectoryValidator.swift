@@ -1,0 +1,158 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// The startup check that validates each directory's `meta.properties` and then locks the directory.
+struct LogDirectoryValidator {
+    private struct Identity {
+        let path: String
+        let id: DirectoryID
+    }
+
+    private let configuration: NodeConfiguration
+    private let fileSystem: any FileSystem
+    private let log: Log
+    private var identities: [Identity] = []
+    /// The directories that failed, in the order found.
+    private var failures: [(path: String, error: LogError)] = []
+    /// The cluster ID of the first directory, which all others must match.
+    private(set) var clusterID = ""
+
+    init(_ configuration: NodeConfiguration, _ fileSystem: any FileSystem, _ log: Log) {
+        self.configuration = configuration
+        self.fileSystem = fileSystem
+        self.log = log
+    }
+
+    /// Validates and locks the directories, and returns the usable ones.
+    mutating func run() throws(StartError) -> [LockedLogDirectory] {
+        for path in configuration.directories {
+            let found: MetaProperties?
+            do throws(LogError) {
+                found = try properties(at: path)
+            } catch {
+                try skipFailedDirectory(path, error)
+                continue
+            }
+            try identify(path, found)
+        }
+        let directories = try lock()
+        guard directories.contains(where: { configuration.logDirectories.contains($0.handle.path) })
+        else {
+            for taken in directories { taken.directory.release() }
+            let first = failures.first
+            throw StartError(
+                first.map { LogDirectory.remedy(for: $0.error, at: $0.path) } ?? "log.dirs is empty"
+            )
+        }
+        return directories
+    }
+
+    private func properties(at path: String) throws(LogError) -> MetaProperties? {
+        let found = try MetaProperties.read(in: path, on: fileSystem)
+        if found != nil, !hasReserve(path) {
+            try LogDirectory.checkFreeSpace(at: path, on: fileSystem)
+        }
+        return found
+    }
+
+    /// Returns true if the directory has a `DiskReserve` for the metadata log, which lets it start on a full disk. An
+    /// unreadable reserve counts as none.
+    private func hasReserve(_ path: String) -> Bool {
+        do throws(FileError) {
+            return try DiskReserve.size(in: path, on: fileSystem) != nil
+        } catch {
+            return false
+        }
+    }
+
+    private mutating func identify(
+        _ path: String, _ found: MetaProperties?
+    ) throws(StartError) {
+        guard let properties = found else {
+            throw StartError(
+                "\(path) is not formatted: \(path)/meta.properties does not exist. Run `martlet "
+                    + "storage format -t CLUSTER_ID -c FILE` with an ID from `martlet storage "
+                    + "random-uuid`.")
+        }
+        guard let cluster = properties.clusterID, let id = properties.directoryID else {
+            throw StartError(
+                "\(path)/meta.properties has no cluster.id or directory.id. The directory "
+                    + "was written by a version before KRaft, which Martlet does not support.")
+        }
+        if identities.isEmpty { clusterID = cluster }
+        if let fault = properties.mismatch(
+            clusterID: clusterID, nodeID: configuration.nodeID, in: path)
+        {
+            throw StartError(fault)
+        }
+        if let duplicate = identities.first(where: { $0.id == id }) {
+            throw StartError(
+                "\(path) and \(duplicate.path) have the same directory.id, so one is a copy of the "
+                    + "other. Remove one of them from log.dirs.")
+        }
+        identities.append(Identity(path: path, id: id))
+    }
+
+    private mutating func lock() throws(StartError) -> [LockedLogDirectory] {
+        var directories: [LockedLogDirectory] = []
+        for one in identities {
+            do throws(LogError) {
+                directories.append(
+                    LockedLogDirectory(
+                        directory: try LogDirectory(one.path, on: fileSystem),
+                        handle: handle(of: one.id, at: one.path)))
+            } catch {
+                do throws(StartError) {
+                    try skipFailedDirectory(one.path, error)
+                } catch {
+                    for taken in directories { taken.directory.release() }
+                    throw error
+                }
+            }
+        }
+        return directories
+    }
+
+    /// Skips a directory whose disk has failed. Throws if it is the metadata directory or the error is not a disk
+    /// failure.
+    private mutating func skipFailedDirectory(_ path: String, _ error: LogError) throws(StartError) {
+        guard path != configuration.metadataDirectory, error.isDiskFailure else {
+            throw StartError(LogDirectory.remedy(for: error, at: path))
+        }
+        failures.append((path, error))
+        log.error(
+            "logDirectoryFailed",
+            ["directory": path, "cause": LogDirectory.remedy(for: error, at: path)])
+    }
+
+    private func handle(of id: DirectoryID, at path: String) -> LogDirectoryHandle {
+        LogDirectoryHandle(
+            id: id, path: path, flusher: fileSystem.makeFlusher(for: path),
+            background: fileSystem.makeFlusher(for: path))
+    }
+
+    /// Returns an offline handle for a failed directory, with its own ID or the one stored in the other directories.
+    func failedHandle(at path: String, besides others: [LockedLogDirectory]) -> LogDirectoryHandle {
+        let own = identities.first { $0.path == path }?.id
+        let remembered = others.lazy.compactMap { open in
+            RegistrationFile(in: open.handle.path, on: fileSystem).directories()[path]
+        }.first
+        let offlineHandle = handle(of: own ?? remembered ?? .lost, at: path)
+        _ = offlineHandle.fail()
+        return offlineHandle
+    }
+}
+
+extension LogError {
+    /// True if the error affects only one disk: an I/O error, a read-only file system or missing permissions.
+    fileprivate var isDiskFailure: Bool {
+        guard case .file(let error) = self else { return false }
+        switch error.kind {
+        case .failed, .readOnly, .notPermitted: return true
+        case .notFound, .alreadyExists, .noSpace, .tooManyOpenFiles, .locked: return false
+        }
+    }
+}

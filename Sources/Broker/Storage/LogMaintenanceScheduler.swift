@@ -1,0 +1,321 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// The scheduler of periodic log maintenance: checkpoints, ISR shrinking, retention and producer expiration. It also
+/// closes the logs at shutdown. Runs on the metadata loop, with disk I/O on each directory's flusher.
+final class LogMaintenanceScheduler {
+    static let descriptorCheckInterval = Duration.seconds(1)
+
+    private let node: Node
+    private let loop: any EventLoop
+    private let shards: [LoopBound<Shard>]
+    private let directories: [LockedLogDirectory]
+    private var isStarted = false
+    private var isStopped = false
+    private var isRoundRunning = false
+    private var isRoundWanted = false
+    /// The number of times that offsets have been collected from the logs.
+    private var gatherings = 0
+    /// For each checkpoint file, the number of the newest gathering that has completed.
+    private var newestGathering: [OffsetCheckpoint.Kind: Int] = [:]
+    private let space: DiskSpaceMonitor
+    /// The earliest time for the next periodic high watermark checkpoint of each directory.
+    private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
+
+    init(node: Node, shards: [LoopBound<Shard>], directories: [LockedLogDirectory]) {
+        self.node = node
+        self.shards = shards
+        self.directories = directories
+        loop = node.world.metadataLoop
+        space = DiskSpaceMonitor(node: node, directories: directories, shards: shards)
+    }
+
+    /// Starts the periodic tasks. Called once all logs are open.
+    func start() {
+        guard !isStopped else { return }
+        isStarted = true
+        if isRoundWanted { requestCheckpoints() }
+        let configuration = node.configuration
+        repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpointHighWatermarks() }
+        repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
+        repeatEvery(configuration.logStartCheckpointInterval) { $0.checkpoint(.logStart) }
+        repeatEvery(Self.descriptorCheckInterval) { $0.checkDescriptors() }
+        repeatEvery(DiskSpaceMonitor.interval) { $0.space.check() }
+        let lag = configuration.replicaLagTimeMax
+        repeatEvery(lag / 2) { scheduler in
+            for shard in scheduler.shards { shard.post { $0.shrinkLaggingISRs(maxLag: lag) } }
+        }
+        let settings = configuration.settings
+        repeatEvery(settings.duration("log.retention.check.interval.ms")) { scheduler in
+            for shard in scheduler.shards { shard.post { $0.begin(.retention) } }
+        }
+        repeatEvery(settings.duration("producer.id.expiration.check.interval.ms")) { scheduler in
+            for shard in scheduler.shards { shard.post { $0.removeExpiredProducers() } }
+        }
+    }
+
+    private func repeatEvery(_ interval: Duration, _ body: @escaping (LogMaintenanceScheduler) -> Void) {
+        guard interval > .zero else { return }
+        loop.scheduleTimer(at: loop.now + interval) { [weak self] in
+            guard let self, !self.isStopped else { return }
+            body(self)
+            self.repeatEvery(interval, body)
+        }
+    }
+
+    // MARK: Checkpoints
+
+    /// Writes one kind of offset of all logs to the directories' checkpoint files.
+    private func checkpoint(_ kind: OffsetCheckpoint.Kind) {
+        gather([kind]) { scheduler, gathered in
+            for open in scheduler.directories where !open.handle.isOffline {
+                scheduler.write([kind], gathered, to: open) { _, _ in }
+            }
+        }
+    }
+
+    /// The longest pause after a slow high watermark checkpoint.
+    private static let checkpointDelayMax = Duration.seconds(60)
+
+    /// Writes the high watermarks, except to directories that are still busy with the previous checkpoint. A checkpoint
+    /// delays the syncs that acknowledgements wait for, so on a slow disk it gets only a fifth of the time.
+    private func checkpointHighWatermarks() {
+        gather([.highWatermark]) { scheduler, gathered in
+            let began = scheduler.loop.now
+            for open in scheduler.directories where !open.handle.isOffline {
+                let id = open.handle.id
+                if let next = scheduler.nextHighWatermarkCheckpoint[id], began < next { continue }
+                scheduler.nextHighWatermarkCheckpoint[id] = Instant.distantFuture
+                scheduler.write([.highWatermark], gathered, to: open) { scheduler, _ in
+                    let now = scheduler.loop.now
+                    let delay = min((now - began) * 4, Self.checkpointDelayMax)
+                    scheduler.nextHighWatermarkCheckpoint[id] = now + delay
+                }
+            }
+        }
+    }
+
+    /// Schedules a write of all checkpoint files, because some logs are blocked by entries that are stale or too high.
+    /// The write is deferred until all logs are open, since the files would otherwise be incomplete.
+    func requestCheckpoints() {
+        isRoundWanted = true
+        guard isStarted, !isRoundRunning, !isStopped else { return }
+        isRoundRunning = true
+        loop.atEndOfTurn { [weak self] in self?.beginRound() }
+    }
+
+    private func beginRound() {
+        isRoundWanted = false
+        let rounds = directories.map { $0.handle.beginCheckpointRound() }
+        gather(Self.kinds) { scheduler, gathered in
+            var missing = scheduler.directories.count
+            var isAllWritten = true
+            for (open, round) in zip(scheduler.directories, rounds) {
+                scheduler.write(Self.kinds, gathered, to: open, round: round) { scheduler, isWritten in
+                    missing -= 1
+                    isAllWritten = isAllWritten && isWritten
+                    if missing == 0 { scheduler.roundEnded(isAllWritten) }
+                }
+            }
+        }
+    }
+
+    /// Ends a round, and retries it after a delay if a full disk prevented a write. The blocked logs keep waiting.
+    private func roundEnded(_ isAllWritten: Bool) {
+        isRoundRunning = false
+        guard isAllWritten else {
+            loop.scheduleTimer(at: loop.now + Self.roundRetryBackoff) { [weak self] in self?.requestCheckpoints() }
+            return
+        }
+        if isRoundWanted { requestCheckpoints() }
+    }
+
+    private static let roundRetryBackoff = Duration.seconds(1)
+
+    private static let kinds = [
+        OffsetCheckpoint.Kind.recoveryPoint, .logStart, .highWatermark, .cleaner,
+    ]
+
+    /// The offsets of all logs from the `number`-th collection.
+    private struct CollectedOffsets {
+        let number: Int
+        let offsets: CheckpointOffsetCollector.Offsets
+    }
+
+    private func gather(
+        _ kinds: [OffsetCheckpoint.Kind], _ body: @escaping (LogMaintenanceScheduler, CollectedOffsets) -> Void
+    ) {
+        gatherings += 1
+        let number = gatherings
+        let gather = CheckpointOffsetCollector(missing: shards.count) { [weak self] result in
+            guard let self, !self.isStopped else { return }
+            for kind in kinds { newestGathering[kind] = max(newestGathering[kind] ?? 0, number) }
+            body(self, CollectedOffsets(number: number, offsets: result.offsets))
+        }
+        let bound = LoopBound(gather, on: loop)
+        for shard in shards {
+            shard.post { shard in
+                var offsets: CheckpointOffsetCollector.Offsets = [:]
+                if kinds.contains(.recoveryPoint) { shard.recoveryRound = number }
+                for kind in kinds { offsets[kind] = shard.offsets(kind) }
+                let all = offsets
+                bound.run { $0.add(all, []) }
+            }
+        }
+    }
+
+    /// Writes one directory's checkpoint files on its flusher, then notifies the logs that are waiting for them.
+    private func write(
+        _ kinds: [OffsetCheckpoint.Kind], _ gathered: CollectedOffsets, to open: LockedLogDirectory,
+        round: Int? = nil, then done: @escaping (LogMaintenanceScheduler, _ isWritten: Bool) -> Void
+    ) {
+        let me = LoopBound((self, done), on: loop)
+        let id = open.handle.id
+        let number = gathered.number
+        // Gatherings can complete out of order. An older one must not overwrite a newer one, because it
+        // could raise a recovery point that a truncation has lowered since.
+        let own = kinds.filter { newestGathering[$0] == number }
+            .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
+        open.handle.flusher.perform { [shards] in
+            do throws(FileError) {
+                try open.directory.checkPresent()
+                for (kind, rows) in own { try open.directory.write(kind, rows) }
+            } catch {
+                let failure = error
+                me.post { scheduler, done in
+                    scheduler.handleWriteFailure(open, failure)
+                    done(scheduler, open.handle.isOffline)
+                }
+                return
+            }
+            if let round { open.handle.checkpointsWritten(in: round) }
+            for (kind, rows) in own where kind == .recoveryPoint {
+                for shard in shards {
+                    shard.post { $0.recoveryPointsWritten(rows, in: id, of: number) }
+                }
+            }
+            me.post { scheduler, done in done(scheduler, true) }
+        }
+    }
+
+    private func handleWriteFailure(_ open: LockedLogDirectory, _ error: FileError) {
+        guard error.kind == .noSpace else {
+            failed(open, "checkpointWriteFailed", "\(error)")
+            return
+        }
+        guard open.handle.markFull() else { return }
+        node.log.error("diskFull", ["directory": open.handle.path, "cause": error])
+    }
+
+    /// Syncs everything that recovery would otherwise have to validate, then checkpoints the recovery points.
+    private func checkpointRecovery() {
+        let me = LoopBound(self, on: loop)
+        for shard in shards { shard.post { $0.begin(.checkpoints) } }
+        // Give the syncs time to finish. Those that finish later are covered by the next checkpoint.
+        loop.scheduleTimer(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
+    }
+
+    /// Checks for a descriptor shortage periodically, because not all code calls `mayOpenFiles` before opening a file.
+    private func checkDescriptors() {
+        guard node.world.fileSystem.descriptorPressure > .ample else { return }
+        shards[0].post { $0.descriptors.beginRoundsIfDue() }
+    }
+
+    /// Takes an unreliable or inaccessible directory offline and notifies the controller, which elects other leaders.
+    private func failed(_ open: LockedLogDirectory, _ event: StaticString, _ cause: String) {
+        guard open.handle.fail() else { return }
+        node.log.error("\(event)", ["directory": open.handle.path, "cause": cause])
+        let id = open.handle.id
+        for shard in shards { shard.post { $0.goOffline(id) } }
+        shards[0].post { $0.controlPlane?.run { $0.directoryFailed(id) } }
+    }
+
+    // MARK: Shutdown
+
+    /// Closes all logs, writes the checkpoint files, and finally writes the clean shutdown marker.
+    func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
+        isStopped = true
+        // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
+        guard isStarted else { return release(done) }
+        let closing = CheckpointOffsetCollector(missing: shards.count) { [weak self] failed in
+            self?.finish(epoch, failed, done)
+        }
+        let bound = LoopBound(closing, on: loop)
+        for shard in shards {
+            shard.post { shard in
+                shard.closeLogs { offsets, failed in bound.run { $0.add(offsets, failed) } }
+            }
+        }
+    }
+
+    private func finish(
+        _ epoch: BrokerEpoch, _ result: CheckpointOffsetCollector.Result, _ done: @escaping @Sendable () -> Void
+    ) {
+        let node = node
+        let me = LoopBound(self, on: loop)
+        var missing = directories.count
+        let last = LoopBound(
+            {
+                missing -= 1; if missing == 0 { me.take().release(done) }
+            }, on: loop)
+        for open in directories {
+            let id = open.handle.id
+            // Queue behind the flusher's pending work, so that an older checkpoint cannot overwrite this one.
+            open.handle.flusher.perform {
+                defer { last.post { $0() } }
+                guard !open.handle.isOffline else { return }
+                do throws(FileError) {
+                    for kind in Self.kinds {
+                        try open.directory.write(kind, result.offsets[kind]?[id] ?? [:])
+                    }
+                    guard !result.failed.contains(id) else { return }
+                    try open.directory.markCleanShutdown(brokerEpoch: epoch)
+                } catch {
+                    node.log.error(
+                        "cleanShutdownFailed", ["directory": open.handle.path, "cause": error])
+                }
+            }
+        }
+        if directories.isEmpty { release(done) }
+    }
+
+    private func release(_ done: @escaping @Sendable () -> Void) {
+        for open in directories { open.directory.release() }
+        node.log.info("stopped", ["node": node.configuration.nodeID.rawValue])
+        done()
+    }
+}
+
+/// A collector of the offsets from all event loops, and of the directories in which a log failed to close.
+final class CheckpointOffsetCollector {
+    typealias Offsets = [OffsetCheckpoint.Kind: [DirectoryID: [TopicPartition: Offset]]]
+
+    struct Result {
+        var offsets: Offsets = [:]
+        /// Directories in which a log could not be closed.
+        var failed: Set<DirectoryID> = []
+    }
+
+    private var missing: Int
+    private var result = Result()
+    private let finish: (Result) -> Void
+
+    init(missing: Int, finish: @escaping (Result) -> Void) {
+        self.missing = missing
+        self.finish = finish
+    }
+
+    func add(_ offsets: Offsets, _ failed: Set<DirectoryID>) {
+        for (kind, byDirectory) in offsets {
+            for (id, map) in byDirectory {
+                result.offsets[kind, default: [:]][id, default: [:]].merge(map) { _, new in new }
+            }
+        }
+        result.failed.formUnion(failed)
+        missing -= 1
+        if missing == 0 { finish(result) }
+    }
+}

@@ -1,0 +1,24 @@
+internal import Model
+
+/// The state of a broker's previous run, as recorded in its log directories.
+struct PreviousBrokerRun: Hashable, Sendable {
+    /// The broker epoch under which all directories were last used, or `.none` if they disagree. In that case a
+    /// directory is new or was restored, and acknowledged records may be missing.
+    private(set) var epoch = BrokerEpoch.none
+    /// The incarnation ID of a process that exited before it stored the result of its registration, if any.
+    private(set) var pendingIncarnationID: UUID?
+
+    /// Creates the state of a broker with no known previous run.
+    init() {}
+
+    /// - Parameter registrations: The stored registration of each directory, or nil for a directory without one.
+    init(_ registrations: [StoredRegistration?]) {
+        let epochs = Set(registrations.map { $0?.epoch ?? .none })
+        if let only = epochs.first, epochs.count == 1 { epoch = only }
+        // Use the incarnation ID only if all directories agree. Otherwise it may be outdated.
+        if Set(registrations).count == 1 { pendingIncarnationID = registrations.first??.pendingIncarnationID }
+    }
+
+    /// Discards the previous registration because durable data was lost and earlier acknowledgements no longer hold.
+    mutating func markDataLost() { self = PreviousBrokerRun() }
+}

@@ -1,0 +1,48 @@
+internal import Model
+internal import Ports
+
+/// An empty marker file in the directory that a replica has moved out of. Its name records the destination:
+/// `.martlet_moved.<topic id>.<partition>.<directory id>`. It is deleted once the controller has recorded the move.
+///
+/// Without it, a node that starts with the new directory offline would create an empty log in the old one, where the
+/// controller still considers the replica in sync.
+struct ReplicaMoveMarker: Hashable, Sendable {
+    private static let prefix = ".martlet_moved"
+
+    let key: PartitionKey
+    /// The directory that now holds the log.
+    let target: DirectoryID
+    /// The path of the source directory, which holds the marker.
+    let sourcePath: String
+
+    init(_ key: PartitionKey, to target: DirectoryID, from sourcePath: String) {
+        self.key = key
+        self.target = target
+        self.sourcePath = sourcePath
+    }
+
+    /// Parses a marker's file name. Returns nil for any other file.
+    init?(fileName: String, in sourcePath: String) {
+        let parts = fileName.split(separator: ".")
+        guard parts.count == 4, fileName.hasPrefix(Self.prefix + "."),
+            let topic = UUID(String(parts[1])), let partition = Int32(parts[2]),
+            let target = UUID(String(parts[3]))
+        else { return nil }
+        self.init(
+            PartitionKey(TopicID(topic), partition), to: DirectoryID(target), from: sourcePath)
+    }
+
+    private var name: String { "\(Self.prefix).\(key.topicID).\(key.partition).\(target)" }
+    private var path: String { "\(sourcePath)/\(name)" }
+
+    /// Creates the marker. Blocks on disk I/O.
+    func write(on fileSystem: any FileSystem) throws(FileError) {
+        try fileSystem.createMarkerFile(name, in: sourcePath)
+    }
+
+    /// Deletes the marker without a sync. If it reappears after a power loss, it is deleted again.
+    func remove(on fileSystem: any FileSystem) throws(FileError) {
+        guard fileSystem.exists(path) else { return }
+        try fileSystem.remove(path)
+    }
+}

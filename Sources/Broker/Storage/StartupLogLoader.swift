@@ -1,0 +1,425 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Synchronization
+internal import Telemetry
+
+/// The startup step that opens the logs of all directories and passes each to its event loop, like Kafka's
+/// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The loops keep running, so
+/// health probes are served and the quorum can form.
+///
+///     list all directories ─▶ open each directory's logs on its threads ─▶ directories done ─▶ `finished`
+///
+/// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
+/// fails during loading goes offline, unless the node cannot run without it.
+final class StartupLogLoader: Sendable {
+    /// The results that the broker needs before it can register.
+    struct Outcome: Sendable {
+        /// The previous registration, if the broker still has all of its data.
+        var previousRun = PreviousBrokerRun()
+        /// A fatal error that prevents the node from starting.
+        var fault: String?
+    }
+
+    private struct State {
+        var contents: [DirectoryID: LogDirectory.Contents] = [:]
+        /// The names of logs that exist in more than one directory.
+        var duplicateLogs: Set<TopicPartition> = []
+        var missing: Int
+        var fault: String?
+        /// True if synced data is missing from a log.
+        var hasLostData = false
+    }
+
+    private let node: Node
+    private let shards: [LoopBound<Shard>]
+    private let directories: [LockedLogDirectory]
+    private let log: Log
+    private let loads: [LogDirectoryLoader]
+    private let state: Mutex<State>
+    private let now: Timestamp
+    private let finished: @Sendable (Outcome) -> Void
+
+    /// `finished` is called once, on an unspecified thread.
+    init(
+        node: Node, shards: [LoopBound<Shard>], directories: [LockedLogDirectory], now: Timestamp,
+        finished: @escaping @Sendable (Outcome) -> Void
+    ) {
+        self.node = node
+        self.shards = shards
+        self.directories = directories
+        self.now = now
+        self.finished = finished
+        log = node.logging.log("storage")
+        let threads = node.configuration.settings.int("num.recovery.threads.per.data.dir")
+        loads = directories.map { LogDirectoryLoader($0, threads: threads, node: node, now: now) }
+        state = Mutex(State(missing: directories.count))
+    }
+
+    /// The remaining work in each directory.
+    var progress: [(path: String, remaining: LogDirectoryLoader.RemainingWork)] {
+        zip(directories, loads).map { ($0.handle.path, $1.remaining) }
+    }
+
+    func start() {
+        guard !directories.isEmpty else { return finished(Outcome()) }
+        for open in directories {
+            open.handle.background.perform { self.readContents(of: open) }
+        }
+    }
+
+    // MARK: Contents
+
+    private func readContents(of open: LockedLogDirectory) {
+        do throws(LogError) {
+            try preserveBrokerEpoch(of: open)
+            let contents = try open.directory.takeContents()
+            for fault in contents.faults { log.warn("checkpointCorrupt", ["cause": fault]) }
+            for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
+            markOrphanedCheckpoints(contents, open.handle)
+            // Post the move markers now, so that the shards have them before they apply metadata.
+            for mark in contents.files.compactMap({ ReplicaMoveMarker(fileName: $0, in: open.handle.path) })
+            {
+                shards[node.shardIndex(of: mark.key)].post { $0.moveMarkers.append(mark) }
+            }
+            state.withLock { $0.contents[open.handle.id] = contents }
+        } catch {
+            failed(open, error)
+        }
+        let isLast = state.withLock { state in
+            state.missing -= 1
+            guard state.missing == 0 else { return false }
+            state.missing = directories.count
+            return true
+        }
+        if isLast { openLogs() }
+    }
+
+    /// Copies the broker epoch from the clean shutdown marker to the registration file. The marker is about to be
+    /// removed, and the epoch must survive a crash before the broker has registered.
+    private func preserveBrokerEpoch(of open: LockedLogDirectory) throws(LogError) {
+        guard node.configuration.isBroker, let mark = try open.directory.cleanShutdown() else {
+            return
+        }
+        let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
+        do throws(FileError) {
+            try file.replace(
+                with: StoredRegistration(mark.brokerEpoch), directories.map(\.handle))
+        } catch {
+            throw .file(error)
+        }
+    }
+
+    /// Marks checkpoint entries without a log as stale, so that a later topic of the same name does not inherit them.
+    private func markOrphanedCheckpoints(
+        _ contents: LogDirectory.Contents, _ handle: LogDirectoryHandle
+    ) {
+        let present = Set(contents.logs.map(\.partition))
+        for rows in [
+            contents.recoveryPoints, contents.logStarts, contents.highWatermarks,
+            contents.cleanerOffsets,
+        ] {
+            for name in rows.keys where !present.contains(name) { handle.markCheckpointsStale(name) }
+        }
+    }
+
+    /// Reports data loss for logs that the checkpoints list but no directory has. An empty replacement must not become
+    /// leader.
+    private func reportMissingLogs(_ all: [DirectoryID: LogDirectory.Contents]) {
+        let present = Set(all.values.flatMap { $0.logs.map(\.partition) })
+        for contents in directories.compactMap({ all[$0.handle.id] }) {
+            for name in contents.missing(from: present) {
+                state.withLock { $0.hasLostData = true }
+                log.error(
+                    "logMissing",
+                    [
+                        "partition": name, "synced": contents.recoveryPoints[name]?.rawValue ?? 0,
+                        "highWatermark": contents.highWatermarks[name]?.rawValue ?? 0,
+                    ])
+            }
+        }
+    }
+
+    /// Identifies logs that an operator may have moved by hand, whose checkpoint entries are still in another
+    /// directory.
+    private func detectMovedLogs(_ all: inout [DirectoryID: LogDirectory.Contents]) {
+        var left: Set<TopicPartition> = []
+        for contents in all.values {
+            left.formUnion(
+                Set(contents.recoveryPoints.keys).subtracting(contents.logs.map(\.partition)))
+        }
+        for (id, contents) in all {
+            all[id]?.movedHere = left.subtracting(contents.recoveryPoints.keys)
+        }
+    }
+
+    /// Renames duplicate logs that were never synced as stray logs. Such a duplicate arises when power fails before the
+    /// first sync, the directory is offline at the next startup, and the log is recreated elsewhere. None of its data
+    /// was durable, but the files are kept anyway.
+    private func renameUnsyncedDuplicates(_ all: inout [DirectoryID: LogDirectory.Contents]) {
+        var counts: [TopicPartition: Int] = [:]
+        for contents in all.values {
+            for (name, _) in contents.logs { counts[name, default: 0] += 1 }
+        }
+        for open in directories {
+            let id = open.handle.id
+            guard let contents = all[id] else { continue }
+            for (name, path) in contents.logs
+            where counts[name, default: 0] > 1 && isUnsynced(name, contents)
+                && open.directory.lacksTopicID(logAt: path)
+            {
+                do throws(LogError) {
+                    try renameAsStray(
+                        name, in: open.handle, because: "another directory has a log of the same name")
+                    all[id]?.logs.removeAll { $0.partition == name }
+                } catch {
+                    failed(open, error)
+                    all[id] = nil
+                    break
+                }
+            }
+        }
+    }
+
+    /// Renames a log that was never synced as a stray log. If a power loss undoes the rename, the next startup repeats
+    /// it.
+    private func renameAsStray(
+        _ name: TopicPartition, in directory: LogDirectoryHandle, because cause: String
+    ) throws(LogError) {
+        let unique = UUID.random { node.world.entropy.next() }
+        let path = try PartitionLog.rename(
+            directory.path(of: name), to: LogDirectoryName.stray(name, unique),
+            on: node.world.fileSystem)
+        directory.markCheckpointsStale(name)
+        log.warn(
+            "strayLogKept",
+            [
+                "partition": name, "path": path,
+                "cause": "the log was never synced, and \(cause)",
+            ])
+    }
+
+    /// Returns true if the log has never been synced. The first sync makes the topic ID durable. If the recovery point
+    /// shows a sync, a missing topic ID means that its file was corrupted later, and the log may be the valid one.
+    private func isUnsynced(_ name: TopicPartition, _ contents: LogDirectory.Contents) -> Bool {
+        !contents.areRecoveryPointsLost && contents.recoveryPoints[name, default: .zero] == .zero
+    }
+
+    /// Records duplicate logs for `Shard.resolveDuplicateLogs`, which resolves them from the metadata. Startup fails if one
+    /// of them has no topic ID.
+    private func detectDuplicateLogs(_ contents: [DirectoryID: LogDirectory.Contents]) {
+        var places: [TopicPartition: [String]] = [:]
+        for open in directories {
+            for (name, path) in contents[open.handle.id]?.logs ?? [] {
+                let paths = places[name, default: []] + [path]
+                places[name] = paths
+                guard paths.count > 1 else { continue }
+                let lacksTopicID = paths.contains { open.directory.topicID(ofLogAt: $0) == nil }
+                state.withLock { state in
+                    state.duplicateLogs.insert(name)
+                    if lacksTopicID { state.fault = Self.fault(ofDuplicates: name, at: paths) }
+                }
+            }
+        }
+    }
+
+    /// Returns the error message for duplicate logs that an operator must resolve.
+    static func fault(ofDuplicates name: TopicPartition, at paths: [String]) -> String {
+        "\(name) has duplicate logs in \(paths.joined(separator: " and in ")). Keep the complete "
+            + "one, which is usually in the directory that did not fail, and move the other away."
+    }
+
+    /// Promotes each future log that has no current log. Such a copy is complete, because the process crashed between
+    /// the two renames of a swap. Does nothing while a directory is offline, since the current log may be there.
+    private func promote(
+        _ contents: inout [DirectoryID: LogDirectory.Contents]
+    ) throws(FileError) {
+        guard areAllDirectoriesOnline else { return }
+        let present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
+        for open in directories {
+            let id = open.handle.id
+            for (name, path) in contents[id]?.futures ?? [] where !present.contains(name) {
+                let target = open.handle.path(of: name)
+                try node.world.fileSystem.rename(path, to: target)
+                try node.world.fileSystem.syncDirectory(open.handle.path)
+                log.info("futureLogPromoted", ["partition": name, "path": target])
+                contents[id]?.logs.append((name, target))
+                // The old directory's checkpoint entries also apply to the copy.
+                let all = Array(contents.values)
+                func row(_ rows: KeyPath<LogDirectory.Contents, [TopicPartition: Offset]>)
+                    -> Offset?
+                {
+                    all.compactMap { $0[keyPath: rows][name] }.max()
+                }
+                contents[id]?.recoveryPoints[name] = row(\.recoveryPoints)
+                contents[id]?.logStarts[name] = row(\.logStarts)
+                contents[id]?.highWatermarks[name] = row(\.highWatermarks)
+                contents[id]?.cleanerOffsets[name] = row(\.cleanerOffsets)
+                contents[id]?.futures.removeAll { $0.partition == name }
+            }
+        }
+    }
+
+    /// True if none of the node's log directories is offline.
+    private var areAllDirectoriesOnline: Bool {
+        directories.count == node.configuration.logDirectories.count
+            && directories.allSatisfy { !$0.handle.isOffline }
+    }
+
+    // MARK: Logs
+
+    private func openLogs() {
+        var contents = state.withLock { $0.contents }
+        do throws(FileError) {
+            try promote(&contents)
+        } catch {
+            let fault = "\(error)"
+            state.withLock { $0.fault = fault }
+        }
+        renameUnsyncedDuplicates(&contents)
+        reportMissingLogs(contents)
+        detectMovedLogs(&contents)
+        let all = contents
+        state.withLock { $0.contents = all }
+        detectDuplicateLogs(contents)
+        let isFaulty = state.withLock { $0.fault != nil }
+        for (open, load) in zip(directories, loads) {
+            guard let found = contents[open.handle.id], !isFaulty else {
+                directoryDone(open)
+                continue
+            }
+            load.run(found) { name, opened in
+                if let opened {
+                    self.passToShard(name, opened, found, open)
+                } else if let id = open.directory.topicID(ofLogAt: open.handle.path(of: name)) {
+                    let key = PartitionKey(id, name.partition)
+                    self.shards[self.node.shardIndex(of: key)].post {
+                        $0.unplaceable.insert(key)
+                        $0.unreadable[key] = (name, open.handle)
+                    }
+                }
+            } finished: { failure in
+                if let failure { self.failed(open, failure) }
+                self.directoryDone(open)
+            }
+        }
+    }
+
+    private func passToShard(
+        _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
+        _ open: LockedLogDirectory
+    ) {
+        let handle = open.handle
+        if opened.recoveryReport.hasLostSyncedData {
+            state.withLock { $0.hasLostData = true }
+            log.error(
+                "logCorrupt",
+                [
+                    "partition": name, "logEnd": opened.logEndOffset.rawValue,
+                    "synced": contents.recoveryPoints[name]?.rawValue ?? 0,
+                    "fault": opened.recoveryReport.fault ?? "none",
+                ])
+        }
+        guard let id = opened.topicID else { return handleMissingTopicID(name, opened, contents, open) }
+        let key = PartitionKey(id, name.partition)
+        passToShard(
+            LoadedLog(
+                key: key, log: opened, directory: handle,
+                highWatermark: contents.highWatermarks[name] ?? .zero,
+                isDuplicate: state.withLock { $0.duplicateLogs.contains(name) }))
+    }
+
+    /// Handles a log without a topic ID. If it was never synced, it becomes a stray log: it may belong to a deleted
+    /// topic, and must not be adopted by a new one with the same name and leader epoch. A synced log has only lost
+    /// `partition.metadata`, and is left in place for a topic of its name.
+    private func handleMissingTopicID(
+        _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
+        _ open: LockedLogDirectory
+    ) {
+        guard isUnsynced(name, contents) else {
+            return log.warn(
+                "replicaWithoutTopicID",
+                [
+                    "path": open.handle.path(of: name),
+                    "remedy": "The log has no partition.metadata file and is left in place.",
+                ])
+        }
+        do throws(LogError) {
+            opened.closeWithoutSync()
+            try renameAsStray(name, in: open.handle, because: "it has no topic ID")
+        } catch {
+            failed(open, error)
+        }
+    }
+
+    private func directoryDone(_ open: LockedLogDirectory) {
+        let done = state.withLock { state -> State? in
+            state.missing -= 1
+            return state.missing == 0 ? state : nil
+        }
+        guard let done else { return }
+        var outcome = Outcome(fault: done.fault)
+        let registrations = directories.filter { !$0.handle.isOffline }.map { open in
+            done.contents[open.handle.id]?.cleanShutdown.map { StoredRegistration($0.brokerEpoch) }
+                ?? RegistrationFile(in: open.handle.path, on: node.world.fileSystem).read()
+        }
+        outcome.previousRun = PreviousBrokerRun(registrations)
+        if done.hasLostData { outcome.previousRun.markDataLost() }
+        for open in directories where !open.handle.isOffline {
+            let (deleted, handle) = (done.contents[open.handle.id]?.deleted ?? [], open.handle)
+            shards[0].post { $0.removeDeleted(deleted, in: handle, since: handle.round) }
+            openFutures(done.contents[open.handle.id], open.handle)
+        }
+        finished(outcome)
+    }
+
+    // MARK: Moves
+
+    /// Opens future logs in the background to resume their moves. The current logs are already with their loops, and
+    /// startup does not wait for the copies.
+    private func openFutures(_ contents: LogDirectory.Contents?, _ handle: LogDirectoryHandle) {
+        for (name, path) in contents?.futures ?? [] {
+            handle.background.perform { [self] in
+                do throws(LogError) {
+                    // The copy is truncated at its first gap, which a power loss may have caused. A compacted log is
+                    // copied again.
+                    let opened = try PartitionLog.open(
+                        name, topicID: nil, in: path, on: node.world.fileSystem, now: now)
+                    guard let id = opened.topicID else {
+                        log.warn("directoryIgnored", ["path": path])
+                        return
+                    }
+                    passToShard(
+                        LoadedLog(
+                            key: PartitionKey(id, name.partition), log: opened, directory: handle,
+                            highWatermark: .zero, isFuture: true))
+                } catch {
+                    log.warn("futureLogOpenFailed", ["path": path, "cause": error])
+                }
+            }
+        }
+    }
+
+    private func passToShard(_ found: LoadedLog) {
+        let shard = shards[node.shardIndex(of: found.key)]
+        let bound = LoopBound(found, on: shard.loop)
+        shard.post { $0.adopt(bound.take()) }
+    }
+
+    // MARK: Failures
+
+    private func failed(_ open: LockedLogDirectory, _ error: LogError) {
+        let path = open.handle.path
+        let isMetadataDirectory = path == node.configuration.metadataDirectory
+        let others = directories.filter { $0.handle !== open.handle && !$0.handle.isOffline }
+        guard !isMetadataDirectory, !others.isEmpty, !error.isNoSpace else {
+            let remedy = LogDirectory.remedy(for: error, at: path)
+            state.withLock { $0.fault = $0.fault ?? remedy }
+            return
+        }
+        if open.handle.fail() {
+            log.error("logDirectoryFailed", ["directory": path, "cause": error])
+        }
+    }
+}

@@ -1,0 +1,48 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// One log directory of this node, locked and checked.
+struct LockedLogDirectory: Sendable {
+    let directory: LogDirectory
+    let handle: LogDirectoryHandle
+}
+
+/// The node's directories after they have been locked and validated, but before anything in them is modified. Other
+/// startup steps that can fail, such as binding ports, run between this step and `NodeStorage`, after which the clean
+/// shutdown marker is removed.
+///
+/// A directory with a failed disk is marked offline if the node can run without it. It must not appear to have been
+/// removed from `log.dirs`, or its replicas would be recreated empty elsewhere. The broker therefore still registers
+/// its ID, which the other directories store in case it cannot be read.
+struct ValidatedLogDirectories {
+    let clusterID: String
+    /// The usable directories in `log.dirs` order, followed by the metadata directory if that is separate.
+    let directories: [LockedLogDirectory]
+    /// All directories of `log.dirs`, in order. A failed directory whose ID is unknown has the ID `.lost`.
+    let handles: [LogDirectoryHandle]
+    let configuration: NodeConfiguration
+
+    /// The directories that hold replicas. This excludes a dedicated metadata directory.
+    var replicaDirectories: [LockedLogDirectory] {
+        directories.filter { configuration.logDirectories.contains($0.directory.path) }
+    }
+
+    /// Verifies that every directory belongs to this node, then locks them. Nothing is written, not even a lock file,
+    /// until all directories have been verified.
+    static func check(
+        _ configuration: NodeConfiguration, world: NodeEnvironment, log: Log
+    ) throws(StartError) -> ValidatedLogDirectories {
+        var check = LogDirectoryValidator(configuration, world.fileSystem, log)
+        let directories = try check.run()
+        let handles = configuration.logDirectories.map { path in
+            directories.first { $0.handle.path == path }?.handle
+                ?? check.failedHandle(at: path, besides: directories)
+        }
+        return ValidatedLogDirectories(
+            clusterID: check.clusterID, directories: directories, handles: handles,
+            configuration: configuration)
+    }
+}

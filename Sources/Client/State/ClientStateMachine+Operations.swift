@@ -1,0 +1,102 @@
+public import Model
+
+// Operations that the application invokes. The driver calls `advance` after each operation.
+
+extension ClientStateMachine {
+    /// Queues a single request. The result is an `answered` or `failed` effect with the returned ID.
+    public mutating func call(
+        _ request: OutgoingRequest, to destination: RequestDestination, within limit: Duration? = nil,
+        now: Instant
+    ) -> CallID {
+        callCount += 1
+        let id = CallID(rawValue: callCount)
+        if isClosed {
+            effects.append(.failed(id, .closed))
+        } else {
+            calls.add(
+                id, request, to: destination, within: limit ?? configuration.operationTimeout,
+                now: now, effects: &effects)
+        }
+        return id
+    }
+
+    /// Appends a record to the producer's buffer. The record's `DeliveryReport` contains `token`.
+    public mutating func send(
+        _ record: ProducerRecord, token: UInt64, now: Instant, wallTime: Timestamp
+    ) throws(ClientError) -> AppendOutcome {
+        guard !isClosed else { throw .closed }
+        precondition(producer != nil, "send requires a producer configuration")
+        return try producer?.append(
+            record, token: token, metadata: &metadata, now: now, wallTime: wallTime)
+            ?? .bufferFull
+    }
+
+    /// Sends all buffered records without lingering, and emits `flushed` when they have completed.
+    public mutating func flush() {
+        producer?.flush(effects: &effects)
+    }
+
+    /// Replaces the consumer's assignment with these partitions.
+    public mutating func assign(
+        _ assignment: [(partition: TopicPartition, start: StartPosition)]
+    ) {
+        consumer?.assign(assignment, metadata: &metadata)
+    }
+
+    /// Reads all current and future partitions of the subscribed topics without joining a group.
+    ///
+    /// - Throws: `invalidPattern`, `closed`.
+    public mutating func subscribeWithoutGroup(_ subscription: Subscription) throws(ClientError) {
+        guard !isClosed else { throw .closed }
+        consumer?.subscribeWithoutGroup(try SubscribedTopics(subscription), metadata: &metadata)
+    }
+
+    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
+    public mutating func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
+        consumer?.seek(partition, to: start) ?? false
+    }
+
+    /// Rewinds each partition to the given offset, the first one that the application has not processed. The records
+    /// from that offset onward are returned again and are not committed.
+    public mutating func rewind(from offsets: [TopicPartition: Offset]) {
+        consumer?.rewind(from: offsets)
+    }
+
+    /// Pauses or resumes fetching from a partition. Returns false if the partition is not assigned.
+    public mutating func setPaused(_ partition: TopicPartition, _ isPaused: Bool) -> Bool {
+        consumer?.setPaused(partition, isPaused) ?? false
+    }
+
+    /// Returns the offset of the next record to return to the application, or nil if it is not known yet.
+    public func position(of partition: TopicPartition) -> Offset? {
+        consumer?.position(of: partition)
+    }
+
+    /// Removes and returns about `limit` bytes of fetched data. Throws a partition's error once the records that
+    /// precede it have been returned. A persistent error is thrown again after each retry.
+    public mutating func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {
+        guard !isClosed else { throw .closed }
+        if let failure = consumer?.takeFailure() {
+            // Reset the flag so that any remaining records or errors trigger another `recordsReady`.
+            hadPollResult = false
+            throw failure
+        }
+        let chunks = consumer?.take(atMost: limit) ?? []
+        hadPollResult = consumer?.hasPollResult == true
+        return chunks
+    }
+
+    /// Fails all pending operations and closes all connections.
+    public mutating func close(now: Instant) {
+        guard !isClosed else { return }
+        isClosed = true
+        producer?.close(effects: &effects)
+        calls.close(effects: &effects)
+        closeGroup()
+        withShare { share, _, _ in share.close() }
+        network.close(now: now)
+        effects += network.effects
+        network.effects.removeAll()
+        network.events.removeAll()
+    }
+}

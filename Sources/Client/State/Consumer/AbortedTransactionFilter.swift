@@ -1,0 +1,31 @@
+internal import Model
+internal import Records
+internal import WireMessages
+
+/// A filter that drops the batches of aborted transactions for `read_committed` consumers (KIP-98).
+///
+/// A fetch response lists the producer ID and first offset of each aborted transaction in the returned range. The
+/// producer's abort marker ends the transaction.
+struct AbortedTransactionFilter {
+    /// The aborted transactions not reached yet, in descending order of first offset.
+    private var upcoming: [(producer: ProducerID, first: Offset)]
+    private var open: Set<ProducerID> = []
+
+    /// - Parameter aborted: The response's aborted transactions. Nil or empty for `read_uncommitted`.
+    init(_ aborted: [FetchResponse.AbortedTransaction]?) {
+        upcoming = (aborted ?? []).map { (ProducerID($0.producerID), Offset($0.firstOffset)) }
+        upcoming.sort { $0.first > $1.first }
+    }
+
+    /// Returns true if the batch belongs to an aborted transaction. The caller must pass all batches in offset order,
+    /// including control batches.
+    mutating func isAborted(_ batch: RecordBatchView) -> Bool {
+        while let next = upcoming.last, next.first <= batch.lastOffset {
+            open.insert(next.producer)
+            upcoming.removeLast()
+        }
+        guard !open.isEmpty, batch.isTransactional else { return false }
+        if batch.isControl { open.remove(batch.producerID) }
+        return open.contains(batch.producerID)
+    }
+}

@@ -1,0 +1,80 @@
+internal import Model
+internal import WireMessages
+
+/// The client side of an incremental fetch session with one broker (KIP-227). Requests in a session list only the
+/// partitions that have changed. It corresponds to Kafka's `FetchSessionHandler`.
+///
+///     none ──full fetch, epoch 0──► open, epoch 1 ──incremental──► epoch 2 … wraps to 1
+///      ▲                                │
+///      └──────── failed, rejected ──────┘   (the next fetch is full and closes the old session)
+struct FetchSessionHandler: Sendable {
+    /// The fetch parameters of one partition.
+    struct Entry: Hashable, Sendable {
+        let partition: TopicPartition
+        let topicID: TopicID
+        let currentEpoch: LeaderEpoch
+        let offset: Offset
+        /// The last fetched epoch, or `.none` if the broker should not check for divergence.
+        let lastEpoch: LeaderEpoch
+        let bytesMax: Int
+    }
+
+    /// The session fields and partitions of one Fetch request.
+    struct Request: Hashable, Sendable {
+        let sessionID: Int32
+        let epoch: Int32
+        let changed: [Entry]
+        /// The partitions to remove from the session, in ascending order.
+        let forgotten: [Entry]
+    }
+
+    private var id: Int32 = 0
+    /// The session epoch. 0 means that the next fetch is a full fetch that creates a session.
+    private var epoch: Int32 = 0
+    private var known: [TopicPartition: Entry] = [:]
+
+    init() {}
+
+    /// True if the in-flight or next request is a full fetch.
+    var isFull: Bool { epoch == 0 }
+
+    /// Builds the next request for these partitions and updates the session's partition set.
+    mutating func next(_ wanted: [Entry]) -> Request {
+        // A recreated topic has a new topic ID, which requires a new session.
+        let isChanged = wanted.contains { entry in
+            known[entry.partition].map { $0.topicID != entry.topicID } ?? false
+        }
+        if isChanged { epoch = 0 }
+        guard epoch != 0 else {
+            known = Dictionary(uniqueKeysWithValues: wanted.map { ($0.partition, $0) })
+            return Request(sessionID: id, epoch: 0, changed: wanted, forgotten: [])
+        }
+        let changed = wanted.filter { known[$0.partition] != $0 }
+        var rest = known
+        for entry in wanted { rest[entry.partition] = nil }
+        for partition in rest.keys { known[partition] = nil }
+        for entry in changed { known[entry.partition] = entry }
+        let forgotten = rest.values.sorted { $0.partition < $1.partition }
+        return Request(sessionID: id, epoch: epoch, changed: changed, forgotten: forgotten)
+    }
+
+    /// Advances the epoch after a response. `answered` is the response's session ID, or 0 if the broker created no
+    /// session.
+    mutating func handleResponse(_ sessionID: Int32) {
+        guard sessionID != 0 else {
+            self = FetchSessionHandler()
+            return
+        }
+        id = sessionID
+        epoch = epoch == .max ? 1 : epoch + 1
+    }
+
+    /// Forces a full fetch after a failed request, because the broker's session state is unknown.
+    mutating func failed() {
+        epoch = 0
+        known = [:]
+    }
+
+    /// Discards the session after the broker rejected it.
+    mutating func reset() { self = FetchSessionHandler() }
+}

@@ -1,0 +1,122 @@
+internal import Bytes
+internal import Model
+
+/// The consumer's position and fetch state for one partition.
+///
+///     awaitingCommittedOffset ──OffsetFetch response──► fetching      (a group member starts here)
+///           │ none
+///           ▼
+///     awaitingOffset ──ListOffsets response──► fetching ──offset out of range──► awaitingOffset
+///                                                ▲
+///                                                └─ seek, truncation
+///
+/// After an error, the cursor keeps its state and the request is retried after a backoff.
+struct PartitionPosition: Sendable {
+    enum State: Hashable, Sendable {
+        /// The cursor waits for the group's committed offset.
+        case awaitingCommittedOffset
+        /// The cursor waits for a ListOffsets lookup. `isInFlight` is true while the request is in flight.
+        case awaitingOffset(OffsetReset, isInFlight: Bool)
+        case fetching
+    }
+
+    let partition: TopicPartition
+    var state: State
+    /// The next offset to fetch. It is ahead of `position` by the buffered records.
+    var fetchOffset: Offset
+    /// The leader epoch of the record before `fetchOffset`. The leader uses it to detect log divergence (KIP-320,
+    /// KIP-595).
+    var fetchEpoch = LeaderEpoch.none
+    /// The next offset to return to the application, or `.none` while it is unknown.
+    var position: Offset
+    var isPaused = false
+    /// True while the partition is being revoked. Its records are neither fetched nor returned.
+    var isHeld = false
+    /// True until the rebalance listener has handled this partition's `assigned` event.
+    var isAwaitingListener = false
+    /// True if records have been returned to the application since the last seek or reset.
+    var hasReturnedRecords = false
+    /// The epoch of the record before `position`.
+    var positionEpoch = LeaderEpoch.none
+    /// The offset up to which the application has processed records: the position at the start of its last poll.
+    var consumed = Offset.none
+    var consumedEpoch = LeaderEpoch.none
+    /// A counter that each seek increments, so that responses to earlier requests are ignored.
+    var generation = 0
+    /// The end of the retry backoff. A leader change ends the backoff early.
+    var notBefore = Instant.zero
+    var triedEpoch = LeaderEpoch.none
+    var failures = 0
+    /// The number of bytes fetched but not yet returned to the application.
+    var bufferedBytes = 0
+    var highWatermark = Offset.none
+    var logStartOffset = Offset.none
+    /// The preferred read replica and the time at which the preference expires (KIP-392).
+    var preferredReplica: (node: BrokerID, until: Instant)?
+
+    init(_ partition: TopicPartition, at start: OffsetReset) {
+        self.partition = partition
+        state = .awaitingOffset(start, isInFlight: false)
+        fetchOffset = .none
+        position = .none
+    }
+
+    init(_ partition: TopicPartition, at offset: Offset) {
+        self.partition = partition
+        state = .fetching
+        fetchOffset = offset
+        position = offset
+    }
+
+    /// Creates a cursor for a group-assigned partition. The committed offset or a seek sets its position later.
+    init(awaitingCommittedOffsetOf partition: TopicPartition) {
+        self.partition = partition
+        state = .awaitingCommittedOffset
+        fetchOffset = .none
+        position = .none
+    }
+
+    /// Moves the position to `offset`. The leader epoch of the preceding record becomes unknown.
+    mutating func seek(to offset: Offset) {
+        generation += 1
+        hasReturnedRecords = false
+        state = .fetching
+        fetchOffset = offset
+        fetchEpoch = .none
+        position = offset
+        positionEpoch = .none
+        bufferedBytes = 0
+        notBefore = .zero
+    }
+
+    /// Rewinds `fetchOffset` to `position`, so that dropped records are fetched again. Also invalidates any in-flight
+    /// fetch, because it starts after the dropped records.
+    mutating func dropFetched() {
+        guard position != .none else { return }
+        generation += 1
+        fetchOffset = position
+        fetchEpoch = positionEpoch
+        bufferedBytes = 0
+    }
+
+    mutating func reset(to reset: OffsetReset) {
+        generation += 1
+        hasReturnedRecords = false
+        state = .awaitingOffset(reset, isInFlight: false)
+        fetchEpoch = .none
+        position = .none
+        positionEpoch = .none
+        bufferedBytes = 0
+    }
+
+    /// Returns true if the partition is fetchable and has fewer than `limit` bytes buffered.
+    func isFetchable(below limit: Int) -> Bool {
+        guard case .fetching = state, !isPaused, !isHeld, !isAwaitingListener else { return false }
+        return bufferedBytes < limit
+    }
+
+    /// Returns true if the backoff has ended or the leader has changed.
+    func isReady(leaderEpoch: LeaderEpoch, now: Instant) -> Bool {
+        now >= notBefore || leaderEpoch > triedEpoch
+    }
+}

@@ -1,0 +1,191 @@
+internal import Bytes
+internal import Model
+internal import Wire
+internal import WireMessages
+
+extension NetworkClient {
+    /// Adds a link and indexes it by its peer.
+    mutating func add(_ link: NodeConnection) {
+        indexByPeer[link.peer] = links.count
+        links.append(link)
+    }
+
+    /// Updates the links from the node list in the metadata. A bootstrap connection whose address matches a node is
+    /// reused as that node's connection.
+    mutating func update(nodes: [(id: BrokerID, address: ServerAddress)], now: Instant) {
+        for node in nodes {
+            if let index = indexByPeer[.node(node.id)] {
+                links[index].isRemovedFromMetadata = false
+                guard links[index].address != node.address else { continue }
+                disconnect(index, because: "the node moved to \(node.address)", now: now)
+                links[index].address = node.address
+                links[index].state = .idle(notBefore: now)
+            } else if let index = reusableBootstrapConnection(node.address, as: node.id) {
+                indexByPeer[links[index].peer] = nil
+                let replacement = NodeConnection(peer: links[index].peer, address: node.address)
+                links[index].peer = .node(node.id)
+                indexByPeer[.node(node.id)] = index
+                add(replacement)
+            } else {
+                add(NodeConnection(peer: .node(node.id), address: node.address))
+            }
+        }
+        let known = Set(nodes.map(\.id))
+        for index in links.indices {
+            guard case .node(let id) = links[index].peer, !known.contains(id) else { continue }
+            links[index].isRemovedFromMetadata = true
+        }
+    }
+
+    /// Sets the group coordinator's address. Closes the existing coordinator connection unless `isSame` is true and the
+    /// address is unchanged.
+    mutating func setCoordinator(_ address: ServerAddress, isSame: Bool, now: Instant) {
+        guard let index = indexByPeer[.coordinator] else {
+            return add(NodeConnection(peer: .coordinator, address: address))
+        }
+        if isSame, links[index].address == address { return }
+        disconnect(index, because: "the coordinator is now at \(address)", now: now)
+        links[index].address = address
+        links[index].state = .idle(notBefore: now)
+        links[index].failures = 0
+        links[index].lastFailure = nil
+    }
+
+    /// Closes the connection to the coordinator. The next request opens a new one.
+    mutating func reconnectToCoordinator(now: Instant) {
+        guard let index = indexByPeer[.coordinator] else { return }
+        setCoordinator(links[index].address, isSame: false, now: now)
+    }
+
+    /// Whether the connection to the coordinator has failed since it was last set or ready.
+    var hasLostCoordinator: Bool {
+        indexByPeer[.coordinator].map { links[$0].failures > 0 } ?? false
+    }
+
+    /// Describes the mismatch if a connection reached another node or cluster than the one that `peer` stands for.
+    func mismatch(of versions: NodeVersions, with peer: Peer) -> String? {
+        let expected: BrokerID?
+        switch peer {
+        case .bootstrap: return nil
+        case .node(let id): expected = id
+        case .coordinator: expected = coordinatorID
+        }
+        return versions.identity?.mismatch(nodeID: expected, clusterID: clusterID)
+            .map { "\($0). Check DNS and advertised.listeners" }
+    }
+
+    private func reusableBootstrapConnection(_ address: ServerAddress, as id: BrokerID) -> Int? {
+        links.firstIndex { link in
+            guard case .bootstrap = link.peer else { return false }
+            return link.isReady && link.address == address
+                && mismatch(of: link.versions, with: .node(id)) == nil
+        }
+    }
+
+    /// Disconnects from and forgets all nodes, so that the next request goes to the bootstrap servers (KIP-1102).
+    mutating func rebootstrap(now: Instant) {
+        for index in links.indices {
+            guard case .node = links[index].peer else { continue }
+            disconnect(index, because: "the server returned REBOOTSTRAP_REQUIRED", now: now)
+            links[index].isRemovedFromMetadata = true
+        }
+    }
+
+    /// Returns a peer's address, for error messages.
+    func address(of peer: Peer) -> ServerAddress? { indexByPeer[peer].map { links[$0].address } }
+
+    /// Returns the number of queued and in-flight requests to `node`.
+    func load(of node: BrokerID) -> Int { indexByPeer[.node(node)].map { links[$0].load } ?? 0 }
+
+    /// Returns the connection to `node` if it is ready and not throttled.
+    func readyConnection(of node: BrokerID) -> ConnectionID? {
+        guard let index = indexByPeer[.node(node)], links[index].isReady else { return nil }
+        return links[index].throttledUntil == nil ? links[index].connection : nil
+    }
+
+    /// Applies the throttle time that a broker returned because the client exceeded its quota (KIP-219). The client
+    /// sends nothing to the broker during that time. It also extends the deadlines of in-flight requests, because the
+    /// broker does not read them until the throttle time ends.
+    mutating func throttle(_ node: BrokerID, for milliseconds: Int32, now: Instant) {
+        guard milliseconds > 0, let index = indexByPeer[.node(node)] else { return }
+        let until = now + .milliseconds(Int64(milliseconds))
+        let before = max(links[index].throttledUntil ?? now, now)
+        guard until > before else { return }
+        links[index].throttledUntil = until
+        for request in links[index].inFlight.indices {
+            links[index].inFlight[request].deadline =
+                links[index].inFlight[request].deadline + (until - before)
+        }
+    }
+
+    /// Returns the API versions that `node` supports, or nil if its connection is not ready.
+    func versions(of node: BrokerID) -> NodeVersions? {
+        guard let index = indexByPeer[.node(node)], links[index].isReady else { return nil }
+        return links[index].versions
+    }
+
+    /// True if all servers accept connections but send no response.
+    var isUnresponsive: Bool { links.allSatisfy(\.isUnresponsive) }
+
+    /// The reason for the last connection failure of the first link that has one.
+    var lastFailure: String? { links.lazy.compactMap(\.lastFailure).first }
+
+    /// Chooses a peer for a request that any server can handle, like `leastLoadedNode` in Kafka's Java client. The
+    /// order of preference is the least loaded ready peer, a connecting peer, an idle peer past its backoff, and a slow
+    /// peer. Returns nil if no peer is available. Bootstrap servers are candidates only while no node is known or every
+    /// known node has failed.
+    mutating func leastLoadedPeer(now: Instant) -> Peer? { best(of: candidates, now: now) }
+
+    /// Like `leastLoadedPeer(now:)`, but chooses the peer at `avoidedServer` only if no other peer is available.
+    mutating func leastLoadedPeer(now: Instant, besides avoidedServer: ServerAddress?) -> Peer? {
+        let all = candidates
+        guard let avoidedServer else { return best(of: all, now: now) }
+        return best(of: all.filter { links[$0].address != avoidedServer }, now: now)
+            ?? best(of: all, now: now)
+    }
+
+    private mutating func best(of candidates: [Int], now: Instant) -> Peer? {
+        let slowResponseThreshold = configuration.slowResponseThreshold
+        let ready = candidates.filter { links[$0].isReady }
+        let responsive = ready.filter { !links[$0].isSlow(now: now, slowResponseThreshold: slowResponseThreshold) }
+        if let least = responsive.min(by: { links[$0].load < links[$1].load }) {
+            return links[least].peer
+        }
+        let connecting = candidates.first { index in
+            links[index].connection != nil && !links[index].isReady
+                && !links[index].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
+        }
+        if let connecting { return links[connecting].peer }
+        let startable = candidates.filter { index in
+            guard case .idle(let notBefore) = links[index].state else { return false }
+            return now >= notBefore
+        }
+        if let fewest = startable.map({ links[$0].failures }).min() {
+            let best = startable.filter { links[$0].failures == fewest }
+            return links[best[random.below(best.count)]].peer
+        }
+        return ready.first { links[$0].throttledUntil == nil }.map { links[$0].peer }
+    }
+
+    private var candidates: [Int] {
+        let nodes = links.indices.filter { index in
+            guard case .node = links[index].peer else { return false }
+            return !links[index].isRemovedFromMetadata
+        }
+        guard nodes.allSatisfy({ links[$0].failures > 0 }) else { return nodes }
+        let bootstrap = links.indices.filter { index in
+            guard case .bootstrap = links[index].peer else { return false }
+            return true
+        }
+        return nodes + bootstrap
+    }
+
+    /// The earliest time at which a candidate's reconnect backoff ends, so that `leastLoadedPeer` may succeed again. Forgotten
+    /// nodes are excluded, because their long-expired backoffs would mask those of the other nodes.
+    var nextAttempt: Instant {
+        candidates.reduce(.distantFuture) { next, index in
+            guard case .idle(let notBefore) = links[index].state else { return next }
+            return min(next, notBefore)
+        }
+    }
+}

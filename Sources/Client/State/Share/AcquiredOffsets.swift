@@ -1,0 +1,125 @@
+internal import Model
+
+/// A range of acquired offsets in one partition, with its acknowledgement state.
+struct AcquiredOffsets: Hashable, Sendable {
+    enum AcknowledgementState: Hashable, Sendable {
+        /// The record is not acknowledged yet. It may or may not have been delivered to the application.
+        case pending
+        /// The log has no readable record at these offsets.
+        case gap
+        case acknowledged(AcknowledgeType)
+
+        /// The acknowledgement type in the wire protocol, or nil while the record is pending.
+        var wireType: Int8? {
+            switch self {
+            case .pending: nil
+            case .gap: 0
+            case .acknowledged(let type): type.rawValue
+            }
+        }
+    }
+
+    let first: Offset
+    let last: Offset
+    var mark: AcknowledgementState
+    /// The record, or nil for a gap or a corrupt range. If set, `first` and `last` both equal its offset.
+    let record: ShareRecord?
+}
+
+/// The leader, share session and partition from which offsets were acquired. The locks end with that session.
+struct AcquisitionSource: Hashable, Sendable {
+    let node: BrokerID
+    /// The value of `Leader.sessionCount` when the offsets were acquired.
+    let session: Int
+    let partition: TopicPartition
+    let topicID: TopicID
+}
+
+/// The offsets acquired from one `AcquisitionSource`, in ascending order.
+struct AcquiredPartitionRecords: Hashable, Sendable {
+    let source: AcquisitionSource
+    var items: [AcquiredOffsets]
+
+    var recordCount: Int { items.count { $0.record != nil } }
+
+    /// The number of unacknowledged records.
+    var pendingCount: Int { items.count { $0.mark == .pending } }
+
+    /// Returns the index of the unacknowledged record at `offset`, or nil if there is none.
+    func index(ofPending offset: Offset) -> Int? {
+        let index = items.firstIndexAfter { $0.last >= offset }
+        guard index < items.count, items[index].first == offset, items[index].mark == .pending
+        else { return nil }
+        return index
+    }
+
+    /// Adds acquired offsets and keeps the items sorted.
+    mutating func add(_ more: some Sequence<AcquiredOffsets>) {
+        let end = items.count
+        items += more
+        guard end > 0, end < items.count, items[end].first <= items[end - 1].last else { return }
+        items.sort { $0.first < $1.first }
+    }
+
+    /// Removes and returns the items that are no longer pending.
+    mutating func takeAcknowledged() -> [AcquiredOffsets] {
+        let marked = items.filter { $0.mark != .pending }
+        if !marked.isEmpty { items.removeAll { $0.mark != .pending } }
+        return marked
+    }
+
+    mutating func acceptAll() {
+        for index in items.indices where items[index].mark == .pending {
+            items[index].mark = .acknowledged(.accept)
+        }
+    }
+}
+
+/// Queued or in-flight acknowledgements for one `AcquisitionSource`.
+struct OutgoingAcknowledgements: Hashable, Sendable {
+    /// Consecutive offsets with the same type, which form one acknowledgement batch in a request.
+    struct AcknowledgementBatch: Hashable, Sendable {
+        let first: Offset
+        var last: Offset
+        let type: Int8
+    }
+
+    /// A sequence number that increases in the order in which acknowledgements are queued.
+    let number: UInt64
+    let source: AcquisitionSource
+    let items: [AcquiredOffsets]
+    let deadline: Instant
+
+    var hasRenewals: Bool { items.contains { $0.mark == .acknowledged(.renew) } }
+
+    /// Merges the items into acknowledgement batches, in ascending order and without overlaps.
+    static func runs(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch] {
+        var runs: [AcknowledgementBatch] = []
+        for item in items.sorted(by: { $0.first < $1.first }) {
+            guard let type = item.mark.wireType else { continue }
+            if let last = runs.last {
+                // An offset can be acquired again after its lock expired. The leader keeps one state for it, so send it
+                // once.
+                guard item.first > last.last else { continue }
+                if last.type == type, last.last.next == item.first {
+                    runs[runs.count - 1].last = item.last
+                    continue
+                }
+            }
+            runs.append(AcknowledgementBatch(first: item.first, last: item.last, type: type))
+        }
+        return runs
+    }
+
+    /// Returns the result for the delivered records, or nil if there are none. Gaps and corrupt ranges are omitted.
+    func outcome(_ failure: ClientError?) -> AcknowledgementOutcome? {
+        let ranges = Self.runs(items.lazy.filter { $0.record != nil }).compactMap { run in
+            AcknowledgeType(rawValue: run.type).map {
+                AcknowledgedRange(offsets: run.first...run.last, type: $0)
+            }
+        }
+        guard !ranges.isEmpty else { return nil }
+        return AcknowledgementOutcome(
+            partition: source.partition, ranges: ranges, failure: failure)
+    }
+}

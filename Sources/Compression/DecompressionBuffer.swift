@@ -1,0 +1,72 @@
+internal import Bytes
+
+/// The output buffer for decompression. It grows by doubling, up to one byte above its limit.
+///
+/// The extra byte distinguishes output of exactly the limit from larger output, because some codecs report the end of
+/// the stream only on the next read.
+@safe
+struct DecompressionBuffer {
+    private var storage: ByteStorage
+    private(set) var count = 0
+    private let limit: Int
+    private let codec: CompressionCodec
+
+    /// Allocates an initial buffer of four times the input size, capped by `firstMax` and the limit.
+    init(codec: CompressionCodec, inputCount: Int, limit: Int) {
+        self.codec = codec
+        // Cap the limit so that `limit + 1` cannot overflow.
+        self.limit = min(limit, Int.max - 1)
+        let guess = min(max(inputCount, 256) * 4, Self.firstMax)
+        storage = ByteStorage(capacity: min(guess, self.limit + 1))
+    }
+
+    /// The maximum size of the initial allocation.
+    static let firstMax = 256 << 10
+
+    /// The capacity from which the buffer grows to the limit in one step. Each doubling holds two copies of the
+    /// output, whereas pages that are never written cost no memory.
+    private static let doubledMax = 16 << 20
+    /// The largest limit for which address space is reserved in one step.
+    private static let reservedMax = 1 << 30
+
+    /// Returns the number of bytes that can be written at `cursor`, growing the buffer if it is full. Never returns
+    /// zero.
+    mutating func writableBytes() throws(CompressionError) -> Int {
+        if count > limit { throw .limitExceeded(codec, limit: limit) }
+        if count == storage.capacity { grow() }
+        return storage.capacity - count
+    }
+
+    private mutating func grow() {
+        let isLast =
+            storage.capacity > limit / 2
+            || storage.capacity >= Self.doubledMax && limit <= Self.reservedMax
+        let capacity = isLast ? limit + 1 : storage.capacity * 2
+        let larger = ByteStorage(capacity: max(capacity, 1))
+        // SAFETY: both buffers are at least `count` bytes long, and the new one is not shared yet.
+        unsafe larger.unsafeMutableBytes.copyMemory(
+            from: UnsafeRawBufferPointer(rebasing: storage.unsafeMutableBytes[..<count]))
+        storage = larger
+    }
+
+    /// The address at which the next byte is written.
+    var cursor: UnsafeMutableRawPointer {
+        guard let base = unsafe storage.unsafeMutableBytes.baseAddress else {
+            preconditionFailure("the buffer has no base address")
+        }
+        // SAFETY: count <= capacity, and the caller writes no more than `writableBytes()` bytes.
+        return unsafe base + count
+    }
+
+    /// Counts bytes that a codec wrote at `cursor`.
+    mutating func wrote(_ bytes: Int) {
+        precondition(bytes >= 0 && bytes <= storage.capacity - count, "write exceeds the buffer")
+        count += bytes
+    }
+
+    /// Returns the output. Throws `limitExceeded` if it is larger than the limit.
+    func finish() throws(CompressionError) -> SharedBytes {
+        guard count <= limit else { throw .limitExceeded(codec, limit: limit) }
+        return SharedBytes(storage, 0..<count)
+    }
+}

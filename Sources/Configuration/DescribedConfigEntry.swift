@@ -1,0 +1,122 @@
+/// One entry of a DescribeConfigs response, computed by the rules of Kafka's `ConfigHelper` (KIP-226, KIP-569).
+///
+/// It differs from `ResolvedSetting`, which the broker uses itself. Kafka lists synonyms only from the first one that
+/// has the entry's own broker-level name, so `retention.ms` has none while only `log.retention.hours` is set.
+public struct DescribedConfigEntry: Sendable {
+    public let name: String
+    /// The row of the settings table; nil for an unknown key.
+    public let setting: Setting?
+    /// The value before sensitive values are hidden; nil if it is not set.
+    public let value: String?
+    /// The sources of the value, in order of precedence.
+    public let synonyms: [ResolvedSetting.Synonym]
+    /// True unless the name is that of a dynamic setting.
+    public let isReadOnly: Bool
+
+    /// The source that the response reports.
+    public var source: SettingSource { synonyms.first?.source ?? .defaultConfig }
+
+    /// True if the response must not contain the value. An unknown key may hold a password.
+    public var isSensitive: Bool { setting?.isSensitive ?? true }
+
+    /// The entries of a client metrics subscription with `overrides`.
+    public static func clientMetrics(_ overrides: [String: String]) -> [DescribedConfigEntry] {
+        ResolvedSetting.clientMetrics(overrides).map { DescribedConfigEntry($0, brokerSynonyms: []) }
+    }
+
+    /// An entry of a topic, group or subscription: its own override, if any, followed by `brokerSynonyms`.
+    fileprivate init(_ resolved: ResolvedSetting, brokerSynonyms: [ResolvedSetting.Synonym]) {
+        let own = resolved.synonyms.filter { [.topic, .group, .clientMetrics].contains($0.source) }
+        self.init(
+            resolved.setting.name, resolved.setting, value: resolved.value,
+            synonyms: own + brokerSynonyms, isReadOnly: false)
+    }
+
+    fileprivate init(
+        _ name: String, _ setting: Setting?, value: String?, synonyms: [ResolvedSetting.Synonym],
+        isReadOnly: Bool
+    ) {
+        self.name = name
+        self.setting = setting
+        self.value = value
+        self.synonyms = synonyms
+        self.isReadOnly = isReadOnly
+    }
+}
+
+extension BrokerSettings {
+    /// The entries of this broker: every known setting, then the listener-prefixed and unknown keys that are set.
+    public var brokerEntries: [DescribedConfigEntry] {
+        let others = Set([dynamicPerBroker, dynamicDefault, fromFile].joined().map(\.key))
+            .filter { Settings.broker($0) == nil }
+        return (Settings.broker.map(\.name) + others.sorted()).map { name in
+            let synonyms = describedSynonyms(of: name)
+            return brokerEntry(name, value: synonyms.first?.value, synonyms: synonyms)
+        }
+    }
+
+    /// The entries of the cluster-wide default: only the keys that were set dynamically.
+    public var clusterDefaultEntries: [DescribedConfigEntry] {
+        dynamicDefault.sorted { $0.key < $1.key }.map { name, value in
+            let synonyms = describedSynonyms(of: name).filter { $0.source == .dynamicDefault }
+            return brokerEntry(name, value: value, synonyms: synonyms)
+        }
+    }
+
+    /// The entries of a topic with `overrides`.
+    public func topicEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
+        Settings.topic.compactMap { setting in
+            TopicConfiguration.resolve(setting.name, overrides: overrides, broker: self).map {
+                DescribedConfigEntry(
+                    $0, brokerSynonyms: setting.brokerName.map(describedSynonyms) ?? [])
+            }
+        }
+    }
+
+    /// The entries of a group with `overrides`.
+    public func groupEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
+        Settings.group.compactMap { setting in
+            GroupOverrides.resolve(setting.name, overrides: overrides, broker: self).map {
+                DescribedConfigEntry($0, brokerSynonyms: $0.synonyms.filter { $0.source != .group })
+            }
+        }
+    }
+
+    private func brokerEntry(
+        _ name: String, value: String?, synonyms: [ResolvedSetting.Synonym]
+    ) -> DescribedConfigEntry {
+        DescribedConfigEntry(
+            name, Settings.broker(withListenerPrefix: name), value: value, synonyms: synonyms,
+            isReadOnly: (Settings.broker(name)?.update ?? .readOnly) == .readOnly)
+    }
+
+    /// The names that Kafka treats as synonyms of each other, in order of precedence.
+    private static let synonymGroups = [
+        ["log.roll.ms", "log.roll.hours"], ["log.roll.jitter.ms", "log.roll.jitter.hours"],
+        ["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
+        ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
+    ]
+
+    /// The values of `name` and its synonyms, ordered by source and then by name, from the first value of `name` on.
+    private func describedSynonyms(of name: String) -> [ResolvedSetting.Synonym] {
+        var names = Self.synonymGroups.first { $0.contains(name) } ?? [name]
+        if let base = Settings.broker(withListenerPrefix: name), base.name != name {
+            names.append(base.name)
+        }
+        // Kafka derives `broker.id` from `node.id` when it reads the file.
+        let derivedID = name == "broker.id" ? fromFile["node.id"] : nil
+        let layers: [(SettingSource, (String) -> String?)] = [
+            (.dynamicBroker, { dynamicPerBroker[$0] }), (.dynamicDefault, { dynamicDefault[$0] }),
+            (.staticBroker, { derivedID ?? fromFile[$0] }),
+            (.defaultConfig, { Settings.broker($0)?.defaultText }),
+        ]
+        var synonyms: [ResolvedSetting.Synonym] = []
+        for (source, value) in layers {
+            for synonym in names {
+                guard let value = value(synonym) else { continue }
+                synonyms.append(.init(name: synonym, value: value, source: source))
+            }
+        }
+        return Array(synonyms.drop { $0.name != name })
+    }
+}

@@ -1,0 +1,66 @@
+/// A JAAS configuration file, as named by `java.security.auth.login.config`. Each section lists login modules.
+///
+///     KafkaServer {
+///       org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="…" user_ann="…";
+///     };
+public struct JAASConfigFile: Hashable, Sendable {
+    let sections: [String: [LoginModule]]
+
+    /// The error for text that is not a valid JAAS configuration file.
+    public struct ParseError: Error, Hashable, Sendable, CustomStringConvertible {
+        public let description = "the file has no section of the form Name { … };"
+    }
+
+    public init(parsing text: String) throws(ParseError) {
+        var parser = LoginModule.Parser(text, isFile: true)
+        var sections: [String: [LoginModule]] = [:]
+        while !parser.isAtEnd {
+            guard let section = parser.word(), parser.take("{") else { throw ParseError() }
+            while !parser.take("}") {
+                do throws(LoginModule.ParseError) {
+                    sections[section, default: []].append(try LoginModule(&parser))
+                } catch {
+                    throw ParseError()
+                }
+            }
+            guard parser.take(";") else { throw ParseError() }
+        }
+        guard !sections.isEmpty else { throw ParseError() }
+        self.sections = sections
+    }
+}
+
+extension Properties {
+    /// Sets each listener's `sasl.jaas.config` from `file` unless it is already configured. The modules come from the
+    /// section `<listener>.KafkaServer` if it exists, and otherwise from `KafkaServer`.
+    public mutating func applyJAASConfig(from file: JAASConfigFile) {
+        let listed = (self["listeners"] ?? "").split(separator: ",").map {
+            $0.split(separator: ":").first.map { String($0).trimmed } ?? ""
+        }
+        let named = ["controller.listener.names", "inter.broker.listener.name"]
+            .flatMap { (self[$0] ?? "").split(separator: ",").map { String($0).trimmed } }
+        for listener in Set(listed + named).map({ $0.lowercased() }).sorted()
+        where !listener.isEmpty {
+            let modules = file.sections["\(listener).KafkaServer"] ?? file.sections["KafkaServer"]
+            for module in modules ?? [] { take(module, for: listener) }
+        }
+    }
+
+    private mutating func take(_ module: LoginModule, for listener: String) {
+        let mechanisms: [String] =
+            switch module.name {
+            case "PlainLoginModule": ["plain"]
+            case "ScramLoginModule": ["scram-sha-256", "scram-sha-512"]
+            case "OAuthBearerLoginModule": ["oauthbearer"]
+            default: []
+            }
+        let setting = "sasl.jaas.config"
+        for mechanism in mechanisms {
+            let own = "listener.name.\(listener).\(mechanism).\(setting)"
+            guard self[own] == nil, self["listener.name.\(listener).\(setting)"] == nil,
+                self[setting] == nil
+            else { continue }
+            self[own] = module.text
+        }
+    }
+}

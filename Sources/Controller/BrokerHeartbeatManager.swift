@@ -1,0 +1,154 @@
+internal import Metadata
+internal import Model
+
+/// The heartbeat state of each broker, like Kafka's class of the same name. The active controller keeps it in memory
+/// only and discards it when it loses leadership.
+///
+/// Only a broker's own missing heartbeats cause it to be fenced (decision 0004). An unfenced broker has a deadline: its
+/// session timeout, or the earlier end of a grace period after a lost heartbeat connection or a controller failover. A
+/// fenced broker has no deadline, but its session still indicates whether its process is alive.
+struct BrokerHeartbeatManager: Sendable {
+    struct BrokerHeartbeatState: Sendable {
+        /// The broker epoch to which this entry belongs. A registration with another epoch replaces the entry.
+        let epoch: BrokerEpoch
+        let session: Duration
+        var isFenced: Bool
+        /// The time of the last heartbeat, or nil before the first heartbeat to this controller.
+        var lastHeartbeat: Instant?
+        var isConnectionLost = false
+        /// When the broker is fenced unless another heartbeat arrives.
+        var deadline: Instant
+        /// The highest metadata offset that the broker has reported as replayed.
+        var metadataOffset: Offset = .none
+        /// The offset that a fenced broker must replay before it is unfenced. Otherwise it would serve partitions whose
+        /// leadership moved when it was fenced.
+        var fenceOffset: Offset
+        /// The offset that every active broker must replay before this broker may stop. Set during controlled shutdown.
+        var shutdownOffset: Offset?
+        /// Heartbeat responses that wait for a commit. The broker sends no further heartbeat before the response.
+        var delayedResponses = 0
+        /// When the broker last had a reason to send its next heartbeat.
+        var silentSince: Instant?
+        /// The recent peak of the gaps between heartbeats, if the configured session is too short for it; else zero.
+        var slowGap = Duration.zero
+
+        /// The session in effect: twice the recent gap for a broker that is slow but alive.
+        var effectiveSession: Duration {
+            max(session, min(slowGap * 2, BrokerHeartbeatManager.sessionMax))
+        }
+
+        /// True if the broker is fenced when `deadline` passes.
+        var canExpire: Bool { !isFenced && (delayedResponses == 0 || isConnectionLost) }
+
+        /// Only a gap that exceeded the session starts the extension. Each prompt heartbeat shrinks it by a quarter.
+        mutating func recordGap(_ gap: Duration) {
+            guard gap >= session || slowGap > .zero else { return }
+            let peak = max(min(gap, BrokerHeartbeatManager.sessionMax), slowGap * 3 / 4)
+            slowGap = peak * 2 > session ? peak : .zero
+        }
+    }
+
+    /// The limit for an extended session and an extended activation grace period.
+    static let sessionMax = Duration.seconds(30)
+
+    private var heartbeatStates: [BrokerID: BrokerHeartbeatState] = [:]
+
+    func heartbeatState(of broker: BrokerID) -> BrokerHeartbeatState? { heartbeatStates[broker] }
+
+    /// Tracks a new or changed registration. Also called for every registration when this controller becomes active.
+    ///
+    /// - Parameter offset: The metadata log offset of the change.
+    mutating func registered(
+        _ broker: BrokerRegistration, at offset: Offset, session: Duration, deadline: Instant
+    ) {
+        if var known = heartbeatStates[broker.id], known.epoch == broker.epoch {
+            if known.isFenced, !broker.isFenced { known.deadline = max(known.deadline, deadline) }
+            if !known.isFenced, broker.isFenced { known.fenceOffset = offset }
+            known.isFenced = broker.isFenced
+            heartbeatStates[broker.id] = known
+        } else {
+            heartbeatStates[broker.id] = BrokerHeartbeatState(
+                epoch: broker.epoch, session: session, isFenced: broker.isFenced,
+                deadline: deadline, fenceOffset: offset)
+        }
+    }
+
+    mutating func unregistered(_ broker: BrokerID) { heartbeatStates[broker] = nil }
+
+    mutating func recordHeartbeat(_ broker: BrokerID, at now: Instant, metadataOffset: Offset) {
+        guard var heartbeatState = heartbeatStates[broker] else { return }
+        if let since = heartbeatState.silentSince, heartbeatState.delayedResponses == 0 {
+            heartbeatState.recordGap(now - since)
+        }
+        heartbeatState.lastHeartbeat = now
+        heartbeatState.silentSince = now
+        heartbeatState.isConnectionLost = false
+        heartbeatState.deadline = now + heartbeatState.effectiveSession
+        heartbeatState.metadataOffset = max(heartbeatState.metadataOffset, metadataOffset)
+        heartbeatStates[broker] = heartbeatState
+    }
+
+    mutating func responseDelayed(to broker: BrokerID) { heartbeatStates[broker]?.delayedResponses += 1 }
+
+    /// Restarts the session, because the broker could not send a heartbeat before it had the response.
+    mutating func delayedResponseSent(to broker: BrokerID, at now: Instant) {
+        guard var heartbeatState = heartbeatStates[broker], heartbeatState.delayedResponses > 0 else { return }
+        heartbeatState.delayedResponses -= 1
+        if !heartbeatState.isConnectionLost {
+            heartbeatState.silentSince = now
+            heartbeatState.deadline = max(heartbeatState.deadline, now + heartbeatState.effectiveSession)
+        }
+        heartbeatStates[broker] = heartbeatState
+    }
+
+    /// Assumes for all brokers that heartbeats are `gap` apart, until their heartbeats show otherwise.
+    mutating func expectGap(_ gap: Duration) {
+        for (broker, heartbeatState) in heartbeatStates where gap * 2 > heartbeatState.session {
+            heartbeatStates[broker]?.slowGap = min(gap, Self.sessionMax)
+        }
+    }
+
+    /// Shortens the deadline because the broker's heartbeat connection was lost. The broker must send a heartbeat on a
+    /// new connection before `deadline`.
+    mutating func connectionLost(by broker: BrokerID, deadline: Instant) {
+        guard var heartbeatState = heartbeatStates[broker] else { return }
+        heartbeatState.isConnectionLost = true
+        heartbeatState.deadline = min(heartbeatState.deadline, deadline)
+        heartbeatStates[broker] = heartbeatState
+    }
+
+    mutating func enteredShutdown(_ broker: BrokerID, offset: Offset) {
+        heartbeatStates[broker]?.shutdownOffset = offset
+    }
+
+    /// Extends all deadlines to at least `deadline`. Used when this process was paused or brokers may not have
+    /// discovered this controller yet.
+    mutating func extendDeadlines(until deadline: Instant) {
+        for (broker, heartbeatState) in heartbeatStates where heartbeatState.deadline < deadline {
+            heartbeatStates[broker]?.deadline = deadline
+        }
+    }
+
+    /// Returns whether the broker process with that epoch has a live session.
+    func hasSession(_ broker: BrokerID, epoch: BrokerEpoch, at now: Instant) -> Bool {
+        guard let heartbeatState = heartbeatStates[broker], heartbeatState.epoch == epoch else { return false }
+        guard let lastHeartbeat = heartbeatState.lastHeartbeat, !heartbeatState.isConnectionLost else { return false }
+        return now < lastHeartbeat + heartbeatState.session
+    }
+
+    /// The earliest deadline of any unfenced broker.
+    var nextDeadline: Instant? {
+        heartbeatStates.values.filter(\.canExpire).map(\.deadline).min()
+    }
+
+    /// Returns the unfenced broker whose deadline expired first, if any has expired.
+    func expired(at now: Instant) -> BrokerID? {
+        heartbeatStates.filter { $0.value.canExpire && $0.value.deadline <= now }
+            .min { ($0.value.deadline, $0.key) < ($1.value.deadline, $1.key) }?.key
+    }
+
+    /// Returns the lowest metadata offset replayed by any of `brokers`, or nil if none of them is tracked.
+    func lowestOffset(among brokers: [BrokerID]) -> Offset? {
+        brokers.compactMap { heartbeatStates[$0]?.metadataOffset }.min()
+    }
+}

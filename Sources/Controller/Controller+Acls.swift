@@ -1,0 +1,94 @@
+internal import InternalRecords
+internal import Metadata
+public import Model
+
+extension Controller {
+    /// Creates ACLs (KIP-140), validating each independently. The response has one entry per ACL: an error, or nil on
+    /// success. Creating an ACL that already exists succeeds without a change.
+    public mutating func createAcls(
+        _ rules: [AclBinding]
+    ) throws(ControllerError) -> ControllerResult<[ControllerError?]> {
+        var records: [MetadataRecord] = []
+        var known: Set<AclBinding> = []
+        image.forEachAcl { known.insert($1) }
+        let errors = rules.map { rule -> ControllerError? in
+            if let validationError = Self.validationError(in: rule) { return ControllerError(.invalidRequest, validationError) }
+            guard known.insert(rule).inserted else { return nil }
+            let id = UUID.random { random.next() }
+            records.append(.accessControlEntry(AccessControlEntryRecord(id, rule)))
+            return nil
+        }
+        try checkCount(records)
+        return ControllerResult(records, errors)
+    }
+
+    /// Deletes the ACLs that match each filter and returns them per filter. An ACL that matches several filters is
+    /// listed under each.
+    public func deleteAcls(
+        _ filters: [AclBindingFilter]
+    ) throws(ControllerError) -> ControllerResult<[[AclBinding]]> {
+        var records: [MetadataRecord] = []
+        var removed = [[AclBinding]](repeating: [], count: filters.count)
+        var ruleCount = 0
+        image.forEachAcl { _, _ in ruleCount += 1 }
+        guard filters.count * ruleCount <= Self.aclComparisonsMax else {
+            throw ControllerError(
+                .policyViolation,
+                "Matching \(filters.count) filters against \(ruleCount) ACLs would take too long. "
+                    + "Send at most \(Self.aclComparisonsMax / ruleCount) filters in one request.")
+        }
+        var matchCount = 0
+        image.forEachAcl { id, rule in
+            guard matchCount <= Self.aclMatchesMax else { return }
+            let matching = filters.indices.filter { filters[$0].matches(rule) }
+            guard !matching.isEmpty else { return }
+            matchCount += matching.count
+            for index in matching { removed[index].append(rule) }
+            var record = RemoveAccessControlEntryRecord()
+            record.id = id
+            records.append(.removeAccessControlEntry(record))
+        }
+        try checkCount(records)
+        guard matchCount <= Self.aclMatchesMax else {
+            throw ControllerError(
+                .policyViolation,
+                "The filters have more than \(Self.aclMatchesMax) matches in total. "
+                    + "Remove overlapping filters from the request.")
+        }
+        return ControllerResult(records, removed)
+    }
+
+    /// The limit on the number of filters in a DeleteAcls request multiplied by the number of ACLs.
+    static let aclComparisonsMax = 20_000_000
+    /// The limit on the matches of all filters in a DeleteAcls request. The response lists each match.
+    static let aclMatchesMax = 100_000
+
+    private func checkCount(_ records: [MetadataRecord]) throws(ControllerError) {
+        guard records.count > recordsMax else { return }
+        throw ControllerError(
+            .policyViolation,
+            "Cannot change more than \(recordsMax) ACLs in a single operation.")
+    }
+
+    private static func validationError(in rule: AclBinding) -> String? {
+        if rule.kind == .any { return "Invalid resourceType ANY" }
+        if rule.pattern != .literal, rule.pattern != .prefixed { return "Invalid patternType" }
+        if rule.operation == .any { return "Invalid operation ANY" }
+        if rule.permission == .any { return "Invalid permissionType ANY" }
+        if rule.name.isEmpty { return "Resource name should not be empty" }
+        if rule.kind == .cluster, rule.name != AclResourceType.clusterName {
+            return "The only valid name for the CLUSTER resource is "
+                + AclResourceType.clusterName.text
+        }
+        if rule.host.isEmpty { return "Host pattern cannot be null or empty" }
+        if rule.host.text.contains("/"), CIDRRange(rule.host.text) == nil {
+            return "Invalid host pattern: \(rule.host) is not a CIDR range such as 10.0.0.0/8"
+        }
+        let parts = rule.principal.utf8.split(separator: UInt8(ascii: ":"), maxSplits: 1)
+        guard parts.count == 2 else {
+            return "Could not parse principal from `\(rule.principal)` (no colon is present "
+                + "separating the principal type from the principal name)"
+        }
+        return nil
+    }
+}

@@ -1,0 +1,28 @@
+internal import Model
+
+/// The deadlines of the active controller's periodic tasks.
+struct ControllerTimers: Sendable {
+    /// When the next no-op record is due, or nil if they are disabled.
+    var noOp: Instant?
+    /// When the next preferred leader election is due, or nil if automatic rebalancing is disabled.
+    var balance: Instant?
+    /// When the next unclean election attempt for leaderless partitions is due.
+    var unclean: Instant
+    /// When the next scan for expired delegation tokens is due, or nil if tokens are disabled.
+    var tokens: Instant?
+
+    init(_ settings: ControllerSettings, now: Instant) {
+        noOp = settings.noOpInterval.map { now + $0 }
+        balance = settings.balanceInterval.map { now + $0 }
+        unclean = now + settings.uncleanInterval
+        tokens = settings.hasTokens ? now + settings.tokenCheckInterval : nil
+    }
+
+    /// Postpones the no-op record, because any other record serves equally well to measure metadata lag.
+    mutating func recordsWritten(at now: Instant, _ settings: ControllerSettings) {
+        noOp = settings.noOpInterval.map { now + $0 }
+    }
+
+    /// The earliest deadline.
+    var next: Instant { [noOp, balance, unclean, tokens].compactMap { $0 }.min() ?? unclean }
+}

@@ -1,0 +1,43 @@
+public import Model
+
+/// The validation rules for topic names.
+public enum TopicNameValidator {
+    /// The maximum name length in characters. The name, a partition number and a suffix must fit in a directory name.
+    public static let lengthMax = 249
+
+    /// Returns the reason why the name is invalid, or nil if it is valid.
+    public static func validationError(in name: Identifier) -> String? {
+        if name.isEmpty { return "Topic name is invalid: the empty string is not allowed" }
+        if name == "." || name == ".." { return "Topic name is invalid: '\(name)' is not allowed" }
+        if name.utf8.count > lengthMax {
+            return
+                "Topic name is invalid: the length of '\(name.text.prefix(64))…' is longer than the "
+                + "max allowed length \(lengthMax)"
+        }
+        guard name.utf8.allSatisfy(isLegal) else {
+            return "Topic name is invalid: '\(name)' contains one or more characters other than "
+                + "ASCII alphanumerics, '.', '_' and '-'"
+        }
+        return nil
+    }
+
+    private static func isLegal(_ character: UInt8) -> Bool {
+        switch character {
+        case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+            UInt8(ascii: "0")...UInt8(ascii: "9"):
+            true
+        case UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: "-"): true
+        default: false
+        }
+    }
+
+    /// Returns whether the name could collide with another in metric names, where `.` is written as `_`.
+    static func mayCollide(_ name: Identifier) -> Bool {
+        name.utf8.contains { $0 == UInt8(ascii: ".") || $0 == UInt8(ascii: "_") }
+    }
+
+    /// Returns the name with `.` replaced by `_`, so that colliding names compare equal.
+    static func normalized(_ name: Identifier) -> [UInt8] {
+        name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }
+    }
+}

@@ -1,0 +1,187 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// A working copy of a consumer group that collects records to write. Each record is replayed on the copy, so later
+/// decisions see its result. The real group changes only after the driver appends the records.
+struct ConsumerGroupDraft {
+    private(set) var group: ConsumerGroup
+    private(set) var records: [GroupRecord]
+
+    /// - Parameter records: Records to write before the group's own records.
+    init(_ group: ConsumerGroup, after records: [GroupRecord] = []) {
+        self.group = group
+        self.records = records
+    }
+
+    mutating func add(_ record: GroupRecord) {
+        records.append(record)
+        group.replay(record)
+    }
+
+    mutating func add(_ more: [GroupRecord]) {
+        for record in more { add(record) }
+    }
+
+    /// Bumps the group epoch after a change of members, subscriptions or topics. The new target assignment is computed
+    /// once the assignment interval has elapsed.
+    ///
+    /// - Parameter isUrgent: True to compute the target immediately, because doing so disrupts no member.
+    mutating func bumpEpoch(_ image: MetadataImage, isUrgent: Bool = false, _ context: inout GroupEventContext) {
+        let epoch = group.epoch == .max ? 1 : group.epoch + 1
+        add(
+            ConsumerGroupRecordFactory.group(
+                group.id, epoch: epoch, hash: group.hash(of: image)))
+        if isUrgent { updateTargetAssignment(image, &context) } else { updateTargetAssignmentIfDue(image, &context) }
+    }
+
+    /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
+    /// elapsed yet, sets a timer instead (KIP-1263).
+    mutating func updateTargetAssignmentIfDue(_ image: MetadataImage, _ context: inout GroupEventContext) {
+        guard group.epoch > group.targetEpoch else { return }
+        let wait = group.timeUntilNextAssignment(image, context)
+        if wait > .zero {
+            context.setTimer(.consumerTarget(group: group.id), at: context.now + wait)
+        } else {
+            updateTargetAssignment(image, &context)
+        }
+    }
+
+    /// Adds tombstones for resolved patterns that no member subscribes to any more.
+    mutating func removeUnusedPatterns() {
+        guard !group.patterns.isEmpty else { return }
+        let used = Set(group.members.values.compactMap(\.pattern))
+        for pattern in group.patterns.keys.sorted() where !used.contains(pattern) {
+            add(ConsumerGroupRecordFactory.pattern(group.id, pattern, nil))
+        }
+    }
+
+    /// Computes the target assignment for the current epoch. For a large group, the computation runs off the event loop
+    /// after this draft's records are appended.
+    private mutating func updateTargetAssignment(_ image: MetadataImage, _ context: inout GroupEventContext) {
+        if group.isOffloaded(image, context.settings.consumer) {
+            context.computeTarget(group.id)
+        } else {
+            let task = TargetAssignmentTask(group, image, context.settings, number: 0)
+            guard case .partitions(let target) = task.run() else {
+                preconditionFailure("a consumer group's target must consist of partitions")
+            }
+            applyTarget(target, context)
+        }
+    }
+
+    /// Adds records for the member targets that changed, followed by the target epoch record.
+    mutating func applyTarget(_ target: TargetAssignment<PartitionSet>, _ context: GroupEventContext) {
+        for member in group.sortedMembers {
+            let share = target.assignment(of: member.id, member.instanceID) ?? PartitionSet()
+            guard group.target[member.id] != share else { continue }
+            add(ConsumerGroupRecordFactory.target(group.id, of: member.id, share))
+        }
+        add(ConsumerGroupRecordFactory.target(group.id, epoch: target.epoch, at: context.time))
+    }
+
+    /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
+    mutating func replaceStaticMember(_ old: ConsumerMember, to id: Identifier) {
+        let target = group.target[old.id] ?? PartitionSet()
+        if old.id != id { add(ConsumerGroupRecordFactory.removal(group.id, old.id)) }
+        var member = ConsumerMember(id: id)
+        member.instanceID = old.instanceID
+        member.rackID = old.rackID
+        member.client = old.client
+        member.rebalanceTimeout = old.rebalanceTimeout
+        member.topics = old.topics
+        member.pattern = old.pattern
+        member.assignor = old.assignor
+        member.classic = old.classic
+        member.assigned = old.assigned
+        add([
+            ConsumerGroupRecordFactory.member(group.id, member),
+            ConsumerGroupRecordFactory.target(group.id, of: id, target),
+            ConsumerGroupRecordFactory.current(group.id, member),
+        ])
+    }
+}
+
+extension ConsumerGroup {
+    /// Returns the time until the assignment interval allows the next target assignment.
+    func timeUntilNextAssignment(_ image: MetadataImage, _ context: GroupEventContext) -> Duration {
+        EffectiveGroupTimings(of: id, image, context.settings.consumer).timeUntilNextAssignment(
+            after: targetTime, at: context.time)
+    }
+
+    /// Returns the assignor that most members request. The order of the broker's assignor list breaks ties and provides
+    /// the default.
+    func assignor(_ settings: GroupSettings) -> ConsumerAssignor {
+        let known = settings.consumer.assignors.compactMap(ConsumerAssignor.init)
+        var votes: [String: Int] = [:]
+        for (_, member) in members {
+            if let name = member.assignor { votes[name, default: 0] += 1 }
+        }
+        var best = known.first ?? .uniform
+        for other in known where (votes[other.rawValue] ?? 0) > (votes[best.rawValue] ?? 0) {
+            best = other
+        }
+        return best
+    }
+}
+
+extension ConsumerGroup {
+    /// Returns the subscribed topics that exist, sorted by name.
+    func assignableTopics(in image: MetadataImage) -> [AssignableTopic] {
+        // Most clusters configure no racks. In that case, skip collecting racks for every partition.
+        var rackOf: [BrokerID: Identifier] = [:]
+        image.brokers.forEach { id, broker in rackOf[id] = broker.rack }
+        return subscribedTopics.compactMap { name in
+            guard let topic = image.topic(named: name) else { return nil }
+            var racks: [Set<Identifier>] = []
+            if !rackOf.isEmpty {
+                topic.forEachPartition { _, partition in
+                    racks.append(Set(partition.replicas.compactMap { rackOf[$0] }))
+                }
+            }
+            return AssignableTopic(
+                id: topic.id, name: name, partitionCount: Int32(topic.partitionCount),
+                racks: racks)
+        }
+    }
+
+    /// Returns an FNV-1a hash of the subscribed topics' names, IDs, partition counts and racks.
+    func hash(of image: MetadataImage) -> Int64 {
+        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
+        func mix(_ text: String) {
+            for byte in text.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
+            hash = (hash ^ 0xff) &* 0x100_0000_01b3
+        }
+        for topic in assignableTopics(in: image) {
+            mix(topic.name.text)
+            mix(topic.id.description)
+            mix(String(topic.partitionCount))
+            for racks in topic.racks { mix(racks.sorted().joined(separator: ",")) }
+        }
+        return Int64(bitPattern: hash)
+    }
+
+    mutating func replay(_ record: GroupRecord) {
+        switch record {
+        case .consumerGroup(_, let value):
+            epoch = value?.epoch ?? epoch
+            metadataHash = value?.metadataHash ?? metadataHash
+        case .consumerMember(let key, let value): replayMember(key.memberID, value)
+        case .consumerTarget(_, let value):
+            targetEpoch = value?.assignmentEpoch ?? -1
+            targetTime = value.map { Timestamp($0.assignmentTimestamp) }
+        case .consumerTargetMember(let key, let value):
+            target[key.memberID] = value.map {
+                PartitionSet($0.topicPartitions.map { (TopicID($0.topicID), $0.partitions) })
+            }
+        case .consumerCurrent(let key, let value): replayCurrent(key.memberID, value)
+        case .consumerPattern(let key, let value):
+            patterns[key.regularExpression] = value.map {
+                ResolvedRegularExpression(
+                    topics: Set($0.topics), version: $0.version,
+                    timestamp: Timestamp($0.timestamp))
+            }
+        case .offset, .classicGroup, .consumerTopics, .share, .streams: break
+        }
+    }
+}

@@ -1,0 +1,137 @@
+public import Bytes
+public import Coordination
+internal import InternalRecords
+public import Model
+
+/// Admin requests: deleting, listing and describing groups.
+extension GroupCoordinatorShard {
+    /// Returns true if a group of any type, or any offset, exists under this group ID.
+    public func exists(_ group: Identifier) -> Bool {
+        classic[group] != nil || consumers.has(group) || shares.has(group) || streams.has(group)
+            || offsets.has(group)
+    }
+
+    /// Handles DeleteGroups. Deletes an empty group with its offsets or, for a share group, its share state.
+    public mutating func delete(
+        _ group: Identifier, _ ticket: RequestTicket, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            guard shard.exists(group), !shard.hasMembers(group) else {
+                context.reply(
+                    ticket, .error(shard.exists(group) ? .nonEmptyGroup : .groupIdNotFound))
+                return
+            }
+            if let found = shard.shares.groups[group] {
+                shard.deleteShareGroup(found, ticket, &context)
+                return
+            }
+            var records = shard.offsets.tombstones(of: group)
+            if let found = shard.classic[group] { records.append(found.tombstone) }
+            records += shard.consumers.tombstones(of: group) + shard.streams.tombstones(of: group)
+            let last = records.suffix(Self.recordsPerBatch(of: group))
+            shard.write(Array(records.dropLast(last.count)), &context)
+            context.write(Array(last), then: .reply(ticket, .error(.none)))
+        }
+    }
+
+    private func hasMembers(_ group: Identifier) -> Bool {
+        // Pending members (KIP-394) do not count. One that rejoins after the deletion gets a new member ID.
+        if let found = classic[group] { return found.phase != .empty }
+        return !consumers.isEmpty(group) || !shares.isEmpty(group) || !streams.isEmpty(group)
+    }
+
+    /// All groups, sorted by group ID, for ListGroups.
+    public var listing: [GroupListing] {
+        var found = classic.values.map {
+            GroupListing(
+                id: $0.id, protocolType: $0.protocolType ?? "", state: $0.phase.name,
+                type: GroupListing.classicType)
+        }
+        for group in offsets.groupIDs where hasOnlyOffsets(group) {
+            found.append(
+                GroupListing(
+                    id: group, protocolType: "", state: ClassicGroup.Phase.empty.name,
+                    type: GroupListing.classicType))
+        }
+        found += consumers.listing + shares.listing + streams.listing
+        return found.sorted { $0.id < $1.id }
+    }
+
+    /// Describes a classic group for DescribeGroups. Returns nil if no classic group has this ID.
+    public func describeClassic(_ group: Identifier) -> DescribedClassicGroup? {
+        if let found = classic[group] { return DescribedClassicGroup(found) }
+        guard hasOnlyOffsets(group), offsets.has(group) else { return nil }
+        return DescribedClassicGroup(ClassicGroup(id: group))
+    }
+
+    private func hasOnlyOffsets(_ group: Identifier) -> Bool {
+        classic[group] == nil && !consumers.has(group) && !streams.has(group)
+    }
+
+    /// The number of groups by type and state, and the number of committed offsets, for metrics.
+    public var groupCounts: GroupCounts {
+        var groupCounts = GroupCounts(offsets: offsets.count)
+        for group in classic.values { groupCounts.classic[group.phase.name, default: 0] += 1 }
+        groupCounts.consumer = consumers.states
+        groupCounts.share = shares.states
+        groupCounts.streams = streams.states
+        return groupCounts
+    }
+}
+
+/// Counts of groups, keyed by state name for each group type, and of committed offsets.
+public struct GroupCounts: Equatable, Sendable {
+    public var classic: [String: Int] = [:]
+    public var consumer: [String: Int] = [:]
+    public var share: [String: Int] = [:]
+    public var streams: [String: Int] = [:]
+    public var offsets: Int
+
+    /// The total number of groups of all types.
+    public var groupCount: Int {
+        [classic, consumer, share, streams].flatMap(\.values).reduce(0, +)
+    }
+}
+
+/// One entry of a ListGroups response.
+public struct GroupListing: Equatable, Sendable {
+    static let classicType = "classic"
+    static let consumerType = "consumer"
+    static let shareType = "share"
+    static let streamsType = "streams"
+
+    public let id: Identifier
+    public let protocolType: Identifier
+    public let state: String
+    public let type: String
+}
+
+/// The description of a classic group in a DescribeGroups response.
+public struct DescribedClassicGroup: Equatable, Sendable {
+    public struct Member: Equatable, Sendable {
+        public let id: Identifier
+        public let instanceID: Identifier?
+        public let client: GroupClientInfo
+        public let metadata: SharedBytes
+        public let assignment: SharedBytes
+    }
+
+    public let state: String
+    public let protocolType: Identifier
+    public let protocolName: Identifier
+    public let members: [Member]
+
+    init(_ group: ClassicGroup) {
+        state = group.phase.name
+        protocolType = group.protocolType ?? ""
+        // Metadata and assignments are valid for one generation only, so they are omitted during a rebalance.
+        let isStable = group.phase == .stable
+        protocolName = isStable ? group.protocolName ?? "" : ""
+        members = group.sortedMembers.map { member in
+            Member(
+                id: member.id, instanceID: member.instanceID, client: member.client,
+                metadata: isStable ? member.metadata(for: group.protocolName ?? "") : .empty,
+                assignment: isStable ? member.assignment : .empty)
+        }
+    }
+}

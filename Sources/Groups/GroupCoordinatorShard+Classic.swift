@@ -1,0 +1,115 @@
+public import Coordination
+internal import InternalRecords
+internal import Metadata
+public import Model
+
+/// Requests of the classic protocol.
+extension GroupCoordinatorShard {
+    /// Handles a JoinGroup request. The response may be deferred until the join phase ends.
+    public mutating func join(
+        _ request: JoinRequest, _ ticket: RequestTicket, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            if let validationError = shard.validationError(of: request) {
+                context.reply(ticket, .joined(.failure(validationError, request.memberID)))
+                return
+            }
+            if shard.shares.has(request.groupID) || !shard.streams.isEmpty(request.groupID) {
+                context.reply(ticket, .joined(.failure(.inconsistentGroupProtocol, "")))
+                return
+            }
+            if let group = shard.consumers.groups[request.groupID] {
+                guard group.members.isEmpty else {
+                    shard.joinConsumerGroup(group, request, ticket, &context)
+                    return
+                }
+                // An empty consumer group is converted to a classic group and keeps its committed offsets.
+                context.write(shard.consumers.tombstones(of: group.id))
+            }
+            if shard.streams.has(request.groupID) {
+                context.write(shard.streams.tombstones(of: request.groupID))
+            }
+            if shard.classic[request.groupID] == nil {
+                shard.classic[request.groupID] = ClassicGroup(id: request.groupID)
+            }
+            shard.classic[request.groupID]?.join(request, ticket, &context)
+            shard.removeIfUnused(request.groupID)
+        }
+    }
+
+    private func validationError(of request: JoinRequest) -> ErrorCode? {
+        if request.groupID.isEmpty { return .invalidGroupId }
+        guard request.sessionTimeout >= settings.minSessionTimeout, request.sessionTimeout <= settings.maxSessionTimeout
+        else { return .invalidSessionTimeout }
+        guard classic[request.groupID] == nil, !consumers.has(request.groupID),
+            !streams.has(request.groupID)
+        else { return nil }
+        if !request.memberID.isEmpty { return .unknownMemberId }
+        return groupCount < groupsMax ? nil : .groupMaxSizeReached
+    }
+
+    /// Handles a SyncGroup request. The response may be deferred until the leader's assignment is committed.
+    public mutating func sync(
+        _ request: SyncRequest, _ ticket: RequestTicket, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            if shard.classic[request.groupID] != nil {
+                shard.classic[request.groupID]?.sync(request, ticket, &context)
+            } else if let group = shard.consumers.groups[request.groupID] {
+                shard.syncConsumerGroup(group, request, ticket, &context)
+            } else {
+                var reply = SyncReply()
+                reply.error = request.groupID.isEmpty ? .invalidGroupId : .unknownMemberId
+                context.reply(ticket, .synced(reply))
+            }
+        }
+    }
+
+    /// Handles a Heartbeat request of the classic protocol.
+    public mutating func heartbeat(
+        _ groupID: Identifier, _ identity: MemberIdentity, _ ticket: RequestTicket, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            let error: ErrorCode
+            if let result = shard.classic[groupID]?.heartbeat(identity, &context) {
+                error = result
+            } else if let group = shard.consumers.groups[groupID] {
+                error = shard.heartbeatOfClassicMember(group, identity, &context)
+            } else {
+                error = groupID.isEmpty ? .invalidGroupId : .unknownMemberId
+            }
+            context.reply(ticket, .error(error))
+        }
+    }
+
+    /// Handles a LeaveGroup request.
+    public mutating func leave(
+        _ groupID: Identifier, _ members: [LeaveRequest], _ ticket: RequestTicket, now: Instant,
+        time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            if let codes = shard.classic[groupID]?.leave(members, &context) {
+                context.reply(ticket, .left(codes))
+                shard.removeIfUnused(groupID)
+            } else if let group = shard.consumers.groups[groupID] {
+                shard.leaveConsumerGroup(group, members, ticket, &context)
+            } else if groupID.isEmpty {
+                context.reply(ticket, .error(.invalidGroupId))
+            } else {
+                context.reply(ticket, .left(members.map { _ in .unknownMemberId }))
+            }
+        }
+    }
+
+    /// Removes a classic group that was created for a join that never succeeded and that has no offsets.
+    mutating func removeIfUnused(_ groupID: Identifier) {
+        guard let group = classic[groupID], group.phase == .empty, group.generation == 0,
+            group.protocolType == nil, group.pendingJoins.isEmpty,
+            !offsets.has(groupID)
+        else { return }
+        classic[groupID] = nil
+    }
+
+    /// The number of groups of all types in this shard, excluding those that have only offsets.
+    var groupCount: Int { classic.count + consumers.count + shares.count + streams.count }
+}

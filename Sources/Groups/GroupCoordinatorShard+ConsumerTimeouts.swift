@@ -1,0 +1,104 @@
+internal import Metadata
+internal import Model
+
+/// Session timeouts, rebalance timeouts and the assignment interval of consumer groups.
+extension GroupCoordinatorShard {
+    /// Returns the group's timing settings: its own overrides, or else the broker defaults.
+    func timings(of group: Identifier) -> EffectiveGroupTimings {
+        EffectiveGroupTimings(of: group, image, settings.consumer)
+    }
+
+    private func sessionTimeout(of member: ConsumerMember, in group: Identifier) -> Duration {
+        member.classic?.sessionTimeout ?? timings(of: group).sessionTimeout
+    }
+
+    /// Renews the member's session. Starts its rebalance timeout if it must revoke partitions, or else cancels it.
+    mutating func updateTimeouts(
+        of member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext
+    ) {
+        renewSession(of: member, in: group, &context)
+        if member.state == .unrevoked {
+            startRebalanceTimeout(member, in: group, &context)
+        } else {
+            consumers.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group, member: member.id))
+        }
+    }
+
+    /// Renews the member's session.
+    mutating func renewSession(
+        of member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext
+    ) {
+        beginSession(of: member.id, in: group, lasting: sessionTimeout(of: member, in: group), &context)
+    }
+
+    mutating func beginSession(
+        of member: Identifier, in group: Identifier, lasting length: Duration, _ context: inout GroupEventContext
+    ) {
+        let key = GroupMemberKey(group: group, member: member)
+        if let due = consumers.sessions.renewSession(key, at: context.now, timeout: length) {
+            context.setTimer(.consumerSession(group: group, member: member), at: due)
+        }
+    }
+
+    /// Starts the rebalance timeout within which the member must revoke partitions, sync or rejoin.
+    mutating func startRebalanceTimeout(_ member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext) {
+        let key = GroupMemberKey(group: group, member: member.id)
+        if let due = consumers.sessions.startRebalanceTimeout(
+            key, epoch: member.epoch, by: context.now + member.rebalanceTimeout)
+        {
+            context.setTimer(.consumerRebalanceTimeout(group: group, member: member.id), at: due)
+        }
+    }
+
+    mutating func consumerSessionTimedOut(
+        _ group: Identifier, _ memberID: Identifier, at due: Instant, _ context: inout GroupEventContext
+    ) {
+        guard let found = consumers.groups[group], let member = found.members[memberID] else {
+            return
+        }
+        let result = consumers.sessions.checkSession(
+            at: GroupMemberKey(group: group, member: memberID), due: due, now: context.now,
+            length: sessionTimeout(of: member, in: group))
+        switch result {
+        case .staleTimer: break
+        case .checkAgain(let next):
+            context.setTimer(.consumerSession(group: group, member: memberID), at: next)
+        case .expired(let next):
+            context.setTimer(.consumerSession(group: group, member: memberID), at: next)
+            remove([memberID], from: found, .sessionExpired, &context)
+        }
+    }
+
+    mutating func consumerRebalanceTimedOut(
+        _ group: Identifier, _ memberID: Identifier, _ context: inout GroupEventContext
+    ) {
+        let key = GroupMemberKey(group: group, member: memberID)
+        guard let found = consumers.groups[group], let member = found.members[memberID],
+            consumers.sessions.expireRebalanceTimeout(key, now: context.now)
+        else { return }
+        startRebalanceTimeout(member, in: group, &context)
+        remove([memberID], from: found, .partitionsNotRevoked, &context)
+    }
+
+    /// Computes a pending target assignment once the assignment interval has elapsed.
+    mutating func consumerTargetDue(_ group: Identifier, _ context: inout GroupEventContext) {
+        guard let found = consumers.groups[group] else { return }
+        var draft = ConsumerGroupDraft(found)
+        draft.updateTargetAssignmentIfDue(image, &context)
+        guard !draft.records.isEmpty else { return }
+        finishRebalanceIfStable(draft.group, "", &context)
+        context.write(draft.records)
+    }
+
+    /// Starts session and rebalance timeouts after the partition is loaded, resolves regex subscriptions, and computes
+    /// any pending target assignments.
+    mutating func consumersLoaded(_ context: inout GroupEventContext) {
+        for id in consumers.ids {
+            for member in consumers.groups[id]?.sortedMembers ?? [] {
+                updateTimeouts(of: member, in: id, &context)
+            }
+            if consumers.groups[id]?.hasPatterns == true { resolve(id, &context) }
+            consumerTargetDue(id, &context)
+        }
+    }
+}

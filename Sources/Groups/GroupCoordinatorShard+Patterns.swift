@@ -1,0 +1,73 @@
+internal import InternalRecords
+internal import Metadata
+public import Model
+
+/// Regex subscriptions (KIP-848). The driver matches topic names off the event loop, and the shard stores the result.
+extension GroupCoordinatorShard {
+    /// Requests resolution of the group's patterns. If one is in flight, another follows when it completes.
+    mutating func resolve(_ group: Identifier, _ context: inout GroupEventContext) {
+        guard consumers.beginResolving(group) else { return }
+        context.resolve(group)
+    }
+
+    /// Resolves all patterns again after an ACL change, which can change the topics that subscribers may see.
+    public mutating func aclsChanged(now: Instant, time: Timestamp) -> [GroupEffect] {
+        handle(now, time) { shard, context in shard.resolveAll(&context) }
+    }
+
+    /// Requests resolution of the patterns of all groups.
+    mutating func resolveAll(_ context: inout GroupEventContext) {
+        for id in consumers.ids where consumers.groups[id]?.hasPatterns == true {
+            resolve(id, &context)
+        }
+    }
+
+    /// Returns the patterns that the driver must resolve for a group, each with the hosts of its subscribers.
+    public func patterns(of group: Identifier) -> [(pattern: Identifier, hosts: Set<Identifier>)] {
+        var hosts: [Identifier: Set<Identifier>] = [:]
+        for member in (consumers.groups[group]?.members ?? [:]).values {
+            if let pattern = member.pattern {
+                hosts[pattern, default: []].insert(member.client.host)
+            }
+        }
+        return hosts.sorted { $0.key < $1.key }.map { (pattern: $0.key, hosts: $0.value) }
+    }
+
+    /// Returns true if the group already has a stored resolution of the pattern.
+    public func hasResolved(_ pattern: Identifier, in group: Identifier) -> Bool {
+        consumers.groups[group]?.patterns[pattern] != nil
+    }
+
+    /// Stores the topics that a group's patterns matched at metadata offset `version`. A pattern that could not be
+    /// resolved is absent from `found` and keeps its previous topics.
+    public mutating func resolved(
+        _ id: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])], version: Int64,
+        now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            let isStale = shard.consumers.endResolving(id)
+            defer { if isStale { shard.resolve(id, &context) } }
+            guard let group = shard.consumers.groups[id] else { return }
+            var draft = ConsumerGroupDraft(group)
+            let used = Set(shard.patterns(of: id).map(\.pattern))
+            var hasChanged = false
+            for (pattern, topics) in found where used.contains(pattern) {
+                let topics = Set(topics)
+                let before = group.patterns[pattern]?.topics
+                guard before != topics else { continue }
+                // A new pattern that matches no topic is stored without bumping the group epoch.
+                hasChanged = hasChanged || before ?? [] != topics
+                draft.add(
+                    ConsumerGroupRecordFactory.pattern(
+                        id, pattern,
+                        ResolvedRegularExpression(topics: topics, version: version, timestamp: context.time)))
+            }
+            guard !draft.records.isEmpty else { return }
+            if hasChanged {
+                draft.bumpEpoch(shard.image, &context)
+                shard.consumers.rebalanceStarted(id, .topicsChanged, "", context)
+            }
+            context.write(draft.records)
+        }
+    }
+}

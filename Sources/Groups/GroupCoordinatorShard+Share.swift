@@ -1,0 +1,236 @@
+public import Coordination
+internal import InternalRecords
+internal import Metadata
+public import Model
+
+/// Share group membership (KIP-932).
+extension GroupCoordinatorShard {
+    /// Handles a ShareGroupHeartbeat request.
+    public mutating func heartbeat(
+        _ request: ShareHeartbeat, _ ticket: RequestTicket, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            if let validationError = request.validationError {
+                context.reply(ticket, .heartbeat(validationError))
+                return
+            }
+            do throws(GroupRequestError) {
+                if request.epoch == ShareHeartbeat.leaveEpoch {
+                    try shard.leave(request, ticket, &context)
+                } else {
+                    try shard.joinOrHeartbeat(request, ticket, &context)
+                }
+            } catch {
+                context.reply(ticket, .heartbeat(.failure(error.code, error.message)))
+            }
+        }
+    }
+
+    // MARK: Joining and heartbeating
+
+    private mutating func joinOrHeartbeat(
+        _ request: ShareHeartbeat, _ ticket: RequestTicket, _ context: inout GroupEventContext
+    ) throws(GroupRequestError) {
+        let id = request.groupID
+        let group = try shareGroup(id, creatingAt: request.isJoining ? context.time : nil)
+        let before = group.members[request.memberID]
+        guard before != nil || request.isJoining else {
+            throw GroupRequestError(
+                .unknownMemberId, "Member \(request.memberID) is not a member of group \(id).")
+        }
+        try before?.check(request)
+        guard before != nil || group.members.count < context.settings.share.maxSize else {
+            throw GroupRequestError(
+                .groupMaxSizeReached,
+                "The share group has reached its maximum of \(context.settings.share.maxSize) members."
+            )
+        }
+        var draft = ShareGroupDraft(group)
+        var member = before ?? ShareMember(id: request.memberID)
+        member.update(request)
+        let next = updateAndReconcile(member, &draft, &context)
+        reportRebalance(
+            draft.group, before == nil ? .memberJoined : .subscriptionChanged, next.id, &context)
+        let needed = initialize(topics: next.topics, of: draft.group, context)
+        beginSession(ofShare: next.id, in: id, &context)
+        var reply = ConsumerHeartbeatReply()
+        reply.memberID = next.id
+        reply.epoch = next.epoch
+        reply.interval = interval(of: draft.group, context)
+        if request.isFull || next.assigned != before?.assigned { reply.assignment = next.assigned }
+        if draft.records.isEmpty {
+            context.reply(ticket, .heartbeat(reply))
+        } else {
+            context.write(draft.records, then: .reply(ticket, .heartbeat(reply)))
+        }
+        if let needed { context.write([needed.record], then: .shareStates(needed.task)) }
+    }
+
+    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and moves the
+    /// member to its target assignment. Returns the updated member.
+    private mutating func updateAndReconcile(
+        _ member: ShareMember, _ draft: inout ShareGroupDraft, _ context: inout GroupEventContext
+    ) -> ShareMember {
+        let id = draft.group.id
+        let before = draft.group.members[member.id]
+        if member != before { draft.add(ShareGroupRecordFactory.member(id, member)) }
+        let hasChanged = member.topics != before?.topics
+        if hasChanged {
+            draft.bumpEpoch(image, &context)
+        } else if shares.isMarkedStale(id) {
+            draft.bumpEpochIfChanged(image, &context)
+        }
+        draft.updateTargetAssignmentIfDue(image, &context)
+        guard hasChanged || member.epoch != draft.group.targetEpoch else { return member }
+        let next = draft.group.reconciled(member, image)
+        if next != member { draft.add(ShareGroupRecordFactory.current(id, next)) }
+        return next
+    }
+
+    /// Returns the share group with this ID, or a new one if none exists and `time` is set.
+    ///
+    /// - Parameter time: The current time, or nil if the request may not create a group.
+    func shareGroup(
+        _ id: Identifier, creatingAt time: Timestamp?
+    ) throws(GroupRequestError) -> ShareGroup {
+        if let group = shares.groups[id] { return group }
+        guard !exists(id) else {
+            throw GroupRequestError(.groupIdNotFound, "Group \(id) is not a share group.")
+        }
+        guard let time else {
+            throw GroupRequestError(.groupIdNotFound, "Share group \(id) not found.")
+        }
+        guard groupCount < groupsMax else {
+            throw GroupRequestError(.groupMaxSizeReached, "The coordinator has reached its group limit.")
+        }
+        return shares.makeGroup(id, at: time)
+    }
+
+    /// Returns the heartbeat interval for the response. The interval is shortened while the group waits for a new
+    /// target assignment or for share state to be initialized.
+    private func interval(of group: ShareGroup, _ context: GroupEventContext) -> Duration {
+        let heartbeat = shareTimings(of: group.id).heartbeatInterval
+        if group.epoch > group.targetEpoch {
+            return min(heartbeat, group.timeUntilNextAssignment(image, context) + Self.assignmentDelayMargin)
+        }
+        guard shares.expectsShareState(for: group.id, since: context.now - heartbeat) else {
+            return heartbeat
+        }
+        return min(heartbeat, Self.shortenedInterval(memberCount: group.members.count))
+    }
+
+    // MARK: Leaving
+
+    private mutating func leave(
+        _ request: ShareHeartbeat, _ ticket: RequestTicket, _ context: inout GroupEventContext
+    ) throws(GroupRequestError) {
+        let group = try shareGroup(request.groupID, creatingAt: nil)
+        guard group.members.contains(request.memberID) else {
+            throw GroupRequestError(
+                .unknownMemberId,
+                "Member \(request.memberID) is not a member of group \(request.groupID).")
+        }
+        var reply = ConsumerHeartbeatReply()
+        reply.memberID = request.memberID
+        reply.epoch = request.epoch
+        remove(
+            request.memberID, from: group, .memberLeft(reason: nil),
+            then: .reply(ticket, .heartbeat(reply)), &context)
+    }
+
+    /// Removes a member and bumps the group epoch so that its partitions are reassigned.
+    private mutating func remove(
+        _ member: Identifier, from group: ShareGroup, _ cause: RebalanceSummary.Cause,
+        then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
+    ) {
+        var draft = ShareGroupDraft(group)
+        for record in ShareGroupRecordFactory.removal(group.id, member) { draft.add(record) }
+        draft.bumpEpoch(image, &context)
+        reportRebalance(draft.group, cause, member, &context)
+        context.write(draft.records, then: then)
+    }
+
+    /// Tracks the group's rebalance, and reports it as complete if `draft` has the target for its current epoch.
+    mutating func reportRebalance(
+        _ draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: inout GroupEventContext
+    ) {
+        guard let done = shares.rebalanced(to: draft, cause, member, context) else { return }
+        context.report(draft.id, done)
+    }
+
+    // MARK: Timeouts
+
+    /// Returns the group's timing settings: its own overrides, or else the broker defaults.
+    private func shareTimings(of group: Identifier) -> EffectiveGroupTimings {
+        EffectiveGroupTimings(of: group, image, settings.share)
+    }
+
+    private mutating func beginSession(
+        ofShare member: Identifier, in group: Identifier, _ context: inout GroupEventContext
+    ) {
+        let key = GroupMemberKey(group: group, member: member)
+        let length = shareTimings(of: group).sessionTimeout
+        if let due = shares.sessions.renewSession(key, at: context.now, timeout: length) {
+            context.setTimer(.shareSession(group: group, member: member), at: due)
+        }
+    }
+
+    mutating func shareSessionTimedOut(
+        _ id: Identifier, _ member: Identifier, at due: Instant, _ context: inout GroupEventContext
+    ) {
+        guard let group = shares.groups[id], group.members.contains(member) else { return }
+        let result = shares.sessions.checkSession(
+            at: GroupMemberKey(group: id, member: member), due: due, now: context.now,
+            length: shareTimings(of: id).sessionTimeout)
+        switch result {
+        case .staleTimer: break
+        case .checkAgain(let next): context.setTimer(.shareSession(group: id, member: member), at: next)
+        case .expired(let next):
+            context.setTimer(.shareSession(group: id, member: member), at: next)
+            remove(member, from: group, .sessionExpired, &context)
+        }
+    }
+
+    /// Computes a pending target assignment once the assignment interval has elapsed.
+    mutating func shareTargetDue(_ id: Identifier, _ context: inout GroupEventContext) {
+        guard let group = shares.groups[id] else { return }
+        var draft = ShareGroupDraft(group)
+        draft.updateTargetAssignmentIfDue(image, &context)
+        guard !draft.records.isEmpty else { return }
+        reportRebalance(draft.group, .topicsChanged, "", &context)
+        context.write(draft.records)
+    }
+
+    /// Starts member sessions after the partition is loaded, and computes any pending target assignments.
+    mutating func sharesLoaded(_ context: inout GroupEventContext) {
+        for id in shares.ids {
+            for member in shares.groups[id]?.sortedMembers ?? [] {
+                beginSession(ofShare: member.id, in: id, &context)
+            }
+            shareTargetDue(id, &context)
+        }
+    }
+
+    /// Updates share groups after a metadata change, which may have added or removed subscribed partitions.
+    mutating func refreshShares(topics: [Identifier]?, _ context: inout GroupEventContext) {
+        for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
+            let named = group.subscribedTopics.filter { topics?.contains($0) != false }
+            guard !named.isEmpty else { continue }
+            var draft = ShareGroupDraft(group)
+            draft.bumpEpochIfChanged(image, &context)
+            let needed = initialize(topics: named, of: draft.group, context)
+            if !draft.records.isEmpty {
+                // Mark the group stale so that the next heartbeat retries if this write fails.
+                shares.markStale(id)
+                reportRebalance(draft.group, .topicsChanged, "", &context)
+                context.write(draft.records)
+            }
+            if let needed { context.write([needed.record], then: .shareStates(needed.task)) }
+        }
+    }
+
+    /// Describes a share group for ShareGroupDescribe. Returns nil if no share group has this ID.
+    public func describeShare(_ group: Identifier) -> DescribedShareGroup? {
+        shares.groups[group].map(DescribedShareGroup.init)
+    }
+}

@@ -1,0 +1,191 @@
+internal import Coordination
+internal import InternalRecords
+internal import Metadata
+public import Model
+
+/// Management of the per-partition state that share coordinators store for share groups (KIP-932). State is initialized
+/// when a member subscribes, and altered or deleted by admin clients.
+///
+/// Each change is logged before it is sent, so that after a failover the new coordinator knows which state may exist.
+extension GroupCoordinatorShard {
+    /// Returns the record and task that initialize the missing share state for `topics`. Returns nil if every partition
+    /// is initialized or has a request in flight.
+    mutating func initialize(
+        topics: [Identifier], of group: ShareGroup, _ context: GroupEventContext
+    ) -> (record: GroupRecord, task: ShareStateTask)? {
+        let missing = group.partitionsWithoutState(of: topics, in: image)
+            .subtracting(shares.partitionsInFlight(for: group.id, at: context.now))
+        guard !missing.isEmpty else { return nil }
+        let task = ShareStateTask(
+            group: group.id, partitions: missing,
+            change: .initialize(
+                stateEpoch: group.epoch, startOffsets: group.states.startOffsets(of: missing)),
+            purpose: .assignment, number: shares.nextTaskNumber())
+        shares.taskStarted(task, context)
+        var states = group.states
+        states.beginInitializing(missing, image)
+        return (.share(ShareGroupRecordFactory.states(group.id, states)), task)
+    }
+
+    /// Handles the share coordinators' responses to a task.
+    ///
+    /// - Parameter failures: The error for each partition whose change failed or has an unknown outcome.
+    public mutating func shareStateChanged(
+        _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], now: Instant,
+        time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in shard.shareStateChanged(task, failures, &context) }
+    }
+
+    /// Abandons a task without sending it, because the record that precedes it could not be written.
+    mutating func abandonShareStateTask(
+        _ task: ShareStateTask, _ error: ErrorCode, _ context: inout GroupEventContext
+    ) {
+        shares.taskEnded(task)
+        switch task.purpose {
+        case .assignment: break
+        case .offsets(let ticket, _), .groupDeletion(let ticket):
+            context.reply(ticket, .error(error))
+        }
+    }
+
+    private mutating func shareStateChanged(
+        _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ context: inout GroupEventContext
+    ) {
+        shares.taskEnded(task)
+        var failures = failures
+        if task.change == .delete {
+            // The share state of a deleted topic is removed automatically, so this error counts as success.
+            failures = failures.filter { $0.value != .unknownTopicOrPartition }
+        }
+        guard let group = shares.groups[task.group] else {
+            completeTask(task, failures, [], &context)
+            return
+        }
+        var draft = ShareGroupDraft(group)
+        let states = group.states.changed(by: task, failures)
+        if states != group.states { draft.add(ShareGroupRecordFactory.states(group.id, states)) }
+        draft.bumpEpochIfChanged(image, &context)
+        reportRebalance(draft.group, .topicsChanged, "", &context)
+        completeTask(task, failures, draft.records, &context)
+        deleteFenced(task, failures, group, &context)
+    }
+
+    /// Writes the outcome of a task and responds to the request that is waiting for it, if any.
+    mutating func completeTask(
+        _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ records: [GroupRecord],
+        _ context: inout GroupEventContext
+    ) {
+        func finish(_ ticket: RequestTicket, _ reply: GroupReply) {
+            if records.isEmpty {
+                context.reply(ticket, reply)
+            } else {
+                context.write(records, then: .reply(ticket, reply))
+            }
+        }
+        switch task.purpose {
+        case .assignment:
+            if !records.isEmpty { context.write(records) }
+        case .offsets(let ticket, let parts):
+            finish(ticket, .offsets(parts.map { $0.error(failures) }))
+        case .groupDeletion(let ticket):
+            if let failure = failures.min(by: { PartitionKey.isOrdered($0.key, before: $1.key) }) {
+                finish(ticket, .error(failure.value))
+            } else if !shares.isEmpty(task.group) {
+                finish(ticket, .error(.nonEmptyGroup))
+            } else {
+                writeShareGroupTombstones(task.group, ticket, &context)
+            }
+        }
+    }
+
+    /// Deletes leftover state that fenced an initialization. An earlier group with the same ID may have left state with
+    /// a higher epoch. The deletion is skipped if another request is in flight or the partition has been initialized
+    /// since. The next heartbeat initializes the state again.
+    private mutating func deleteFenced(
+        _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ group: ShareGroup,
+        _ context: inout GroupEventContext
+    ) {
+        let fenced = task.partitions.filter { failures[$0] == .fencedStateEpoch }
+            .subtracting(group.states.initialized)
+        guard task.purpose == .assignment, task.change != .delete, !fenced.isEmpty,
+            !shares.hasRequestInFlight(group.id)
+        else { return }
+        let cleanup = ShareStateTask(
+            group: task.group, partitions: fenced, change: .delete, purpose: .assignment,
+            number: shares.nextTaskNumber())
+        shares.taskStarted(cleanup, context)
+        context.changeShareState(cleanup)
+    }
+
+    // MARK: Group deletion
+
+    /// Deletes an empty share group. Its share state is deleted first, then its records.
+    mutating func deleteShareGroup(_ group: ShareGroup, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
+        guard !shares.hasRequestInFlight(group.id) else {
+            return context.reply(ticket, .error(.coordinatorLoadInProgress))
+        }
+        var partitions = group.states.all
+        // Include the topics of an earlier deletion that did not complete.
+        for topic in group.states.deleting {
+            partitions.replace(topic, by: Array(0..<Int32(image.topic(topic)?.partitionCount ?? 0)))
+        }
+        guard !partitions.isEmpty else { return writeShareGroupTombstones(group.id, ticket, &context) }
+        var states = group.states
+        states.beginDeleting(Set(partitions.topics))
+        let task = ShareStateTask(
+            group: group.id, partitions: partitions, change: .delete,
+            purpose: .groupDeletion(ticket), number: shares.nextTaskNumber())
+        shares.taskStarted(task, context)
+        context.write([.share(ShareGroupRecordFactory.states(group.id, states))], then: .shareStates(task))
+    }
+
+    private mutating func writeShareGroupTombstones(_ group: Identifier, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
+        let records = shares.tombstones(of: group)
+        if records.isEmpty {
+            context.reply(ticket, .error(.groupIdNotFound))
+        } else {
+            context.write(records, then: .reply(ticket, .error(.none)))
+        }
+    }
+
+    /// Removes deleted topics from the state partition metadata of every share group.
+    mutating func removeShareStateMetadata(of topics: Set<TopicID>, _ context: inout GroupEventContext) {
+        for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
+            var states = group.states
+            states.remove(topics)
+            guard states != group.states else { continue }
+            context.write([.share(ShareGroupRecordFactory.states(id, states))])
+        }
+    }
+}
+
+extension ShareStatePartitionMetadata {
+    /// Returns the state partition metadata after applying the outcome of a task.
+    fileprivate func changed(
+        by task: ShareStateTask, _ failures: [PartitionKey: ErrorCode]
+    ) -> ShareStatePartitionMetadata {
+        var states = self
+        let failed = task.partitions.filter { failures[$0] != nil }
+        switch task.change {
+        case .initialize:
+            states.completeInitializing(task.partitions.subtracting(failed))
+            states.abortInitializing(failed)
+        case .delete:
+            states.completeDeleting(Set(task.partitions.topics).subtracting(failed.topics))
+        }
+        return states
+    }
+}
+
+extension ShareStateTask.RequestItem {
+    fileprivate func error(_ failures: [PartitionKey: ErrorCode]) -> ErrorCode {
+        switch self {
+        case .resolved(let error): error
+        case .partition(let key): failures[key] ?? .none
+        case .topic(let id):
+            failures.filter { $0.key.topicID == id }
+                .min { $0.key.partition < $1.key.partition }?.value ?? .none
+        }
+    }
+}

@@ -1,0 +1,115 @@
+internal import Metadata
+internal import Model
+
+/// Timeouts of streams groups and their members, and the handling of topic metadata changes.
+extension GroupCoordinatorShard {
+    /// Returns the group's timing settings: its own overrides, or else the broker defaults.
+    func streamsTimings(of group: Identifier) -> EffectiveGroupTimings {
+        EffectiveGroupTimings(of: group, image, settings.streams)
+    }
+
+    /// Delays a group's first target assignment until more members have joined, to avoid moving stateful tasks right
+    /// after assigning them.
+    mutating func delayFirstTarget(of group: Identifier, _ context: inout GroupEventContext) {
+        let own = image.config(
+            "streams.initial.rebalance.delay.ms", of: ConfigResource(.group, group))
+        let delay =
+            own.flatMap { Int64($0) }.map { .milliseconds($0) }
+            ?? context.settings.streams.initialDelay
+        guard delay > .zero, streams.startInitialDelay(group, until: context.now + delay) else { return }
+        context.setTimer(.streamsTarget(group: group), at: context.now + delay)
+    }
+
+    /// Renews the member's session. Starts its rebalance timeout if it must revoke tasks, or else cancels it.
+    mutating func updateTimeouts(
+        of member: StreamsMember, inStreams group: Identifier, _ context: inout GroupEventContext
+    ) {
+        let key = GroupMemberKey(group: group, member: member.id)
+        let length = streamsTimings(of: group).sessionTimeout
+        if let due = streams.sessions.renewSession(key, at: context.now, timeout: length) {
+            context.setTimer(.streamsSession(group: group, member: member.id), at: due)
+        }
+        guard member.state == .unrevoked else {
+            streams.sessions.cancelRebalanceTimeout(key)
+            return
+        }
+        if let due = streams.sessions.startRebalanceTimeout(
+            key, epoch: member.epoch, by: context.now + member.rebalanceTimeout)
+        {
+            context.setTimer(.streamsRebalanceTimeout(group: group, member: member.id), at: due)
+        }
+    }
+
+    mutating func streamsSessionTimedOut(
+        _ id: Identifier, _ memberID: Identifier, at due: Instant, _ context: inout GroupEventContext
+    ) {
+        guard let group = streams.groups[id], let member = group.members[memberID] else { return }
+        let result = streams.sessions.checkSession(
+            at: GroupMemberKey(group: id, member: memberID), due: due, now: context.now,
+            length: streamsTimings(of: id).sessionTimeout)
+        switch result {
+        case .staleTimer: break
+        case .checkAgain(let next):
+            context.setTimer(.streamsSession(group: id, member: memberID), at: next)
+        case .expired(let next):
+            context.setTimer(.streamsSession(group: id, member: memberID), at: next)
+            remove(member, from: group, .sessionExpired, &context)
+        }
+    }
+
+    mutating func streamsRebalanceTimedOut(_ id: Identifier, _ memberID: Identifier, _ context: inout GroupEventContext)
+    {
+        let key = GroupMemberKey(group: id, member: memberID)
+        guard let group = streams.groups[id], let member = group.members[memberID],
+            streams.sessions.expireRebalanceTimeout(key, now: context.now)
+        else { return }
+        updateTimeouts(of: member, inStreams: id, &context)
+        remove(member, from: group, .partitionsNotRevoked, &context)
+    }
+
+    /// Computes a pending target assignment once the initial delay or the assignment interval has elapsed.
+    mutating func streamsTargetDue(_ id: Identifier, _ context: inout GroupEventContext) {
+        streams.endDelay(of: id, at: context.now)
+        guard let group = streams.groups[id], let plan = streams.plan(of: id, image, at: context.now)
+        else { return }
+        var draft = StreamsGroupDraft(group)
+        updateTargetAssignmentIfDue(&draft, plan, &context)
+        guard !draft.records.isEmpty else { return }
+        finishRebalanceIfStable(draft.group, "", &context)
+        context.write(draft.records)
+    }
+
+    /// Starts session and rebalance timeouts after the partition is loaded, and computes any pending target
+    /// assignments.
+    mutating func streamsLoaded(_ context: inout GroupEventContext) {
+        streams.loaded()
+        for id in streams.ids {
+            for member in streams.groups[id]?.sortedMembers ?? [] {
+                updateTimeouts(of: member, inStreams: id, &context)
+            }
+            streamsTargetDue(id, &context)
+        }
+    }
+
+    /// Updates streams groups after a metadata change, which may have created a topology's topics or added partitions.
+    mutating func refreshStreams(topics: [Identifier]?, _ context: inout GroupEventContext) {
+        for id in streams.ids {
+            guard let group = streams.groups[id],
+                topics?.contains(where: group.topics.contains) != false
+            else { continue }
+            streams.invalidatePlan(of: id)
+            guard !group.members.isEmpty, let plan = streams.plan(of: id, image, at: context.now),
+                plan.validatedEpoch != group.validatedEpoch
+                    || group.hash(of: image) != group.metadataHash
+            else { continue }
+            streams.markStale(id)
+            // The group is marked stale so that the next heartbeat retries if this write fails.
+            var draft = StreamsGroupDraft(group)
+            draft.bumpEpoch(plan, image, StreamsAssignmentConfig(of: id, image, context.settings.streams))
+            streams.open.rebalanceStarted(id, .topicsChanged, "", context)
+            updateTargetAssignmentIfDue(&draft, plan, &context)
+            finishRebalanceIfStable(draft.group, "", &context)
+            context.write(draft.records)
+        }
+    }
+}

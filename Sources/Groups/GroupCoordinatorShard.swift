@@ -1,0 +1,193 @@
+internal import Coordination
+public import InternalRecords
+public import Metadata
+public import Model
+
+/// The state machine for the groups and committed offsets of one `__consumer_offsets` partition. Kafka's class
+/// has the same name.
+///
+/// Each event has a method that returns the effects to perform, in order. The shard never reads a clock or blocks. The
+/// driver passes `now` with each event and calls `timePassed` at `nextDeadline`.
+///
+/// Offsets and consumer groups change only by replay: the driver appends a write's records and passes them to
+/// `appended` before it handles another event. Classic groups change directly in memory (see `ClassicGroup`), so their
+/// records are replayed only to load, create or delete a group.
+public struct GroupCoordinatorShard: Sendable {
+    /// The maximum number of groups in one shard. It is far above normal use, and stops clients from exhausting memory
+    /// with arbitrary group IDs.
+    public var groupsMax = 200_000
+
+    public var settings: GroupSettings
+    var classic: [Identifier: ClassicGroup] = [:]
+    var consumers = ConsumerGroups()
+    var shares = ShareGroups()
+    var streams = StreamsGroups()
+    /// The latest metadata image that the driver provided. Subscriptions are resolved against it.
+    public var image = MetadataImage()
+    var offsets = OffsetTable()
+    private var histories: [Identifier: RebalanceHistory] = [:]
+    var random: PRNG
+    private var deadlines = DeadlineQueue<GroupTimer>()
+
+    public init(settings: GroupSettings, seed: UInt64) {
+        self.settings = settings
+        random = PRNG(seed: seed)
+    }
+
+    // MARK: Loading and replay
+
+    /// Replays a record while the partition loads. `transaction` is the producer ID if the record is transactional.
+    public mutating func load(_ record: GroupRecord, in transaction: ProducerID? = nil) {
+        switch record {
+        case .classicGroup(let key, let value):
+            classic[key.group] = value.map { ClassicGroup(key, $0) }
+        default: replay(record, in: transaction)
+        }
+    }
+
+    /// Replays records that the driver has just appended for a write effect.
+    public mutating func appended(
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil
+    ) {
+        for record in records { replay(record, in: producer?.id) }
+        guard let group = records.last?.groupID, histories[group] != nil else { return }
+        if classic[group] == nil, !consumers.has(group), !shares.has(group), !streams.has(group) {
+            histories[group] = nil
+        }
+    }
+
+    /// Returns the most recent rebalances of a group, oldest first.
+    public func history(of group: Identifier) -> [RebalanceSummary] { histories[group]?.rebalances ?? [] }
+
+    private mutating func replay(_ record: GroupRecord, in transaction: ProducerID?) {
+        switch record {
+        case .offset(let key, let value):
+            offsets.replay(key, value, in: transaction)
+        case .classicGroup(let key, let value):
+            // An in-memory classic group is newer than its record, so replay only deletes a group or creates one that
+            // was downgraded from a consumer group.
+            if value == nil || classic[key.group] == nil {
+                classic[key.group] = value.map { ClassicGroup(key, $0) }
+            }
+        case .consumerTopics:
+            break
+        case .consumerGroup, .consumerMember, .consumerTarget, .consumerTargetMember,
+            .consumerCurrent, .consumerPattern:
+            consumers.replay(record)
+        case .share(let record): shares.replay(record)
+        case .streams(let record): streams.replay(record)
+        }
+    }
+
+    /// Finishes loading: starts member sessions and the timers for offset expiration and regex refresh.
+    public mutating func loaded(now: Instant, time: Timestamp) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            for id in shard.classic.keys.sorted() { shard.classic[id]?.loaded(&context) }
+            shard.consumersLoaded(&context)
+            shard.sharesLoaded(&context)
+            shard.streamsLoaded(&context)
+            context.setTimer(.expiry, at: context.now + context.settings.expiryInterval)
+            context.setTimer(.patterns, at: context.now + context.settings.consumer.regexRefreshInterval)
+        }
+    }
+
+    // MARK: Write completion
+
+    /// Runs the follow-up action of a write that has been committed.
+    public mutating func committed(
+        _ write: GroupWriteCompletion, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            switch write {
+            case .nothing: break
+            case .reply(let ticket, let reply): context.reply(ticket, reply)
+            case .replies(let pendingReplies):
+                for pending in pendingReplies { context.reply(pending.ticket, pending.reply) }
+            case .assignment(let group, let generation):
+                shard.classic[group]?.assignmentStored(generation: generation, &context)
+            case .downgraded(let group): shard.classic[group]?.loaded(&context)
+            case .shareStates(let task): context.changeShareState(task)
+            }
+        }
+    }
+
+    /// Handles a write that could not be appended, or whose commit outcome is unknown.
+    public mutating func failed(
+        _ write: GroupWriteCompletion, _ error: ErrorCode, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            switch write {
+            case .nothing: break
+            case .reply(let ticket, _): context.reply(ticket, .error(error))
+            case .replies(let pendingReplies):
+                for pending in pendingReplies { context.reply(pending.ticket, .error(error)) }
+            case .assignment(let group, let generation):
+                shard.classic[group]?.assignmentFailed(
+                    generation: generation, error, &context)
+            case .downgraded(let group): shard.classic[group]?.loaded(&context)
+            case .shareStates(let task): shard.abandonShareStateTask(task, error, &context)
+            }
+        }
+    }
+
+    // MARK: Timers
+
+    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
+    public var nextDeadline: Instant? { deadlines.next }
+
+    /// Fires expired timers, stopping after the first one that writes records. The remaining timers stay due and fire
+    /// in the next call, because they must see the state after those records are appended.
+    public mutating func timePassed(now: Instant, time: Timestamp) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            while !context.hasWritten, let due = shard.deadlines.next,
+                let subject = shard.deadlines.pop(at: context.now)
+            {
+                shard.handleTimer(subject, at: due, &context)
+            }
+        }
+    }
+
+    private mutating func handleTimer(_ subject: GroupTimer, at due: Instant, _ context: inout GroupEventContext) {
+        switch subject {
+        case .join(let group): classic[group]?.joinTimedOut(&context)
+        case .sync(let group): classic[group]?.syncTimedOut(&context)
+        case .session(let group, let member):
+            classic[group]?.sessionTimedOut(member, at: due, &context)
+        case .pending(let group, let member):
+            classic[group]?.pendingTimedOut(member, &context)
+            removeIfUnused(group)
+        case .consumerSession(let group, let member):
+            consumerSessionTimedOut(group, member, at: due, &context)
+        case .consumerRebalanceTimeout(let group, let member):
+            consumerRebalanceTimedOut(group, member, &context)
+        case .consumerTarget(let group): consumerTargetDue(group, &context)
+        case .shareSession(let group, let member):
+            shareSessionTimedOut(group, member, at: due, &context)
+        case .shareTarget(let group): shareTargetDue(group, &context)
+        case .streamsSession(let group, let member):
+            streamsSessionTimedOut(group, member, at: due, &context)
+        case .streamsRebalanceTimeout(let group, let member): streamsRebalanceTimedOut(group, member, &context)
+        case .streamsTarget(let group): streamsTargetDue(group, &context)
+        case .patterns:
+            resolveAll(&context)
+            context.setTimer(.patterns, at: context.now + context.settings.consumer.regexRefreshInterval)
+        case .expiry:
+            expireOffsets(&context)
+            context.setTimer(.expiry, at: context.now + context.settings.expiryInterval)
+        }
+    }
+
+    /// Runs `body` with a new `GroupEventContext`, stores its timers and completed rebalances, and returns its effects.
+    mutating func handle(
+        _ now: Instant, _ time: Timestamp, _ body: (inout GroupCoordinatorShard, inout GroupEventContext) -> Void
+    ) -> [GroupEffect] {
+        var context = GroupEventContext(now: now, time: time, settings: settings, random: random)
+        body(&self, &context)
+        random = context.random
+        for (due, subject) in context.timers { deadlines.add(subject, at: due) }
+        for case .rebalanced(let group, let rebalance) in context.effects {
+            histories[group, default: RebalanceHistory()].add(rebalance)
+        }
+        return context.effects
+    }
+}

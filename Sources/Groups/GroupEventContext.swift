@@ -1,0 +1,105 @@
+internal import Coordination
+internal import InternalRecords
+internal import Model
+
+/// The context for handling one shard event. It provides the time and settings, and collects effects and timers.
+struct GroupEventContext {
+    let now: Instant
+    /// The wall-clock time, used for timestamps that are stored or displayed.
+    let time: Timestamp
+    let settings: GroupSettings
+    var random: PRNG
+    private(set) var effects: [GroupEffect] = []
+    private(set) var timers: [(due: Instant, subject: GroupTimer)] = []
+
+    init(now: Instant, time: Timestamp, settings: GroupSettings, random: PRNG) {
+        self.now = now
+        self.time = time
+        self.settings = settings
+        self.random = random
+    }
+
+    mutating func reply(_ ticket: RequestTicket, _ reply: GroupReply) {
+        effects.append(.reply(ticket, reply))
+    }
+
+    /// True if this event produced a write, whose records the shard has not replayed yet.
+    private(set) var hasWritten = false
+
+    mutating func write(
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil, then: GroupWriteCompletion = .nothing
+    ) {
+        hasWritten = true
+        effects.append(.write(records, by: producer, then: then))
+    }
+
+    mutating func computeTarget(_ group: Identifier) { effects.append(.computeTarget(group: group)) }
+
+    mutating func changeShareState(_ task: ShareStateTask) { effects.append(.changeShareState(task)) }
+
+    mutating func resolve(_ group: Identifier) { effects.append(.resolve(group: group)) }
+
+    mutating func report(_ group: Identifier, _ rebalance: RebalanceSummary) {
+        effects.append(.rebalanced(group: group, rebalance))
+    }
+
+    /// Sets a timer for `subject`.
+    mutating func setTimer(_ subject: GroupTimer, at due: Instant) { timers.append((due, subject)) }
+
+    /// Generates a unique member ID from a human-readable prefix and a random UUID.
+    ///
+    /// The prefix is truncated if necessary, so that the id fits in a protocol string.
+    mutating func generateMemberID(prefix: Identifier) -> Identifier {
+        let suffix = "-" + UUID.random { random.next() }.hexText
+        return Identifier(
+            prefix.text.truncated(toBytes: Int(Int16.max) - suffix.utf8.count) + suffix)
+    }
+}
+
+/// A timer of the shard. Timers are never cancelled, so each handler checks the current deadline when one fires.
+enum GroupTimer: Hashable, Sendable {
+    /// The timeout for a classic group's join phase.
+    case join(group: Identifier)
+    /// The timeout for a classic group's members to send SyncGroup.
+    case sync(group: Identifier)
+    /// The session timeout of a classic group member.
+    case session(group: Identifier, member: Identifier)
+    /// The timeout for a pending member to rejoin with its assigned ID (KIP-394).
+    case pending(group: Identifier, member: Identifier)
+    /// The session timeout of a consumer group member.
+    case consumerSession(group: Identifier, member: Identifier)
+    /// The rebalance timeout of a consumer group member that must revoke partitions, sync or rejoin.
+    case consumerRebalanceTimeout(group: Identifier, member: Identifier)
+    /// The end of a consumer group's assignment interval.
+    case consumerTarget(group: Identifier)
+    /// The session timeout of a share group member.
+    case shareSession(group: Identifier, member: Identifier)
+    /// The end of a share group's assignment interval.
+    case shareTarget(group: Identifier)
+    /// The session timeout of a streams group member.
+    case streamsSession(group: Identifier, member: Identifier)
+    /// The rebalance timeout of a streams group member that must revoke tasks.
+    case streamsRebalanceTimeout(group: Identifier, member: Identifier)
+    /// The end of a streams group's assignment interval or initial rebalance delay.
+    case streamsTarget(group: Identifier)
+    /// The periodic refresh of regex subscriptions.
+    case patterns
+    /// The periodic check for expired offsets.
+    case expiry
+}
+
+extension UUID {
+    /// The UUID in the format of Java's `UUID.toString()`: 36 characters, grouped 8-4-4-4-12.
+    var hexText: String {
+        let digits = [high, low].map { (half: UInt64) -> String in
+            let digits = String(half, radix: 16)
+            return String(repeating: "0", count: 16 - digits.count) + digits
+        }.joined()
+        var text = ""
+        for (index, digit) in digits.enumerated() {
+            if [8, 12, 16, 20].contains(index) { text.append("-") }
+            text.append(digit)
+        }
+        return text
+    }
+}

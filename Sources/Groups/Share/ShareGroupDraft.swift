@@ -1,0 +1,68 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// A working copy of a share group that collects records to write. Each record is replayed on the copy, so later
+/// decisions see its result. The real group changes only after the driver appends the records.
+struct ShareGroupDraft {
+    private(set) var group: ShareGroup
+    private(set) var records: [GroupRecord] = []
+
+    init(_ group: ShareGroup) { self.group = group }
+
+    mutating func add(_ record: ShareGroupRecord) {
+        records.append(.share(record))
+        group.replay(record)
+    }
+
+    /// Bumps the group epoch after a change of members, subscriptions or assignable partitions. The new target
+    /// assignment is computed once the assignment interval has elapsed.
+    mutating func bumpEpoch(_ image: MetadataImage, _ context: inout GroupEventContext) {
+        let epoch = group.epoch == .max ? 1 : group.epoch + 1
+        let hash = group.hash(of: group.assignable(in: image))
+        add(ShareGroupRecordFactory.group(group.id, epoch: epoch, hash: hash))
+        updateTargetAssignmentIfDue(image, &context)
+    }
+
+    /// Bumps the group epoch if the group has members and its assignable partitions have changed.
+    mutating func bumpEpochIfChanged(_ image: MetadataImage, _ context: inout GroupEventContext) {
+        guard !group.members.isEmpty,
+            group.hash(of: group.assignable(in: image)) != group.assignableHash
+        else { return }
+        bumpEpoch(image, &context)
+    }
+
+    /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
+    /// elapsed yet, sets a timer instead (KIP-1263). The interval does not apply if the previous target is empty.
+    mutating func updateTargetAssignmentIfDue(_ image: MetadataImage, _ context: inout GroupEventContext) {
+        guard group.epoch > group.targetEpoch else { return }
+        let wait = group.hasEmptyTarget ? .zero : group.timeUntilNextAssignment(image, context)
+        if wait > .zero {
+            context.setTimer(.shareTarget(group: group.id), at: context.now + wait)
+        } else {
+            updateTargetAssignment(image, context)
+        }
+    }
+
+    private mutating func updateTargetAssignment(_ image: MetadataImage, _ context: GroupEventContext) {
+        let members = group.sortedMembers.map { member in
+            AssignableMember(
+                id: member.id, instanceID: nil, rack: member.rackID,
+                topics: Set(member.topics.compactMap { image.topic(named: $0)?.id }),
+                current: group.target[member.id] ?? PartitionSet())
+        }
+        let shares = SimpleAssignor(members, group.assignable(in: image)).result
+        for (member, share) in zip(members, shares) where group.target[member.id] != share {
+            add(ShareGroupRecordFactory.target(group.id, of: member.id, share))
+        }
+        add(ShareGroupRecordFactory.target(group.id, epoch: group.epoch, at: context.time))
+    }
+}
+
+extension ShareGroup {
+    /// Returns the time until the assignment interval allows the next target assignment.
+    func timeUntilNextAssignment(_ image: MetadataImage, _ context: GroupEventContext) -> Duration {
+        EffectiveGroupTimings(of: id, image, context.settings.share).timeUntilNextAssignment(
+            after: targetTime, at: context.time)
+    }
+}

@@ -1,0 +1,123 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// A working copy of a streams group that collects records to write. Each record is replayed on the copy, so later
+/// decisions see its result. The real group changes only after the driver appends the records.
+struct StreamsGroupDraft {
+    private(set) var group: StreamsGroup
+    private(set) var records: [GroupRecord]
+
+    /// - Parameter records: Records to write before the group's own records.
+    init(_ group: StreamsGroup, after records: [GroupRecord] = []) {
+        self.group = group
+        self.records = records
+    }
+
+    mutating func add(_ record: StreamsGroupRecord) {
+        records.append(.streams(record))
+        group.replay(record)
+    }
+
+    /// Stores the topology of the group's first member. Later members must send the same topology or one with an older
+    /// epoch. Returns true if the group's topology changed.
+    mutating func apply(_ topology: StreamsGroupTopologyValue?) throws(GroupRequestError) -> Bool {
+        guard let topology else { return false }
+        if let known = group.topology {
+            guard known.epoch <= topology.epoch, !known.isSame(as: topology) else { return false }
+            // An application may change its topology only after all of its members have stopped.
+            guard group.members.isEmpty else {
+                throw GroupRequestError(.invalidRequest, "Topology updates are not supported yet.")
+            }
+        }
+        add(StreamsGroupRecordFactory.topology(group.id, topology))
+        return true
+    }
+
+    /// Bumps the group epoch after a change of members, topology, topics or assignment configuration.
+    mutating func bumpEpoch(_ plan: ConfiguredTopology, _ image: MetadataImage, _ assignmentConfig: StreamsAssignmentConfig) {
+        var next = group
+        // Group epochs start at 2, because members that wait for the first target assignment use epoch 1.
+        next.epoch = group.epoch == .max || group.epoch == 0 ? 2 : group.epoch + 1
+        next.metadataHash = group.hash(of: image)
+        next.validatedEpoch = plan.validatedEpoch
+        next.assignmentConfig = assignmentConfig.stored
+        add(StreamsGroupRecordFactory.group(next))
+    }
+
+    /// Adds records for the member targets that changed, followed by the target epoch record.
+    mutating func apply(_ target: TargetAssignment<StreamsTasks>, _ context: GroupEventContext) {
+        for member in group.sortedMembers {
+            let share = target.assignment(of: member.id, member.instanceID) ?? StreamsTasks()
+            guard group.target[member.id] != share else { continue }
+            add(StreamsGroupRecordFactory.target(group.id, of: member.id, share))
+        }
+        add(StreamsGroupRecordFactory.target(group.id, epoch: target.epoch, at: context.time))
+    }
+
+    /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
+    mutating func replaceStaticMember(_ old: StreamsMember, to id: Identifier) {
+        let target = group.target[old.id] ?? StreamsTasks()
+        if old.id != id {
+            for record in StreamsGroupRecordFactory.removal(group.id, old.id) { add(record) }
+        }
+        let member = old.successor(id)
+        add(StreamsGroupRecordFactory.member(group.id, member))
+        add(StreamsGroupRecordFactory.target(group.id, of: id, target))
+        add(StreamsGroupRecordFactory.current(group.id, member))
+    }
+}
+
+extension StreamsMember {
+    /// Returns a copy of this static member with a new member ID.
+    fileprivate func successor(_ id: Identifier) -> StreamsMember {
+        var next = StreamsMember(id: id)
+        next.instanceID = instanceID
+        next.rackID = rackID
+        next.client = client
+        next.rebalanceTimeout = rebalanceTimeout
+        next.topologyEpoch = topologyEpoch
+        next.processID = processID
+        next.endpoint = endpoint
+        next.tags = tags
+        next.assigned = assigned
+        next.assignmentEpochs = assignmentEpochs
+        return next
+    }
+}
+
+extension StreamsGroupTopologyValue {
+    /// Compares two topologies, ignoring the order of their subtopologies.
+    fileprivate func isSame(as other: Self) -> Bool {
+        func sorted(_ parts: [Subtopology]) -> [Subtopology] {
+            parts.sorted { $0.subtopologyID < $1.subtopologyID }
+        }
+        return epoch == other.epoch && sorted(subtopologies) == sorted(other.subtopologies)
+    }
+}
+
+/// The task assignment configuration of a streams group: its own overrides, or else the broker defaults.
+struct StreamsAssignmentConfig: Equatable {
+    /// The number of standby replicas for each stateful task.
+    let standbys: Int
+    /// The client tag keys across which standby replicas are spread.
+    let tags: [Identifier]
+
+    init(of group: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings) {
+        let resource = ConfigResource(.group, group)
+        let own = image.config("streams.num.standby.replicas", of: resource).flatMap { Int($0) }
+        standbys = max(min(own ?? settings.standbys, settings.standbysMax), 0)
+        tags =
+            image.config("streams.rack.aware.assignment.tags", of: resource)
+            .map { $0.split(separator: ",").map { Identifier(String($0)) } } ?? settings.tags
+    }
+
+    /// The configuration as stored in the group metadata record, which lets the coordinator detect changes.
+    var stored: [Identifier: Identifier] {
+        var all: [Identifier: Identifier] = ["num.standby.replicas": "\(standbys)"]
+        if !tags.isEmpty {
+            all["rack.aware.assignment.tags"] = Identifier(tags.joined(separator: ","))
+        }
+        return all
+    }
+}

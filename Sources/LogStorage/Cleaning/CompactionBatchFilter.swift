@@ -1,0 +1,128 @@
+internal import Bytes
+internal import Compression
+internal import Model
+internal import ProducerState
+internal import Records
+
+/// The filter that decides which records of a batch survive compaction. It follows the rules of Kafka's `Cleaner` and
+/// `MemoryRecords.filterTo`.
+///
+/// - The latest record of each key is retained, as are all records beyond the range of the offset map. Records without
+///   a key are removed.
+/// - A tombstone is retained until the delete horizon, which is set on its batch at the first compaction (KIP-534).
+/// - Records of aborted transactions are removed. A transaction marker is removed after its records, once its own
+///   delete horizon has passed.
+/// - A batch that carries the last sequence number of an active producer is retained, if necessary as an empty batch.
+///   So is the last batch of the compaction round, which marks the end of the cleaned range.
+/// - Unlike in Kafka, the first batch of each leader epoch is retained in the same way. A replica that copies the log
+///   needs it to learn the epoch's start offset, and thus to find where older replicas' logs diverge (KIP-101).
+struct CompactionBatchFilter {
+    /// The result of filtering one batch.
+    enum Decision {
+        case unchanged
+        case rewritten(SharedBytes)
+        case discarded
+    }
+
+    let map: OffsetMap
+    /// The last write of each active producer.
+    let producers: [ProducerID: LastProducerRecord]
+    /// The start offsets of all leader epochs after epoch 0.
+    let epochStarts: Set<Offset>
+    /// The delete horizon for tombstones that are compacted for the first time in this round.
+    let horizon: Timestamp
+    let now: Timestamp
+    /// The exclusive end offset of this compaction round.
+    let end: Offset
+
+    /// A producer's current epoch and the offset of its last data record.
+    struct LastProducerRecord: Sendable {
+        let epoch: Int16
+        /// Nil if only a transaction marker is known for the producer.
+        let lastDataOffset: Offset?
+    }
+
+    func decision(
+        on batch: RecordBatchView, _ transactions: inout CleanedTransactionMetadata
+    ) throws(RecordBatchError) -> Decision {
+        let header = batch.header
+        let isFinished =
+            header.isControl
+            ? transactions.onBatchRead(control: header, marker: try batch.endTransactionMarker())
+            : transactions.onBatchRead(header)
+        let isPastHorizon = header.deleteHorizon.map { $0 <= now } ?? false
+        let dropsRecords = isFinished && (!header.isControl || isPastHorizon)
+        let mustRetainBatch =
+            isLast(of: header) || header.nextOffset == end
+            || epochStarts.contains(header.baseOffset)
+        guard mustRetainBatch || !dropsRecords else { return .discarded }
+
+        var retained: [Record] = []
+        var hasTombstones = false
+        if !dropsRecords {
+            var records = try batch.records()
+            while let record = try records.next() {
+                guard header.isControl || shouldRetain(record, in: header) else { continue }
+                if record.value == nil { hasTombstones = true }
+                retained.append(record)
+            }
+        }
+        let retainsAllRecords = retained.count == Int(header.recordCount)
+        guard !retained.isEmpty else {
+            guard mustRetainBatch else { return .discarded }
+            return retainsAllRecords ? .unchanged : .rewritten(Self.emptied(header))
+        }
+        let isFirstCleaning =
+            header.deleteHorizon == nil && (hasTombstones || (isFinished && header.isControl))
+        if retainsAllRecords, !isFirstCleaning { return .unchanged }
+        let until = isFirstCleaning ? horizon : header.deleteHorizon
+        return .rewritten(try Self.rebuilt(header, retained, deleteHorizon: until))
+    }
+
+    private func shouldRetain(_ record: Record, in batch: RecordBatchHeader) -> Bool {
+        guard record.offset <= map.latestOffset else { return true }
+        guard let key = record.key else { return false }
+        if let newest = map.offset(of: key), record.offset < newest { return false }
+        guard record.value == nil, let horizon = batch.deleteHorizon else { return true }
+        return now < horizon
+    }
+
+    private func isLast(of batch: RecordBatchHeader) -> Bool {
+        guard batch.hasProducerID, let last = producers[batch.producerID] else { return false }
+        guard let offset = last.lastDataOffset else {
+            return batch.isControl && batch.producerEpoch == last.epoch
+        }
+        return batch.lastOffset == offset
+    }
+
+    /// Builds a batch that contains only `records` and keeps the original offset range and compression codec.
+    private static func rebuilt(
+        _ header: RecordBatchHeader, _ records: [Record], deleteHorizon: Timestamp?
+    ) throws(RecordBatchError) -> SharedBytes {
+        var options = RecordBatchBuilder.Options()
+        options.baseOffset = header.baseOffset
+        options.partitionLeaderEpoch = header.partitionLeaderEpoch
+        options.compression = header.compression
+        options.timestampType = header.timestampType
+        options.isTransactional = header.isTransactional
+        options.isControl = header.isControl
+        options.producerID = header.producerID
+        options.producerEpoch = header.producerEpoch
+        options.baseSequence = header.baseSequence
+        options.deleteHorizon = deleteHorizon
+        if header.timestampType == .logAppendTime { options.maxTimestamp = header.maxTimestamp }
+        let bytes = records.reduce(RecordBatchHeader.size) { $0 + $1.sizeInBytes + 8 }
+        var builder = RecordBatchBuilder(options, capacity: bytes)
+        for record in records { builder.append(record) }
+        do throws(CompressionError) {
+            return try builder.finish(lastOffset: header.lastOffset)
+        } catch {
+            throw .compression(error)
+        }
+    }
+
+    /// Builds an empty batch whose header preserves the offsets, the producer state and the timestamp.
+    private static func emptied(_ header: RecordBatchHeader) -> SharedBytes {
+        RecordBatchBuilder.emptied(header)
+    }
+}

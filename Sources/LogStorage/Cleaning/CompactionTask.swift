@@ -1,0 +1,256 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+
+/// The state machine of one compaction. It builds the offset map, then rewrites the segments group by group.
+struct CompactionTask: SegmentRewriteTask {
+    /// Bytes read in one step.
+    static let stepSize = 1 << 20
+    /// The maximum number of segments merged into one. It bounds the number of renames in one swap.
+    static let groupMax = 32
+
+    private enum Phase {
+        /// Building the offset map from the dirty section. The next step starts at `position` in segment `source`.
+        case mapping(source: Int, position: Int)
+        /// Writing the retained records of a group. The next step starts at `position` in segment `source`.
+        case filtering(group: Int, source: Int, position: Int)
+        case done
+    }
+
+    private let plan: CleaningPlan
+    private let fileSystem: any FileSystem
+    private var phase: Phase
+    private var map: OffsetMap
+    private var transactions: CleanedTransactionMetadata
+    private var groups: [Range<Int>] = []
+    private var rewriter: SegmentRewriter?
+    private var outcome: CleanerStats
+    /// The lowest valid base offset for the next batch.
+    private(set) var verifiedUpTo: Offset
+
+    init(_ plan: CleaningPlan, on fileSystem: any FileSystem) {
+        self.plan = plan
+        self.fileSystem = fileSystem
+        map = OffsetMap(
+            bytesMax: plan.resources.mapBytes, loadFactor: plan.resources.loadFactor,
+            secret: plan.resources.secret)
+        let first = plan.sources.firstIndex { $0.nextOffset > plan.firstDirty }
+        phase = .mapping(source: first ?? plan.sources.count, position: 0)
+        verifiedUpTo = plan.sources.first?.baseOffset ?? .zero
+        // The mapping phase skips abort markers below the first dirty offset. If their transactions were included,
+        // later batches of the same producers would be treated as aborted.
+        transactions = CleanedTransactionMetadata(
+            aborted: plan.aborted.filter { $0.lastOffset >= plan.firstDirty })
+        outcome = CleanerStats(cleanedUpTo: plan.firstDirty)
+    }
+
+    /// The group that is being written.
+    var partialOutput: CleanedSegment? {
+        rewriter.map { CleanedSegment(directory: plan.directory, replaced: [], segmentInfo: $0.segmentInfo) }
+    }
+
+    mutating func step() throws(LogError) -> SegmentRewriteJob.Progress {
+        switch phase {
+        case .mapping(let source, let position): try addToOffsetMap(source, from: position)
+        case .filtering(let group, let source, let position):
+            try filter(group, source, from: position)
+        case .done: .done(outcome)
+        }
+    }
+
+    private mutating func scanner(
+        _ source: CleaningPlan.SourceSegment, _ position: Int
+    ) throws(LogError) -> BatchScanner {
+        if position == 0 { verifiedUpTo = source.baseOffset }
+        let path = source.path
+        let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
+        file.trackUnverifiedReads()
+        return BatchScanner(file, from: position, to: source.size, window: Self.stepSize)
+    }
+
+    /// Validates the batch's offsets and leader epoch against its context, because the CRC does not cover them.
+    private func check(
+        _ header: RecordBatchHeader, in source: CleaningPlan.SourceSegment
+    ) throws(LogError) {
+        guard header.baseOffset >= verifiedUpTo, header.nextOffset <= source.nextOffset else {
+            throw .unexpectedOffset(expected: verifiedUpTo, found: header.baseOffset)
+        }
+        guard matchesEpochCache(header, plan.epochs) else {
+            throw .unexpectedEpoch(header.partitionLeaderEpoch, at: header.baseOffset)
+        }
+    }
+
+    /// Reads the complete batch and verifies its CRC.
+    private static func readVerifiedBatch(
+        _ header: RecordBatchHeader, _ scanner: inout BatchScanner
+    ) throws(LogError) -> RecordBatchView {
+        let batch = try scanner.batch(header)
+        do throws(RecordBatchError) {
+            try batch.checkCRC()
+        } catch {
+            throw .corruptBatch(error)
+        }
+        return batch
+    }
+
+    // MARK: Mapping
+
+    private mutating func addToOffsetMap(
+        _ index: Int, from position: Int
+    ) throws(LogError) -> SegmentRewriteJob.Progress {
+        guard index < plan.sources.count else { return beginFiltering() }
+        let source = plan.sources[index]
+        var scanner = try scanner(source, position)
+        while scanner.position - position < Self.stepSize, let header = try scanner.header() {
+            try check(header, in: source)
+            guard try addToOffsetMap(header, &scanner) else { return beginFiltering() }
+            scanner.skip(header)
+            verifiedUpTo = header.nextOffset
+        }
+        if let fault = scanner.fault { throw .corruptBatch(fault) }
+        let isAtEnd = scanner.position >= source.size
+        if isAtEnd { map.advanceLatestOffset(source.nextOffset - 1) }
+        phase =
+            isAtEnd
+            ? .mapping(source: index + 1, position: 0)
+            : .mapping(source: index, position: scanner.position)
+        return .inProgress(bytes: scanner.position - position)
+    }
+
+    /// Adds the keys of a batch to the offset map. Returns false if the map is full.
+    private mutating func addToOffsetMap(
+        _ header: RecordBatchHeader, _ scanner: inout BatchScanner
+    ) throws(LogError) -> Bool {
+        guard header.lastOffset >= plan.firstDirty else { return true }
+        let batch = try Self.readVerifiedBatch(header, &scanner)
+        do throws(RecordBatchError) {
+            if header.isControl {
+                let marker = try batch.endTransactionMarker()
+                _ = transactions.onBatchRead(control: header, marker: marker)
+            } else if !transactions.onBatchRead(header) {
+                var records = try batch.records()
+                while let record = try records.next() {
+                    guard let key = record.key, record.offset >= plan.firstDirty else { continue }
+                    guard map.put(key, at: record.offset) else { return false }
+                }
+            }
+        } catch {
+            throw .corruptBatch(error)
+        }
+        map.advanceLatestOffset(header.lastOffset)
+        return true
+    }
+
+    // MARK: Filtering
+
+    private mutating func beginFiltering() -> SegmentRewriteJob.Progress {
+        guard map.latestOffset > .none else {
+            phase = .done
+            return .inProgress(bytes: 0)
+        }
+        outcome.keys = map.count
+        outcome.cleanedUpTo = max(plan.firstDirty, map.latestOffset.next)
+        groups = Self.grouped(plan.sources, upTo: outcome.cleanedUpTo, plan.configuration)
+        transactions = CleanedTransactionMetadata(aborted: plan.aborted)
+        phase = .filtering(group: 0, source: groups.first?.lowerBound ?? 0, position: 0)
+        return .inProgress(bytes: 0)
+    }
+
+    /// Groups adjacent segments whose combined size, index size and offset range fit into one segment.
+    private static func grouped(
+        _ sources: [CleaningPlan.SourceSegment], upTo end: Offset, _ configuration: LogConfiguration
+    ) -> [Range<Int>] {
+        var groups: [Range<Int>] = []
+        let count = sources.prefix { $0.baseOffset < end }.count
+        var start = 0
+        while start < count {
+            var (size, entries) = (sources[start].size, sources[start].indexEntries)
+            var next = start + 1
+            while next < count, next - start < groupMax {
+                let source = sources[next]
+                size += source.size
+                entries += source.indexEntries
+                let span = source.nextOffset - sources[start].baseOffset
+                guard size <= configuration.segmentBytes, span <= Int64(Int32.max),
+                    entries * OffsetIndex.entrySize <= configuration.segmentIndexBytes
+                else { break }
+                next += 1
+            }
+            groups.append(start..<next)
+            start = next
+        }
+        return groups
+    }
+
+    private mutating func filter(
+        _ group: Int, _ index: Int, from position: Int
+    ) throws(LogError) -> SegmentRewriteJob.Progress {
+        guard group < groups.count else {
+            phase = .done
+            return .done(outcome)
+        }
+        let range = groups[group]
+        if rewriter == nil { rewriter = try makeRewriter(range) }
+        guard index < range.upperBound else { return try finish(group) }
+        let source = plan.sources[index]
+        var scanner = try scanner(source, position)
+        let filter = CompactionBatchFilter(
+            map: map, producers: plan.producers, epochStarts: plan.epochStarts,
+            horizon: plan.horizon, now: plan.now, end: outcome.cleanedUpTo)
+        let before = outcome.bytesWritten
+        while scanner.position - position < Self.stepSize, let header = try scanner.header() {
+            try check(header, in: source)
+            let batch = try Self.readVerifiedBatch(header, &scanner)
+            try write(batch, filter)
+            scanner.skip(header)
+            verifiedUpTo = header.nextOffset
+        }
+        if let fault = scanner.fault { throw .corruptBatch(fault) }
+        let read = scanner.position - position
+        outcome.bytesRead += read
+        phase =
+            scanner.position >= source.size
+            ? .filtering(group: group, source: index + 1, position: 0)
+            : .filtering(group: group, source: index, position: scanner.position)
+        return .inProgress(bytes: read + outcome.bytesWritten - before)
+    }
+
+    private func makeRewriter(_ range: Range<Int>) throws(LogError) -> SegmentRewriter {
+        try SegmentRewriter(
+            at: plan.sources[range.lowerBound].baseOffset,
+            next: plan.sources[range.upperBound - 1].nextOffset, in: plan.directory,
+            indexInterval: plan.configuration.indexIntervalBytes, on: fileSystem)
+    }
+
+    private mutating func write(
+        _ batch: RecordBatchView, _ filter: CompactionBatchFilter
+    ) throws(LogError) {
+        let kept: RecordBatchView
+        do throws(RecordBatchError) {
+            switch try filter.decision(on: batch, &transactions) {
+            case .discarded: return
+            case .unchanged: kept = batch
+            case .rewritten(let bytes): kept = try RecordBatchView(bytes)
+            }
+        } catch {
+            throw .corruptBatch(error)
+        }
+        try rewriter?.append(kept)
+        outcome.bytesWritten += kept.sizeInBytes
+    }
+
+    private mutating func finish(_ group: Int) throws(LogError) -> SegmentRewriteJob.Progress {
+        let range = groups[group]
+        try rewriter?.finish(aborted: transactions.takeRetainedAborted())
+        guard let segmentInfo = rewriter?.segmentInfo else { preconditionFailure("the group must be written first") }
+        rewriter = nil
+        phase = .filtering(group: group + 1, source: range.upperBound, position: 0)
+        return .ready(
+            CleanedSegment(
+                directory: plan.directory,
+                replaced: plan.sources[range].map(\.baseOffset), segmentInfo: segmentInfo),
+            bytes: 0)
+    }
+}

@@ -1,0 +1,177 @@
+public import Bytes
+public import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+internal import Synchronization
+
+/// An incremental background rewrite of sealed segments (compaction or repair) while the log stays in use.
+protocol SegmentRewriteTask: Sendable {
+    mutating func step() throws(LogError) -> SegmentRewriteJob.Progress
+    /// The offset below which all batches read so far were valid.
+    var verifiedUpTo: Offset { get }
+    /// The output segment that is currently being written.
+    var partialOutput: CleanedSegment? { get }
+    /// Accepts the batches that a step requested from another replica.
+    mutating func supply(_ bytes: SharedBytes) throws(LogError)
+}
+
+extension SegmentRewriteTask {
+    mutating func supply(_ bytes: SharedBytes) throws(LogError) {
+        preconditionFailure("a compaction never requests batches from other replicas")
+    }
+}
+
+/// A compaction of one log, or a repair of one of its segments. A background thread runs it in steps that each read
+/// about one megabyte, while the log continues to serve reads and appends.
+///
+///     mapping ── newest offset of each key ─▶ filtering ── a group is written ─▶ ready ── adopted ─▶ filtering
+///                                                └──────────── no group is left ─▶ done
+///
+/// Each group of adjacent segments becomes one segment (`CleanedSegment`), which the log swaps in on its own event loop
+/// (`PartitionLog.adopt`). Truncating or deleting the log closes the job, which prevents any further swap.
+public final class SegmentRewriteJob: Sendable {
+    /// The result of one step.
+    public enum Progress: Sendable {
+        /// More steps are needed. `bytes` is the amount that this step read and wrote.
+        case inProgress(bytes: Int)
+        /// A group is ready for `PartitionLog.adopt`.
+        case ready(CleanedSegment, bytes: Int)
+        case done(CleanerStats)
+        /// The repair needs another replica's batches, starting at `from` and ending at or before `below`. Pass them to
+        /// `supply`.
+        case needsBatches(from: Offset, below: Offset)
+        /// The log has closed the job.
+        case closed
+    }
+
+    /// True for a compaction, false for a repair.
+    let isCompaction: Bool
+    private let fileSystem: any FileSystem
+    private let state: Mutex<State>
+
+    private struct State {
+        /// Nil while a step is running. The step takes the value so that it does not hold the lock during disk I/O.
+        var work: (any SegmentRewriteTask)?
+        var isClosed = false
+        /// The most recently written group, until the log swaps it in.
+        var waiting: CleanedSegment?
+        /// True once renaming `waiting` to `.swap` has started, even if it did not complete.
+        var isSwapPrepared = false
+    }
+
+    init(_ work: any SegmentRewriteTask, on fileSystem: any FileSystem) {
+        self.fileSystem = fileSystem
+        isCompaction = work is CompactionTask
+        state = Mutex(State(work: work))
+    }
+
+    /// Runs the next step. Blocks on disk I/O. After an error the job is closed and the caller must call `discard`.
+    public func step() throws(LogError) -> Progress {
+        guard var work = take() else { return .closed }
+        let outcome: Result<Progress, LogError>
+        do throws(LogError) {
+            outcome = .success(try work.step())
+        } catch {
+            outcome = .failure(error)
+        }
+        return try storeTask(work, after: outcome)
+    }
+
+    /// Moves the work out of the lock for the calling thread. Returns nil if the log has closed the job.
+    private func take() -> (any SegmentRewriteTask)? {
+        state.withLock { state in
+            guard !state.isClosed else { return nil }
+            defer { state.work = nil }
+            return state.work
+        }
+    }
+
+    /// Stores the work again and offers a finished group to the log. These renames are the only disk I/O that `close`
+    /// can block on.
+    private func storeTask(
+        _ work: any SegmentRewriteTask, after outcome: Result<Progress, LogError>
+    ) throws(LogError) -> Progress {
+        let fileSystem = fileSystem
+        let settled = state.withLock { state -> Result<Progress, LogError> in
+            state.work = work
+            if case .success(.ready(let group, _)) = outcome { state.waiting = group }
+            // Errors are ignored once the job is closed, because the source files may have been removed.
+            guard !state.isClosed else { return .success(.closed) }
+            do throws(LogError) {
+                if case .ready(let group, _) = try outcome.get() {
+                    state.isSwapPrepared = true
+                    try group.prepareSwap(on: fileSystem)
+                }
+                return outcome
+            } catch {
+                state.isClosed = true
+                return .failure(error)
+            }
+        }
+        return try settled.get()
+    }
+
+    /// Supplies another replica's batches, starting at the requested offset. Blocks on disk I/O.
+    ///
+    /// An error is attributed to that replica's data. The job stays open and requests the missing batches again.
+    public func supply(_ bytes: SharedBytes) throws(LogError) {
+        guard var work = take() else { return }
+        let outcome: Result<Void, LogError>
+        do throws(LogError) {
+            outcome = .success(try work.supply(bytes))
+        } catch {
+            outcome = .failure(error)
+        }
+        let supplied = work
+        let isClosed = state.withLock { state in
+            state.work = supplied
+            return state.isClosed
+        }
+        if !isClosed { try outcome.get() }
+    }
+
+    /// The offset below which all batches were valid. It locates the corruption after a failed step.
+    public var verifiedUpTo: Offset { state.withLock { $0.work?.verifiedUpTo ?? .zero } }
+
+    var isClosed: Bool { state.withLock { $0.isClosed } }
+
+    /// Records that the log has started to swap the group in. The group can no longer be withdrawn.
+    func markSwapStarted() {
+        state.withLock { state in
+            state.waiting = nil
+            state.isSwapPrepared = false
+        }
+    }
+
+    /// Prevents further swaps and removes a group that is waiting to be swapped in. The result of a running step is
+    /// ignored.
+    func close() throws(LogError) {
+        let waiting = state.withLock { state -> CleanedSegment? in
+            state.isClosed = true
+            guard state.isSwapPrepared else { return nil }
+            state.isSwapPrepared = false
+            defer { state.waiting = nil }
+            return state.waiting
+        }
+        try waiting?.abortSwap(on: fileSystem)
+    }
+
+    /// Removes the files that an abandoned job has written. Blocks on disk I/O.
+    public func discard() throws(LogError) {
+        let groups = state.withLock { state -> [CleanedSegment] in
+            defer { state.waiting = nil }
+            return [state.work?.partialOutput, state.waiting].compactMap { $0 }
+        }
+        for group in groups { try group.discard(on: fileSystem) }
+    }
+}
+
+/// The statistics of a finished compaction.
+public struct CleanerStats: Hashable, Sendable {
+    /// All records below this offset have been compacted.
+    public var cleanedUpTo: Offset
+    public var bytesRead = 0
+    public var bytesWritten = 0
+    public var keys = 0
+}

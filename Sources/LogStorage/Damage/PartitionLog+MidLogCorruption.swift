@@ -1,0 +1,113 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import Records
+
+/// The location of corruption in the middle of a log that has no other copy.
+public struct MidLogCorruption: Hashable, Sendable {
+    /// The segment file in which the valid batches end.
+    public let path: String
+    /// The byte position in that file at which the valid batches end.
+    public let position: Int
+    /// The number of segments after that file.
+    public let newerSegments: Int
+}
+
+/// Distinguishes corruption in the middle of a log from a torn write caused by a power failure.
+///
+/// A power failure can lose any subset of the unsynced sectors, so valid batches may follow a torn one. In that case
+/// the torn batch lacks a sector (which reads as zeros) or the end of its file, and all these batches were written
+/// within a short time. Anything else is corruption of synced data, and truncating there would lose the batches that
+/// follow.
+extension PartitionLog {
+    /// The longest time for which data is assumed to stay unsynced.
+    private static let unsyncedMax = Duration.seconds(60)
+    private static let sectorBytes = 512
+    /// The shortest run of zeros that counts as a missing sector. A valid batch has shorter runs at a sector boundary,
+    /// because its offset and length fields start with zeros.
+    private static let zerosMin = 16
+
+    /// Throws `midLogCorruption` if valid batches follow the corrupt part of `segment` and a power failure cannot explain it.
+    /// `fileSize` is the size of the segment's file. Call this before truncating the file.
+    func rejectMidLogCorruption(behind segment: Segment, upTo fileSize: Int) throws(LogError) {
+        guard configuration.isOnlyCopy else { return }
+        let file = try segment.file()
+        let rest = try Self.batches(in: file, from: segment.size, to: fileSize)
+        var times = rest.map { [$0.first, $0.last] } ?? []
+        let newer = segments.drop { $0 !== segment }.dropFirst()
+        for segment in newer {
+            let file = try segment.file()
+            let found = try Self.batches(in: file, from: 0, to: Int(try file.sizeOnDisk()))
+            if let found { times += [found.first, found.last] }
+        }
+        guard let first = times.first, let last = times.last else { return }
+        let isTorn = try rest.map { rest throws(LogError) in
+            try Self.lacksSector(file, segment.size..<rest.start)
+        }
+        if isTorn ?? true, last - first < Self.unsyncedMax { return }
+        throw .midLogCorruption(MidLogCorruption(path: file.path, position: segment.size, newerSegments: newer.count))
+    }
+
+    /// Searches byte by byte for the first valid batch. Returns its position, its timestamp, and the timestamp of the
+    /// last batch that follows it.
+    private static func batches(
+        in file: any File, from position: Int, to end: Int
+    ) throws(LogError) -> (start: Int, first: Timestamp, last: Timestamp)? {
+        guard let start = try firstBatch(in: file, from: position, to: end) else { return nil }
+        var scanner = BatchScanner(file, from: start, to: end, window: LogLimits.headerWindow)
+        var times: [Timestamp] = []
+        while let header = try scanner.header() {
+            times.append(header.maxTimestamp)
+            scanner.skip(header)
+        }
+        guard let first = times.first, let last = times.last else { return nil }
+        return (start, first, last)
+    }
+
+    private static func firstBatch(
+        in file: any File, from begin: Int, to end: Int
+    ) throws(LogError) -> Int? {
+        var position = begin
+        while position + RecordBatchHeader.size <= end {
+            let window = try file.readExactly(
+                at: Int64(position), count: min(LogLimits.scanWindow, end - position))
+            let places = 0...(window.count - RecordBatchHeader.size)
+            for at in places where window[at + RecordBatchHeader.FieldOffset.magic] == 2 {
+                if try isBatch(in: file, at: position + at, end) { return position + at }
+            }
+            position += places.count
+        }
+        return nil
+    }
+
+    private static func isBatch(
+        in file: any File, at position: Int, _ end: Int
+    ) throws(LogError) -> Bool {
+        var scanner = BatchScanner(
+            file, from: position, to: end, window: RecordBatchHeader.size)
+        guard let header = try scanner.header() else { return false }
+        do throws(LogError) {
+            return try scanner.batch(header).isCRCValid()
+        } catch .corruptBatch {
+            return false
+        } catch {
+            throw error
+        }
+    }
+
+    /// Returns true if the part of `range` within some sector is all zeros, which indicates that it was never written.
+    private static func lacksSector(
+        _ file: any File, _ range: Range<Int>
+    ) throws(LogError) -> Bool {
+        var start = range.lowerBound
+        while start < range.upperBound {
+            let end = min(range.upperBound, (start / sectorBytes + 1) * sectorBytes)
+            let part = try file.readExactly(at: Int64(start), count: end - start)
+            if part.count >= zerosMin, (0..<part.count).allSatisfy({ part[$0] == 0 }) {
+                return true
+            }
+            start = end
+        }
+        return false
+    }
+}

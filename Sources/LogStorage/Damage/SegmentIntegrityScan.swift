@@ -1,0 +1,229 @@
+internal import Bytes
+public import Model
+internal import Ports
+internal import Records
+
+/// An integrity check of one segment, run in steps of about one megabyte. It verifies the CRC of every batch and, for a
+/// sealed segment, checks every index entry against the batch that it refers to.
+///
+/// The scan is a value, so any thread can run the next step. It keeps the file open and completes even if the segment
+/// is compacted or deleted meanwhile. The result then no longer applies to the log (see `PartitionLog.holds`).
+public struct SegmentIntegrityScan: Sendable {
+    /// The result of one step.
+    public enum Progress: Sendable {
+        case inProgress(bytes: Int)
+        case intact(bytes: Int)
+        case corrupt(Corruption)
+        /// The segment's files no longer exist.
+        case deleted
+    }
+
+    /// A description of the corruption found in a segment.
+    public struct Corruption: Hashable, Sendable {
+        public let path: String
+        /// The first corrupt offset. All batches below it are valid.
+        public let offset: Offset
+        /// The exclusive end of the corrupt range. No corruption is known at or above it.
+        public let end: Offset
+        public let reason: String
+
+        /// True if records are corrupt, false if only an index is.
+        public var isInRecords: Bool { offset < end }
+    }
+
+    /// Bytes read in one step.
+    public static let stepSize = 1 << 20
+
+    public let baseOffset: Offset
+    public let nextOffset: Offset
+    let size: Int
+    private let path: String
+    private let fileSystem: any FileSystem
+    private var file: (any File)?
+    private var position = 0
+    private var expected: Offset
+    private var offsets: IndexEntryCursor<OffsetIndex.Entry>
+    private var times: IndexEntryCursor<TimeIndex.Entry>
+    private let transactionsPath: String
+    private var transactions: TransactionIndexVerifier
+    private var maxTimestamp = Timestamp.none
+    private let epochs: LeaderEpochCache
+    /// The start offset of the previous batch. Its base offset is confirmed only when the next batch does not overlap
+    /// it.
+    private var previous: Offset
+    private let isSealed: Bool
+    /// The digest of the current step's batches. `hasAllRecords` is true if they have a record at every offset.
+    private var digest = BatchDigest()
+    private var hasAllRecords = true
+    /// The digests of the verified batches, one per step, for comparison with other replicas.
+    public private(set) var rangeDigests: [RangeDigest] = []
+
+    init(_ segment: Segment, isSealed: Bool, epochs: LeaderEpochCache) {
+        self.isSealed = isSealed
+        baseOffset = segment.baseOffset
+        nextOffset = segment.nextOffset
+        size = segment.size
+        path = segment.path(.log)
+        fileSystem = segment.fileSystem
+        expected = segment.baseOffset
+        previous = segment.baseOffset
+        self.epochs = epochs
+        transactionsPath = segment.path(.transactionIndex)
+        transactions = TransactionIndexVerifier(from: segment.baseOffset, [])
+        offsets = IndexEntryCursor(path: segment.path(.offsetIndex))
+        times = IndexEntryCursor(path: segment.path(.timeIndex))
+    }
+
+    /// Verifies the next part of the segment. Blocks on disk I/O.
+    public mutating func step() throws(LogError) -> Progress {
+        let file: any File
+        do throws(LogError) {
+            file = try openFiles()
+        } catch .file(let error) where error.kind == .notFound {
+            return .deleted
+        } catch .corruptFile(let path, let reason) {
+            return .corrupt(
+                Corruption(path: path, offset: nextOffset, end: nextOffset, reason: reason))
+        } catch {
+            throw error
+        }
+        let begin = position
+        defer { file.markVerified(Int64(begin)..<Int64(position)) }
+        guard try file.sizeOnDisk() >= Int64(size) else {
+            return corrupt("the file is shorter than the segment's size")
+        }
+        var scanner = BatchScanner(file, from: position, to: size, window: Self.stepSize)
+        (digest, hasAllRecords) = (BatchDigest(), true)
+        while scanner.position - begin < Self.stepSize, let header = try scanner.header() {
+            if header.baseOffset > expected || !header.hasAllRecords { hasAllRecords = false }
+            if let fault = try fault(of: header, &scanner) { return fault }
+            scanner.skip(header)
+            position = scanner.position
+            digest.add(header)
+        }
+        rangeDigests.append(RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
+        if let fault = scanner.fault { return corrupt("\(fault)") }
+        guard position >= size else { return .inProgress(bytes: position - begin) }
+        if let corruption = offsets.leftover(at: nextOffset) ?? times.leftover(at: nextOffset) {
+            return .corrupt(corruption)
+        }
+        if isSealed, transactions.hasMismatch {
+            return .corrupt(
+                Corruption(
+                    path: transactionsPath, offset: nextOffset, end: nextOffset,
+                    reason: "the transaction index does not match the log"))
+        }
+        return .intact(bytes: position - begin)
+    }
+
+    private func corrupt(_ reason: String, until end: Offset? = nil) -> Progress {
+        .corrupt(Corruption(path: path, offset: expected, end: end ?? nextOffset, reason: reason))
+    }
+
+    private mutating func openFiles() throws(LogError) -> any File {
+        if let file { return file }
+        let (path, fileSystem) = (path, fileSystem)
+        let openFiles = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
+        openFiles.trackUnverifiedReads()
+        file = openFiles
+        // The active segment's indexes are partly in memory, so their files cannot be verified.
+        guard isSealed else { return openFiles }
+        var offsetIndex = OffsetIndex(
+            baseOffset: baseOffset, path: offsets.path, on: fileSystem)
+        var timeIndex = TimeIndex(baseOffset: baseOffset, path: times.path, on: fileSystem)
+        offsets.entries = try offsetIndex.entriesOnDisk()[...]
+        times.entries = try timeIndex.entriesOnDisk()[...]
+        var transactionIndex = TransactionIndex(
+            path: transactionsPath, on: fileSystem, isNew: false)
+        transactions = TransactionIndexVerifier(from: baseOffset, try transactionIndex.transactions())
+        return openFiles
+    }
+
+    /// Verifies a batch and the index entries that refer to it. Returns the corruption, or nil if there is none.
+    private mutating func fault(
+        of header: RecordBatchHeader, _ scanner: inout BatchScanner
+    ) throws(LogError) -> Progress? {
+        guard header.baseOffset >= expected else {
+            expected = previous
+            return corrupt("the offsets of two batches overlap")
+        }
+        guard header.nextOffset <= nextOffset else {
+            return corrupt("batch offset \(header.baseOffset.rawValue) is outside the segment")
+        }
+        guard matchesEpochCache(header, epochs) else {
+            return corrupt("a batch has unexpected leader epoch \(header.partitionLeaderEpoch.rawValue)")
+        }
+        do throws(LogError) {
+            let batch = try scanner.batch(header)
+            guard batch.isCRCValid() else {
+                return corrupt(
+                    "a batch failed its CRC check", until: header.nextOffset)
+            }
+            transactions.process(header, try batch.marker())
+        } catch .corruptBatch(let fault) {
+            return corrupt("\(fault)")
+        } catch {
+            throw error
+        }
+        previous = expected
+        expected = header.nextOffset
+        maxTimestamp = max(maxTimestamp, header.maxTimestamp)
+        for entry in offsets.take(while: { $0.position <= scanner.position })
+        where entry.position != scanner.position || entry.offset != header.lastOffset {
+            return .corrupt(offsets.corruption(at: nextOffset))
+        }
+        for entry in times.take(while: { $0.offset <= header.lastOffset })
+        where entry.offset != header.lastOffset
+            || (entry.timestamp != maxTimestamp && entry.timestamp != header.maxTimestamp)
+        {
+            return .corrupt(times.corruption(at: nextOffset))
+        }
+        return nil
+    }
+}
+
+extension RecordBatchView {
+    /// Returns the batch's transaction marker, or nil if it has none.
+    func marker() throws(LogError) -> EndTransactionMarker? {
+        // An empty control batch had its marker removed by compaction.
+        guard header.isControl, header.isTransactional, header.recordCount > 0 else { return nil }
+        do throws(RecordBatchError) {
+            return try endTransactionMarker()
+        } catch {
+            throw .corruptBatch(error)
+        }
+    }
+}
+
+/// Returns true if the batch's leader epoch, which the CRC does not cover, matches the leader epoch cache. Batches
+/// below the log start offset always pass, because the cache no longer covers them.
+func matchesEpochCache(_ header: RecordBatchHeader, _ epochs: LeaderEpochCache) -> Bool {
+    guard let epoch = epochs.epoch(at: header.baseOffset) else { return true }
+    return header.partitionLeaderEpoch <= .none || header.partitionLeaderEpoch == epoch
+}
+
+/// A cursor over the index entries that the scan has not verified yet.
+private struct IndexEntryCursor<Entry: Sendable>: Sendable {
+    let path: String
+    var entries: ArraySlice<Entry> = []
+
+    init(path: String) { self.path = path }
+
+    /// Removes and returns the entries that the scan has reached.
+    mutating func take(while isReached: (Entry) -> Bool) -> ArraySlice<Entry> {
+        let taken = entries.prefix(while: isReached)
+        entries = entries.dropFirst(taken.count)
+        return taken
+    }
+
+    /// Reports corruption if entries remain after the last batch.
+    func leftover(at end: Offset) -> SegmentIntegrityScan.Corruption? {
+        entries.isEmpty ? nil : corruption(at: end)
+    }
+
+    /// Describes a corrupt index. The offset range is empty because no records are affected.
+    func corruption(at end: Offset) -> SegmentIntegrityScan.Corruption {
+        SegmentIntegrityScan.Corruption(
+            path: path, offset: end, end: end, reason: "an index entry matches no batch")
+    }
+}

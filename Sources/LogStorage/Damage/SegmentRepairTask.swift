@@ -1,0 +1,294 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+
+/// The state machine that repairs a sealed segment. It copies valid batches from the local file and takes corrupt ones
+/// from another replica. The result is swapped in like a compacted segment.
+///
+/// Replicas compact independently, so the other replica may still have records that were removed locally. Restoring
+/// those could bring back a value without its tombstone, or a record without its transaction marker. The repair
+/// therefore accepts only the batches that the local segment had, identified by CRC. There is one exception: if the
+/// segment was never compacted and its batches cannot be identified, the repair accepts all batches from a replica that
+/// has every offset.
+struct SegmentRepairTask: SegmentRewriteTask {
+    /// A corrupt range, which extends to the next valid batch in the local file.
+    private struct CorruptRange {
+        /// The exclusive end offset. It is the end of the segment if no valid batch follows.
+        let end: Offset
+        let position: Int?
+        /// The local batches in the range, or nil if the corruption hides the batch boundaries.
+        var batches: [CorruptBatchIdentity]?
+        /// True if only the batches listed in `batches` are accepted.
+        var isExact: Bool
+        /// The next offset to fetch from the other replica.
+        var next: Offset
+    }
+
+    /// The identity of a corrupt batch, used to recognize the other replica's copy.
+    private struct CorruptBatchIdentity {
+        let size: Int
+        /// The stored CRC and the computed CRC. The stored one is correct if the data is corrupt. The computed one is
+        /// correct if only the CRC field, or a field that it does not cover, is corrupt.
+        let checksums: [UInt32]
+
+        init(_ batch: RecordBatchView) {
+            size = batch.sizeInBytes
+            checksums = [batch.crc, batch.computedCRC()]
+        }
+
+        func isSame(as batch: RecordBatchHeader) -> Bool {
+            batch.sizeInBytes == size && checksums.contains(batch.crc)
+        }
+    }
+
+    private enum Phase {
+        case copying(position: Int)
+        /// Waiting for batches from another replica.
+        case awaitingBatches(CorruptRange)
+        case written
+        case done
+    }
+
+    /// The maximum number of consecutive corrupt batches. Beyond it, the rest of the segment is treated as corrupt.
+    private static let maxCorruptBatches = 16
+
+    private let source: CleaningPlan.SourceSegment
+    private let isCompacted: Bool
+    private let directory: String
+    /// Computes the entries of the new transaction index.
+    private var transactions: TransactionIndexVerifier
+    private let epochs: LeaderEpochCache
+    private let indexInterval: Int
+    private let fileSystem: any FileSystem
+    private var phase = Phase.copying(position: 0)
+    private var rewriter: SegmentRewriter?
+    /// The next offset to be written.
+    private var expected: Offset
+    /// The last batch read from the local file. It is written once the next batch confirms its offsets.
+    private var held: RecordBatchView?
+
+    /// - Parameters:
+    ///   - isCompacted: true if compaction may have removed records from the segment.
+    ///   - aborted: the entries of the segment's transaction index, if they could be read.
+    init(
+        _ source: CleaningPlan.SourceSegment, isCompacted: Bool, aborted: [AbortedTransaction],
+        in directory: String,
+        epochs: LeaderEpochCache, indexInterval: Int, on fileSystem: any FileSystem
+    ) {
+        self.epochs = epochs
+        self.source = source
+        self.isCompacted = isCompacted
+        transactions = TransactionIndexVerifier(from: source.baseOffset, aborted)
+        self.directory = directory
+        self.indexInterval = indexInterval
+        self.fileSystem = fileSystem
+        expected = source.baseOffset
+    }
+
+    var partialOutput: CleanedSegment? {
+        rewriter.map { CleanedSegment(directory: directory, replaced: [], segmentInfo: $0.segmentInfo) }
+    }
+
+    var verifiedUpTo: Offset { expected }
+
+    mutating func step() throws(LogError) -> SegmentRewriteJob.Progress {
+        if rewriter == nil, case .copying = phase {
+            rewriter = try SegmentRewriter(
+                at: source.baseOffset, next: source.nextOffset, in: directory,
+                indexInterval: indexInterval, on: fileSystem)
+        }
+        switch phase {
+        case .copying(let position): return try copy(from: position)
+        case .awaitingBatches(let corruptRange):
+            guard corruptRange.batches != nil || !isCompacted else {
+                throw .corruptFile(
+                    path: source.path, reason: "the batches retained by compaction cannot be identified")
+            }
+            return .needsBatches(from: corruptRange.next, below: corruptRange.end)
+        case .written: return try finish()
+        case .done: return .done(CleanerStats(cleanedUpTo: .zero))
+        }
+    }
+
+    private mutating func copy(from begin: Int) throws(LogError) -> SegmentRewriteJob.Progress {
+        let path = source.path
+        let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
+        file.trackUnverifiedReads()
+        let end = min(source.size, Int(try file.sizeOnDisk()))
+        var scanner = BatchScanner(file, from: begin, to: end, window: CompactionTask.stepSize)
+        while scanner.position - begin < CompactionTask.stepSize, let header = try scanner.header() {
+            let suspect = held.flatMap { header.baseOffset < $0.header.nextOffset ? $0 : nil }
+            guard let batch = try validBatch(header, &scanner) else {
+                phase = .awaitingBatches(try corruptRange(from: scanner, suspect))
+                return .inProgress(bytes: scanner.position - begin)
+            }
+            if let held { try write(held) }
+            held = batch
+            scanner.skip(header)
+        }
+        if scanner.fault == nil, scanner.position >= source.size, let held {
+            try write(held)
+        }
+        if scanner.fault != nil { _ = try writeHeld() }
+        if scanner.fault != nil || (scanner.position >= end && end < source.size) {
+            phase = .awaitingBatches(corruptRange(upTo: source.nextOffset, nil, nil))
+        } else {
+            phase = scanner.position >= end ? .written : .copying(position: scanner.position)
+        }
+        return .inProgress(bytes: scanner.position - begin)
+    }
+
+    private func corruptRange(upTo end: Offset, _ position: Int?, _ lost: [CorruptBatchIdentity]?) -> CorruptRange {
+        CorruptRange(
+            end: end, position: position, batches: lost, isExact: lost != nil || isCompacted,
+            next: expected)
+    }
+
+    /// Determines the corrupt range that starts at the scanner's position. The search for the next valid batch stops
+    /// after `maxCorruptBatches` corrupt batches, or when the batch boundaries are unreadable.
+    ///
+    /// - Parameter suspect: the preceding batch, if the offsets of the two overlap and either could be corrupt.
+    private func corruptRange(
+        from scanner: BatchScanner, _ suspect: RecordBatchView?
+    ) throws(LogError) -> CorruptRange {
+        var scanner = scanner
+        var lost = suspect.map { [CorruptBatchIdentity($0)] } ?? []
+        while lost.count <= Self.maxCorruptBatches, let corruptHeader = try scanner.header() {
+            lost.append(CorruptBatchIdentity(try scanner.batch(corruptHeader)))
+            scanner.skip(corruptHeader)
+            guard let next = try scanner.header() else { break }
+            if try isIntact(next, &scanner) {
+                return corruptRange(upTo: next.baseOffset, scanner.position, lost)
+            }
+        }
+        let isAll = scanner.fault == nil && scanner.position >= source.size
+        return corruptRange(upTo: source.nextOffset, nil, isAll ? lost : nil)
+    }
+
+    private func isIntact(
+        _ header: RecordBatchHeader, _ scanner: inout BatchScanner
+    ) throws(LogError) -> Bool {
+        guard header.baseOffset > expected, header.nextOffset <= source.nextOffset,
+            matchesEpochCache(header, epochs)
+        else { return false }
+        return try scanner.batch(header).isCRCValid()
+    }
+
+    /// Writes the held batch and returns nil. Used when the next batch is itself corrupt, so the held one is not
+    /// suspect.
+    private mutating func writeHeld() throws(LogError) -> RecordBatchView? {
+        if let held { try write(held) }
+        held = nil
+        return nil
+    }
+
+    /// Returns the batch if its offsets, leader epoch and CRC are valid, and nil otherwise.
+    private mutating func validBatch(
+        _ header: RecordBatchHeader, _ scanner: inout BatchScanner
+    ) throws(LogError) -> RecordBatchView? {
+        if let held, header.baseOffset < held.header.nextOffset {
+            // The offsets overlap, so either of the two batches may be corrupt.
+            self.held = nil
+            return nil
+        }
+        let isInPlace = header.baseOffset >= expected && header.nextOffset <= source.nextOffset
+        guard isInPlace, matchesEpochCache(header, epochs) else {
+            return try writeHeld()
+        }
+        do throws(LogError) {
+            let batch = try scanner.batch(header)
+            return batch.isCRCValid() ? batch : try writeHeld()
+        } catch .corruptBatch {
+            return try writeHeld()
+        } catch {
+            throw error
+        }
+    }
+
+    private mutating func write(_ batch: RecordBatchView) throws(LogError) {
+        transactions.process(batch.header, try batch.marker())
+        try rewriter?.append(batch)
+        expected = batch.header.nextOffset
+    }
+
+    /// Accepts another replica's batches, starting at the requested offset.
+    mutating func supply(_ bytes: SharedBytes) throws(LogError) {
+        guard case .awaitingBatches(var corruptRange) = phase else { preconditionFailure("no batches were requested") }
+        held = nil
+        do throws(LogError) {
+            try fill(&corruptRange, with: bytes)
+        } catch {
+            // The fetch from the next replica starts at the first offset that is still missing.
+            phase = .awaitingBatches(self.corruptRange(upTo: corruptRange.end, corruptRange.position, corruptRange.batches))
+            throw error
+        }
+    }
+
+    private mutating func fill(_ corruptRange: inout CorruptRange, with bytes: SharedBytes) throws(LogError) {
+        let begin = corruptRange.next
+        var batches = RecordBatchSequence(bytes)
+        while !isFilled(corruptRange), let batch = try Self.next(of: &batches) {
+            let header = batch.header
+            guard header.baseOffset < corruptRange.end else {
+                corruptRange.next = corruptRange.end
+                break
+            }
+            guard header.baseOffset >= corruptRange.next, header.nextOffset <= corruptRange.end else {
+                throw .unexpectedOffset(expected: corruptRange.next, found: header.baseOffset)
+            }
+            // A replica that missed a leader change may have a divergent log here.
+            guard matchesEpochCache(header, epochs) else {
+                throw .unexpectedEpoch(header.partitionLeaderEpoch, at: header.baseOffset)
+            }
+            corruptRange.next = header.nextOffset
+            if corruptRange.isExact {
+                guard corruptRange.batches?.first?.isSame(as: header) == true else { continue }
+                corruptRange.batches?.removeFirst()
+            } else if header.baseOffset != expected || !header.hasAllRecords {
+                throw .unexpectedOffset(expected: expected, found: header.baseOffset)
+            }
+            try write(batch)
+        }
+        if isFilled(corruptRange) {
+            phase = corruptRange.position.map { .copying(position: $0) } ?? .written
+        } else if corruptRange.next < corruptRange.end {
+            guard corruptRange.next > begin else { throw .unexpectedOffset(expected: begin, found: .none) }
+            phase = .awaitingBatches(corruptRange)
+        } else {
+            // The other replica has no exact copy of the corrupt batches.
+            guard corruptRange.isExact, !isCompacted else {
+                throw .unexpectedOffset(expected: expected, found: corruptRange.end)
+            }
+            (corruptRange.isExact, corruptRange.next) = (false, expected)
+            phase = .awaitingBatches(corruptRange)
+        }
+    }
+
+    private func isFilled(_ corruptRange: CorruptRange) -> Bool {
+        corruptRange.isExact ? corruptRange.batches?.isEmpty == true : expected >= corruptRange.end
+    }
+
+    private static func next(
+        of batches: inout RecordBatchSequence
+    ) throws(LogError) -> RecordBatchView? {
+        do throws(RecordBatchError) {
+            guard let batch = try batches.next() else { return nil }
+            try batch.checkCRC()
+            return batch
+        } catch {
+            throw .corruptBatch(error)
+        }
+    }
+
+    private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
+        try rewriter?.finish(aborted: transactions.expectedEntries)
+        guard let segmentInfo = rewriter?.segmentInfo else { preconditionFailure("the segment must be written first") }
+        rewriter = nil
+        phase = .done
+        return .ready(
+            CleanedSegment(directory: directory, replaced: [source.baseOffset], segmentInfo: segmentInfo),
+            bytes: 0)
+    }
+}

@@ -1,0 +1,87 @@
+public import Model
+public import Ports
+
+/// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner passes it to
+/// the directory's flusher and then to `PartitionLog.flushCompleted`.
+public struct FlushRequest: Sendable {
+    public let partition: TopicPartition
+    /// Files with bytes that may not be on the disk.
+    public let files: [any File]
+    /// Paths to sync after `files`: modified directories, and small files that are not kept open because thousands of
+    /// logs may have one at the same time. Often empty. A parent directory that many tickets list needs only one sync.
+    public let paths: [SyncPath]
+    /// The offset below which the log is durable after the sync.
+    public let endOffset: Offset
+
+    let isCheckpoint: Bool
+    let hasTopicID: Bool
+    let generation: Int
+    let directoryChanges: Int
+    let parentChanges: Int
+    let epochsChanged: Int
+
+    /// Syncs all files and paths on the calling thread. Blocks on disk I/O.
+    public func sync(on fileSystem: any FileSystem) throws(FileError) {
+        for file in files { try file.sync() }
+        for path in paths { try fileSystem.sync(path) }
+    }
+}
+
+/// The record of a log's unsynced changes, other than the bytes of the active segment.
+struct FlushState {
+    /// Incremented by every truncation, which invalidates earlier tickets.
+    var generation = 0
+    /// True if the log was truncated since its last sync, or may have been by a killed process.
+    var isTruncationUnsynced = false
+    /// True if `partition.metadata` was written but not synced, or may have been by a killed process.
+    var isTopicIDUnsynced = false
+    /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
+    var directoryChanges = 0
+    var directorySynced = 0
+    /// Counts changes to the log directory's own entry in its parent. `parentSynced` counts the durable ones.
+    var parentChanges = 0
+    var parentSynced = 0
+    /// Counts changes to the leader epoch cache. `epochsSaved` counts those in the synced checkpoint file.
+    var epochsChanged = 0
+    var epochsSaved = 0
+    /// The number of bytes appended since the last producer snapshot.
+    var bytesSinceSnapshot = 0
+    /// Files that need a sync, each with the log offset up to which it holds data.
+    private(set) var waiting: [(end: Offset, file: any File)] = []
+
+    mutating func addUnsynced(_ files: [any File], upTo end: Offset) {
+        for file in files where !waiting.contains(where: { $0.file === file }) {
+            waiting.append((end, file))
+        }
+    }
+
+    func isWaiting(_ file: any File) -> Bool { waiting.contains { $0.file === file } }
+
+    /// Files that must be synced before the recovery point advances, but not before the durable offset does.
+    private(set) var waitingForCheckpoint: [any File] = []
+
+    mutating func addUnsyncedForCheckpoint(_ file: any File) {
+        if !waitingForCheckpoint.contains(where: { $0 === file }) {
+            waitingForCheckpoint.append(file)
+        }
+    }
+
+    /// Removes the files that the completed `ticket` has made durable.
+    mutating func removeSynced(_ ticket: FlushRequest) {
+        waiting.removeAll { waits in
+            waits.end <= ticket.endOffset && ticket.files.contains { $0 === waits.file }
+        }
+        guard ticket.isCheckpoint else { return }
+        waitingForCheckpoint.removeAll { file in ticket.files.contains { $0 === file } }
+    }
+
+    /// Caps the end offsets of the unsynced files after a truncation to `end`.
+    mutating func clip(to end: Offset) {
+        waiting = waiting.map { (min($0.end, end), $0.file) }
+    }
+
+    mutating func removeAllUnsynced() {
+        waiting.removeAll()
+        waitingForCheckpoint.removeAll()
+    }
+}

@@ -1,0 +1,76 @@
+public import Model
+internal import Ports
+internal import ProducerState
+
+/// The log's side of corruption handling: selecting segments to verify and starting repairs.
+extension PartitionLog {
+    /// Returns a scan of the first non-empty segment that starts at or above `offset`. Returns nil unless that segment
+    /// lies entirely below `bound`, the checkpointed recovery point and the durable offset. The active segment
+    /// therefore qualifies only if it has had no recent appends.
+    public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
+        let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
+        guard let segment = segments.first(where: { $0.baseOffset >= offset && $0.size > 0 }),
+            segment.nextOffset <= limit
+        else { return nil }
+        return SegmentIntegrityScan(segment, isSealed: segment !== active, epochs: epochs)
+    }
+
+    /// Like `scan(from:below:)`, but starts with the segment that contains `offset`.
+    public func scan(at offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
+        let place = max(offset, logStartOffset)
+        return scan(from: segments[segmentIndex(for: place)].baseOffset, below: bound)
+    }
+
+    /// Rolls the active segment if it contains `offset`. The next checkpoint then covers the whole segment, so that it
+    /// can be scanned even while appends continue.
+    public func close(segmentAt offset: Offset, now: Timestamp) throws(LogError) {
+        try checkOpen()
+        if offset >= active.baseOffset { try roll(now: now) }
+    }
+
+    /// Returns true if the scanned segment is still part of the log and unchanged.
+    public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
+
+    private func segment(of scan: SegmentIntegrityScan) -> Segment? {
+        segments.first {
+            $0.baseOffset == scan.baseOffset && $0.nextOffset == scan.nextOffset
+                && $0.size == scan.size
+        }
+    }
+
+    /// Starts to repair a corrupt segment, rolling it first if it is the active segment. No segment is deleted or
+    /// compacted during the repair. Returns nil if the segment is no longer part of the log or another job is running.
+    ///
+    /// - Parameter isCompacted: true if any replica may have compacted the segment. See `SegmentRepairTask`.
+    public func beginRepair(
+        _ scan: SegmentIntegrityScan, isCompacted: Bool = false, now: Timestamp
+    ) throws(LogError) -> SegmentRewriteJob? {
+        try checkOpen()
+        guard cleaning == nil, let segment = segment(of: scan) else { return nil }
+        if segment === active { try roll(now: now) }
+        let source = CleaningPlan.SourceSegment(
+            baseOffset: segment.baseOffset, nextOffset: segment.nextOffset, size: segment.size,
+            path: segment.path(.log), indexEntries: segment.offsetIndex.count)
+        let job = SegmentRewriteJob(
+            SegmentRepairTask(
+                source, isCompacted: isCompacted || cleanedUpTo > segment.baseOffset,
+                aborted: try segment.storedAbortedTransactions(), in: directory, epochs: epochs,
+                indexInterval: configuration.indexIntervalBytes, on: fileSystem),
+            on: fileSystem)
+        cleaning = job
+        return job
+    }
+}
+
+extension Segment {
+    /// Returns the entries of the transaction index, or none if the index is corrupt.
+    fileprivate func storedAbortedTransactions() throws(LogError) -> [AbortedTransaction] {
+        do throws(LogError) {
+            return try transactionIndex.transactions()
+        } catch .corruptFile {
+            return []
+        } catch {
+            throw error
+        }
+    }
+}

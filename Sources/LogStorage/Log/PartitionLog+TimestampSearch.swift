@@ -1,0 +1,141 @@
+internal import Bytes
+internal import Compression
+public import Model
+internal import Ports
+internal import Records
+
+/// The timestamp, offset and leader epoch of a record, as returned in a ListOffsets response.
+public struct TimestampOffset: Hashable, Sendable {
+    public let timestamp: Timestamp
+    public let offset: Offset
+    /// Epoch of the batch, -1 if unknown.
+    public let epoch: LeaderEpoch
+
+    public init(timestamp: Timestamp, offset: Offset, epoch: LeaderEpoch) {
+        self.timestamp = timestamp
+        self.offset = offset
+        self.epoch = epoch
+    }
+}
+
+/// The result of a search by timestamp that decompresses only a limited number of bytes.
+public enum TimestampSearch: Sendable {
+    /// The search is complete. Nil means that no record matches.
+    case finished(TimestampOffset?)
+    /// The search reached a batch that exceeds the limit. The caller can search that batch on another thread.
+    case largeBatch(BatchTimestampSearch)
+}
+
+/// A search by timestamp within one batch. It holds a copy of the batch and may run on any thread.
+public struct BatchTimestampSearch: Sendable {
+    let batch: RecordBatchView
+    let target: Timestamp
+    let start: Offset
+
+    /// The lowest offset that the search can return.
+    public var firstOffset: Offset { max(batch.baseOffset, start) }
+
+    /// The offset from which the search of the log continues if this batch has no matching record.
+    public var nextOffset: Offset { batch.header.nextOffset }
+
+    /// Decompresses the batch and returns its first matching record, or nil if there is none.
+    public func run() throws(LogError) -> TimestampOffset? {
+        do throws(RecordBatchError) {
+            return try firstMatch(decompressedMax: LogLimits.maxDecompressedBatchBytes)
+        } catch {
+            throw .corruptBatch(error)
+        }
+    }
+
+    func firstMatch(decompressedMax: Int) throws(RecordBatchError) -> TimestampOffset? {
+        // An uncompressed batch is already in memory, whatever its size.
+        var records = try batch.records(limit: max(decompressedMax, batch.sizeInBytes))
+        while let record = try records.next() {
+            if record.timestamp >= target, record.offset >= start {
+                return TimestampOffset(
+                    timestamp: record.timestamp, offset: record.offset,
+                    epoch: batch.partitionLeaderEpoch)
+            }
+        }
+        return nil
+    }
+}
+
+extension PartitionLog {
+    /// The first record whose timestamp is at or after `target`, nil if there is none.
+    ///
+    /// This method decompresses one batch and may scan several headers, so avoid it on hot paths. It may block on disk
+    /// I/O.
+    public func lookUp(_ target: Timestamp) throws(LogError) -> TimestampOffset? {
+        var start = logStartOffset
+        while true {
+            switch try search(target, from: start, decompressedMax: LogLimits.maxDecompressedBatchBytes) {
+            case .finished(let found): return found
+            case .largeBatch(let batch):
+                if let found = try batch.run() { return found }
+                start = batch.nextOffset
+            }
+        }
+    }
+
+    /// Searches for the first record at or above `start` whose timestamp is at or after `target`.
+    ///
+    /// - Parameter decompressedMax: The number of bytes up to which this method decompresses a batch.
+    public func search(
+        _ target: Timestamp, from start: Offset, decompressedMax: Int
+    ) throws(LogError) -> TimestampSearch {
+        try checkOpen()
+        let start = max(start, logStartOffset)
+        for segment in segments where segment.maxTimestamp >= target {
+            let result = try segment.search(target, from: start, decompressedMax: decompressedMax)
+            if case .finished(nil) = result { continue }
+            return result
+        }
+        return .finished(nil)
+    }
+
+    /// The first record with the largest timestamp of the log (KIP-734), nil in an empty log.
+    public func offsetOfMaxTimestamp() throws(LogError) -> TimestampOffset? {
+        try checkOpen()
+        guard let largestTimestamp else { return nil }
+        return try lookUp(largestTimestamp)
+    }
+
+    /// The largest timestamp in the log, or nil if no record has one.
+    public var largestTimestamp: Timestamp? {
+        segments.lazy.filter { $0.size > 0 && $0.maxTimestamp > .none }.map(\.maxTimestamp).max()
+    }
+}
+
+extension Segment {
+    /// Searches for the first record at or above `start` whose timestamp is at or after `target`.
+    fileprivate func search(
+        _ target: Timestamp, from start: Offset, decompressedMax: Int
+    ) throws(LogError) -> TimestampSearch {
+        guard size > 0 else { return .finished(nil) }
+        // Start at the last index entry below the target. All records up to its offset are older than the target.
+        let floor =
+            target > Timestamp(0) ? try timeIndex.floor(Timestamp(target.rawValue - 1)) : nil
+        let from = max(floor?.offset ?? baseOffset, start)
+        var scanner = BatchScanner(
+            try file(), from: try position(of: from), to: size, window: LogLimits.replayWindow)
+        while let header = try scanner.header() {
+            if header.maxTimestamp >= target, header.lastOffset >= start {
+                let search = BatchTimestampSearch(
+                    batch: try scanner.batch(header), target: target, start: start)
+                do throws(RecordBatchError) {
+                    if let found = try search.firstMatch(decompressedMax: decompressedMax) {
+                        return .finished(found)
+                    }
+                } catch {
+                    guard case .compression(.limitExceeded) = error else {
+                        throw .corruptBatch(error)
+                    }
+                    return .largeBatch(search)
+                }
+            }
+            scanner.skip(header)
+        }
+        return .finished(nil)
+    }
+}

@@ -1,0 +1,34 @@
+internal import Bytes
+internal import Model
+internal import Ports
+
+/// A detector for message formats v0 and v1, which Kafka wrote before 0.11, so that they are not treated as corruption.
+/// The layout is offset, size, CRC, magic, attributes, timestamp (v1 only), and length-prefixed key and value.
+enum LegacyMessageDetector {
+    private static let sizeEnd = 12
+    private static let magic = 16
+    private static let attributesEnd = 18
+
+    /// Throws `oldFormat` if a v0 or v1 message starts at `position`.
+    static func rejectIfPresent(in file: any File, at position: Int) throws(LogError) {
+        let head = try onDisk { () throws(FileError) in
+            try file.read(at: Int64(position), count: attributesEnd + 12)
+        }
+        guard head.count > attributesEnd + 4 else { return }
+        let magic: Int8 = head.integer(at: Self.magic)
+        let keyStart = attributesEnd + (magic == 1 ? 8 : 0)
+        guard magic == 0 || magic == 1, head.count >= keyStart + 4 else { return }
+        // The size must also match the field lengths, because zeros at the end of a file read as magic 0 too.
+        let size: Int32 = head.integer(at: 8)
+        let keyCount: Int32 = head.integer(at: keyStart)
+        let valueStart = keyStart + 4 + Int(max(keyCount, 0))
+        let length = try onDisk { () throws(FileError) in
+            try file.read(at: Int64(position + valueStart), count: 4)
+        }
+        guard keyCount >= -1, length.count == 4 else { return }
+        let valueCount: Int32 = length.integer(at: 0)
+        let end = valueStart + 4 + Int(max(valueCount, 0))
+        guard valueCount >= -1, end == sizeEnd + Int(size) else { return }
+        throw .oldFormat(path: PathName.parent(of: file.path))
+    }
+}

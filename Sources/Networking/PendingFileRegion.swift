@@ -1,0 +1,59 @@
+internal import Bytes
+internal import Ports
+
+/// The region of a file that has not been sent yet. A unit is the smallest span that `check` can verify, such as a
+/// record batch.
+struct PendingFileRegion {
+    /// The maximum number of already sent bytes that one read includes in order to find a unit boundary.
+    static let leadMax = 1 << 20
+
+    let offset: Int64
+    let count: Int
+    /// Verifies the bytes that are read from disk.
+    let check: FileRegionVerifier?
+    /// The last known unit boundary, at or before `offset`.
+    let unit: Int64
+
+    /// Returns the range that remains after `taken` bytes, or nil if nothing remains.
+    func advanced(_ taken: Int, _ isUnit: Bool) -> PendingFileRegion? {
+        precondition(taken <= count, "cannot advance past the end of the file region")
+        guard taken < count else { return nil }
+        let next = offset + Int64(taken)
+        return PendingFileRegion(
+            offset: next, count: count - taken, check: check, unit: isUnit ? next : unit)
+    }
+
+    /// Reads about `step` bytes from the start of the range, blocking on disk I/O. With a `check`, it returns whole
+    /// units, so the result can exceed `step` for a large unit. The result is empty if the file ends early.
+    ///
+    /// Bytes already sent from the page cache since the last known unit boundary are read again, because verification
+    /// must start at a boundary.
+    func load(
+        about step: Int, path: String,
+        checked: (Range<Int64>) -> Void,
+        _ read: (_ offset: Int64, _ count: Int) throws(FileError) -> SharedBytes
+    ) throws(FileError) -> SharedBytes {
+        guard let check else {
+            let bytes = try read(offset, step)
+            return bytes.count == step ? bytes : .empty
+        }
+        var begin = unit
+        var wanted = min(Int(offset - begin), Self.leadMax) + step
+        while true {
+            let left = Int(offset - begin) + count
+            let size = min(wanted, left)
+            let bytes = try read(begin, size)
+            guard bytes.count == size else { return .empty }
+            guard let whole = check.validPrefixLength(bytes) else {
+                throw FileError(
+                    .failed, operation: "read", path: path, reason: "corrupt data at byte \(begin)")
+            }
+            checked(begin..<begin + Int64(whole))
+            // The receiver ignores a truncated unit at the end of the region, so it can be sent unverified.
+            let end = size == left ? size : whole
+            if begin + Int64(end) > offset { return bytes[Int(offset - begin)..<end] }
+            begin += Int64(whole)
+            wanted = whole == 0 ? wanted * 2 : step
+        }
+    }
+}

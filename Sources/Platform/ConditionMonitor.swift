@@ -1,0 +1,56 @@
+internal import Glibc
+
+/// A monitor: state protected by a pthread mutex, with a condition variable on which threads wait for changes.
+///
+/// Only threads that may block (flushers and workers) use it. Event loops use a `EventLoopTaskQueue` instead.
+@safe
+final class ConditionMonitor<State>: @unchecked Sendable {
+    // SAFETY: `state` is touched only while `mutex` is held. Both pthread objects have stable
+    // addresses from `init` to `deinit`, and no thread is inside a method then, because callers
+    // hold a reference.
+    private let mutex: UnsafeMutablePointer<pthread_mutex_t>
+    private let condition: UnsafeMutablePointer<pthread_cond_t>
+    private var state: State
+
+    init(_ state: State) {
+        self.state = state
+        unsafe mutex = .allocate(capacity: 1)
+        unsafe condition = .allocate(capacity: 1)
+        let codes = unsafe (pthread_mutex_init(mutex, nil), pthread_cond_init(condition, nil))
+        precondition(codes == (0, 0), "the pthread mutex or condition cannot be initialized")
+    }
+
+    deinit {
+        _ = unsafe pthread_cond_destroy(condition)
+        _ = unsafe pthread_mutex_destroy(mutex)
+        unsafe condition.deallocate()
+        unsafe mutex.deallocate()
+    }
+
+    /// Changes the state and wakes one waiting thread.
+    func change<R>(_ body: (inout State) -> R) -> R {
+        _ = unsafe pthread_mutex_lock(mutex)
+        let result = body(&state)
+        _ = unsafe pthread_cond_signal(condition)
+        _ = unsafe pthread_mutex_unlock(mutex)
+        return result
+    }
+
+    /// Changes the state and wakes every waiting thread.
+    func changeAndWakeAll(_ body: (inout State) -> Void) {
+        _ = unsafe pthread_mutex_lock(mutex)
+        body(&state)
+        _ = unsafe pthread_cond_broadcast(condition)
+        _ = unsafe pthread_mutex_unlock(mutex)
+    }
+
+    /// Blocks until `body` returns a non-nil value, evaluating it again after each change.
+    func wait<R>(until body: (inout State) -> R?) -> R {
+        _ = unsafe pthread_mutex_lock(mutex)
+        defer { _ = unsafe pthread_mutex_unlock(mutex) }
+        while true {
+            if let result = body(&state) { return result }
+            _ = unsafe pthread_cond_wait(condition, mutex)
+        }
+    }
+}

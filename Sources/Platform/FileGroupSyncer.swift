@@ -1,0 +1,158 @@
+internal import CPlatform
+internal import Glibc
+internal import Ports
+
+/// The strategy for syncing a group of files: individually, or with one `syncfs`. Several threads may sync small groups
+/// concurrently.
+///
+/// The directory is opened at initialization and stays open. The kernel reports a write error once to each descriptor
+/// that was open when the error occurred, so `syncfs` on a descriptor opened later would miss it.
+final class FileGroupSyncer: Sendable {
+    private let directory: String
+    /// The directory's descriptor and device. It is nil if the directory cannot be opened, and files are then synced
+    /// individually.
+    private let root: (descriptor: Int32, device: UInt64)?
+    private let threads: WorkerPool
+
+    init(_ directory: String, threads: WorkerPool) {
+        self.directory = directory
+        self.threads = threads
+        let raw = unsafe martlet_open(directory, O_RDONLY | O_DIRECTORY, 0)
+        var fileStatus = stat()
+        if raw >= 0, unsafe fstat(raw, &fileStatus) == 0 {
+            root = (raw, UInt64(fileStatus.st_dev))
+        } else {
+            if raw >= 0 { _ = close(raw) }
+            root = nil
+        }
+    }
+
+    deinit { if let root { _ = close(root.descriptor) } }
+
+    /// Syncs each distinct file and then each distinct path in the requests. Returns the first failure of each request.
+    func sync(_ requests: [FlushQueue.Request]) -> [FileError?] {
+        if requests.isEmpty { return [] }
+        if requests.count == 1, requests[0].files.count == 1, requests[0].paths.isEmpty {
+            return [Self.failure(of: requests[0].files[0])]
+        }
+        var files: [any File] = []
+        var filePlaces: [ObjectIdentifier: Int] = [:]
+        var paths: [SyncPath] = []
+        var pathPlaces: [SyncPath: Int] = [:]
+        for request in requests {
+            for file in request.files where filePlaces[ObjectIdentifier(file)] == nil {
+                filePlaces[ObjectIdentifier(file)] = files.count
+                files.append(file)
+            }
+            for path in request.paths where pathPlaces[path] == nil {
+                pathPlaces[path] = paths.count
+                paths.append(path)
+            }
+        }
+        let outcome = sync(distinct: files, paths)
+        return requests.map { request in
+            let ofFiles = request.files.lazy.compactMap { file in
+                filePlaces[ObjectIdentifier(file)].flatMap { outcome.files[$0] }
+            }
+            let ofPaths = request.paths.lazy.compactMap { path in
+                pathPlaces[path].flatMap { outcome.paths[$0] }
+            }
+            // Prefer other errors to `notFound`, so that a concurrently deleted log does not mask a lost write.
+            return ofFiles.first ?? ofPaths.first { $0.kind != .notFound } ?? ofPaths.first
+        }
+    }
+
+    private func sync(
+        distinct files: [any File], _ paths: [SyncPath]
+    ) -> (files: [FileError?], paths: [FileError?]) {
+        guard let root,
+            Self.shouldUseSyncfs(
+                count: files.count + paths.count, dirtyBytes: martlet_unwritten_bytes)
+        else { return syncEach(files, paths) }
+        let result = Int64(martlet_syncfs(root.descriptor))
+        let ofFiles = files.map { file in
+            // `syncfs` does not cover files on another device or other `File` implementations.
+            guard let ours = file as? LinuxFile, ours.device == root.device else {
+                return Self.failure(of: file)
+            }
+            return covered(ours, by: result)
+        }
+        let ofPaths = paths.map { path in
+            Self.isOnOtherDevice(path, than: root.device) ? Self.failure(of: path) : failure(in: result)
+        }
+        return (ofFiles, ofPaths)
+    }
+
+    /// Whether the path exists on a different device. Returns false for a missing path.
+    private static func isOnOtherDevice(_ path: SyncPath, than device: UInt64) -> Bool {
+        var fileStatus = stat()
+        switch path {
+        case .file(let name), .directory(let name):
+            return unsafe stat(name, &fileStatus) == 0 && UInt64(fileStatus.st_dev) != device
+        }
+    }
+
+    /// Syncs the files concurrently, and then the paths. Each sync needs several disk round trips, and concurrent syncs
+    /// share journal commits and cache flushes.
+    private func syncEach(
+        _ files: [any File], _ paths: [SyncPath]
+    ) -> (files: [FileError?], paths: [FileError?]) {
+        if files.count > FlushQueue.maxConcurrentSyncs {
+            for case let file as LinuxFile in files { file.startWriteback() }
+        }
+        let ofFiles = threads.map(files) { Self.failure(of: $0) }
+        return (ofFiles, threads.map(paths) { Self.failure(of: $0) })
+    }
+
+    /// Whether to use `syncfs` for a group of `count` files and directories. It needs only one journal commit, but it
+    /// also writes all other dirty data, which can take seconds if another process writes heavily.
+    ///
+    /// - Parameter dirtyBytes: Returns the number of dirty bytes in the page cache, or a negative value if unknown.
+    static func shouldUseSyncfs(count: Int, dirtyBytes: () -> Int64) -> Bool {
+        count > FlushQueue.maxConcurrentSyncs
+            && dirtyBytes() <= dirtyBytesMax + Int64(count) * dirtyBytesMaxPerFile
+    }
+
+    /// The dirty data limits for `syncfs`. The base is what a disk writes during a few journal commits. The allowance
+    /// per file is what it writes during one more commit, which takes 2 to 3 ms with concurrent writers.
+    private static let dirtyBytesMax: Int64 = 32 << 20
+    private static let dirtyBytesMaxPerFile: Int64 = 1 << 20
+
+    private func failure(in result: Int64) -> FileError? {
+        do throws(FileError) {
+            try checked(result, "syncfs", directory)
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    private static func failure(of path: SyncPath) -> FileError? {
+        do throws(FileError) {
+            try LinuxFileSystem().sync(path)
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    /// Returns a file's result after `syncfs`. A closed file fails here too, as it does when synced individually.
+    private func covered(_ file: LinuxFile, by result: Int64) -> FileError? {
+        do throws(FileError) {
+            _ = try file.size()
+            try checked(result, "syncfs", directory)
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    private static func failure(of file: any File) -> FileError? {
+        do throws(FileError) {
+            try file.sync()
+            return nil
+        } catch {
+            return error
+        }
+    }
+}

@@ -1,0 +1,26 @@
+/// The level of file descriptor pressure in the process, which determines the load that it sheds (decision 0064). Each
+/// level includes the measures of the previous ones.
+public enum FileDescriptorPressure: Comparable, Sendable {
+    case ample
+    /// At least 81 % are in use: logs release the descriptors that they do not need.
+    case low
+    /// At least 88 % are in use: new client connections are rejected.
+    case rejectingClients
+    /// At least 91 % are in use: connections from other nodes and from probes are rejected too.
+    case rejectingAllConnections
+    /// At least 94 % are in use: records are neither written nor read. The remaining descriptors are reserved for
+    /// syncs, checkpoints and the metadata log.
+    case exhausted
+
+    @inlinable
+    public init(inUse: Int, limit: Int) {
+        self =
+            switch inUse * 32 / max(limit, 1) {
+            case ..<26: .ample
+            case ..<28: .low
+            case 28: .rejectingClients
+            case 29: .rejectingAllConnections
+            default: .exhausted
+            }
+    }
+}

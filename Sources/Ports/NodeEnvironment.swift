@@ -1,0 +1,32 @@
+/// The environment of one node: file system, network, randomness and event loops. Linux and the simulator each provide
+/// one per node.
+public struct NodeEnvironment: Sendable {
+    public let fileSystem: any FileSystem
+    public let transport: any Transport
+    public let entropy: any RandomSource
+    /// Loops that own connections and partitions, at least one.
+    public let dataLoops: [any EventLoop]
+    /// The loop that owns Raft and the controller.
+    public let metadataLoop: any EventLoop
+    /// The loop that serves the controller listeners, so that heartbeats and Raft requests never wait behind a busy
+    /// data loop. If nil, the data loops serve them.
+    public let controllerListenerLoop: (any EventLoop)?
+    /// The loop that serves health probes and metrics, so that they respond while a disk blocks a data loop. If nil,
+    /// the first data loop serves them.
+    public let httpLoop: (any EventLoop)?
+
+    public init(
+        fileSystem: any FileSystem, transport: any Transport, entropy: any RandomSource,
+        dataLoops: [any EventLoop], metadataLoop: any EventLoop,
+        controllerListenerLoop: (any EventLoop)? = nil, httpLoop: (any EventLoop)? = nil
+    ) {
+        precondition(!dataLoops.isEmpty, "a node needs at least one data loop")
+        self.fileSystem = fileSystem
+        self.transport = transport
+        self.entropy = entropy
+        self.dataLoops = dataLoops
+        self.metadataLoop = metadataLoop
+        self.controllerListenerLoop = controllerListenerLoop
+        self.httpLoop = httpLoop
+    }
+}

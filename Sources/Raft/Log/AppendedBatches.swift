@@ -1,0 +1,37 @@
+public import Model
+
+/// A summary of consecutive batches that the driver has appended to the log, as reported to the state machine.
+public struct AppendedBatches: Equatable, Sendable {
+    public let base: Offset
+    /// Offset after the last record.
+    public let end: Offset
+    /// First offset of each epoch in the run, in log order.
+    public let epochs: [OffsetAndEpoch]
+    /// The control records in the run (voter sets here, `kraft.version` levels below), in log order.
+    public let voterSets: [VoterHistory.Entry<VoterSet>]
+    public let kraftVersions: [VoterHistory.Entry<Int16>]
+
+    public init(
+        base: Offset, end: Offset, epochs: [OffsetAndEpoch],
+        voterSets: [VoterHistory.Entry<VoterSet>] = [],
+        kraftVersions: [VoterHistory.Entry<Int16>] = []
+    ) {
+        self.base = base
+        self.end = end
+        self.epochs = epochs
+        self.voterSets = voterSets
+        self.kraftVersions = kraftVersions
+    }
+}
+
+/// The range of the log that an fsync makes durable. The driver takes the mark from the state machine when the fsync
+/// starts and passes it back when the fsync completes.
+public struct SyncMark: Hashable, Sendable {
+    public let end: Offset
+    public let generation: UInt64
+
+    init(end: Offset, generation: UInt64) {
+        self.end = end
+        self.generation = generation
+    }
+}

@@ -1,0 +1,95 @@
+public import Model
+
+/// A state machine that detects when a partition leader is isolated from the rest of the cluster.
+///
+/// An isolated leader receives no metadata, so it cannot learn that the controller has replaced it. The missing
+/// lease alone is no evidence of that: the controller quorum may be slow or down while replication works. A follower
+/// is therefore reported only if it has sent no Fetch request for `timeout` while this broker had no lease.
+///
+/// A follower with a slow disk also fetches late. After each false alarm the timeout doubles, so that a slow cluster
+/// still makes progress. See `docs/decisions/0066-an-isolated-leader-redirects-its-clients.md`.
+public struct LeaderIsolationDetector: Sendable {
+    /// The followers that have stopped fetching. Both sets are empty while the broker has a lease.
+    public struct Status: Equatable, Sendable {
+        /// Followers that stopped without closing their connections. They may be running under a new leader.
+        public var unreachable: Set<BrokerID> = []
+        /// Followers that closed their connections, which happens when a process exits.
+        public var disconnected: Set<BrokerID> = []
+
+        /// Creates the status of a leader whose followers all fetch.
+        public init() {}
+
+        /// True if no follower has stopped fetching.
+        public var isEmpty: Bool { unreachable.isEmpty && disconnected.isEmpty }
+    }
+
+    /// How long the lease must be held without interruption before the timeout returns to its initial value.
+    public static let backoffReset = Duration.seconds(60)
+    /// How long before a follower's silence its connection may have closed and still count as the cause.
+    static let disconnectWindow = Duration.seconds(5)
+
+    /// The result of the last `evaluate`.
+    public private(set) var status = Status()
+    /// The current timeout, including backoff.
+    public private(set) var timeout: Duration
+    private let initialTimeout: Duration
+    private let timeoutMax: Duration
+    private var leaseHeldSince: Instant?
+    private var leaseMissingSince: Instant?
+    private var lastFetch: [BrokerID: Instant] = [:]
+    private var lastDisconnect: [BrokerID: Instant] = [:]
+
+    /// Creates a detector whose timeout starts at `timeout` and backs off to `timeoutMax`.
+    public init(timeout: Duration, timeoutMax: Duration) {
+        self.timeout = timeout
+        initialTimeout = timeout
+        self.timeoutMax = max(timeout, timeoutMax)
+    }
+
+    /// Records a Fetch request. The caller may omit requests that arrive while the lease is held.
+    public mutating func followerFetched(_ follower: BrokerID, now: Instant) {
+        lastFetch[follower] = now
+    }
+
+    /// Records that a follower closed or reset a replication connection.
+    public mutating func followerDisconnected(_ follower: BrokerID, now: Instant) {
+        lastDisconnect[follower] = now
+    }
+
+    /// Updates `status`. The caller invokes this method periodically.
+    ///
+    /// - Parameter successors: returns the brokers that could take over a partition that this broker leads. It is not
+    ///   called while the broker is healthy.
+    public mutating func evaluate(hasLease: Bool, now: Instant, successors: () -> Set<BrokerID>) {
+        leaseHeldSince = hasLease ? leaseHeldSince ?? now : nil
+        leaseMissingSince = hasLease ? nil : leaseMissingSince ?? now
+        if let leaseHeldSince, now - leaseHeldSince >= Self.backoffReset {
+            timeout = initialTimeout
+        }
+        guard !hasLease || !status.isEmpty else { return }
+        let candidates = successors()
+        var next = Status()
+        if let leaseMissingSince {
+            for follower in candidates {
+                let silentSince = max(leaseMissingSince, lastFetch[follower] ?? .zero)
+                guard now - silentSince >= timeout else { continue }
+                if let closed = lastDisconnect[follower],
+                    closed + Self.disconnectWindow >= silentSince
+                {
+                    next.disconnected.insert(follower)
+                } else {
+                    next.unreachable.insert(follower)
+                }
+            }
+        }
+        let recovered = status.unreachable.subtracting(next.unreachable)
+            .subtracting(next.disconnected)
+        if candidates.isEmpty {
+            // The broker was replaced as leader, so the alarm was correct.
+            timeout = initialTimeout
+        } else if !recovered.isDisjoint(with: candidates) {
+            timeout = min(timeout * 2, timeoutMax)
+        }
+        status = next
+    }
+}

@@ -1,0 +1,113 @@
+public import Model
+
+/// The parameters of a member's share fetch that control record acquisition.
+public struct ShareAcquireParams: Sendable {
+    public let member: Identifier
+    /// The maximum number of records. Unless `isStrict`, a log batch that starts below the limit is acquired in full.
+    public var recordsMax: Int
+    /// True if `recordsMax` is an exact limit (KIP-1206, `record_limit` mode).
+    public let isStrict: Bool
+    /// The number of records after which a new acquired range starts, so that ranges can be acknowledged separately.
+    public let batchSize: Int
+
+    public init(member: Identifier, recordsMax: Int, isStrict: Bool, batchSize: Int) {
+        self.member = member
+        self.recordsMax = recordsMax
+        self.isStrict = isStrict
+        self.batchSize = batchSize
+    }
+}
+
+/// The offset range of one log batch, and whether it can be delivered.
+public struct LogBatchRange: Equatable, Sendable {
+    public let first: Offset
+    /// The offset after the last record.
+    public let end: Offset
+    /// True if the batch must not be delivered, because it is a transaction marker or part of an aborted transaction.
+    public let isUndeliverable: Bool
+
+    public init(_ range: Range<Offset>, isUndeliverable: Bool = false) {
+        first = range.lowerBound
+        end = range.upperBound
+        self.isUndeliverable = isUndeliverable
+    }
+}
+
+/// A range of records that a member acquired, with their delivery count.
+public struct AcquiredRecords: Equatable, Sendable {
+    public let first: Offset
+    /// The offset after the last record.
+    public internal(set) var end: Offset
+    public let deliveryCount: Int16
+
+    public var count: Int64 { end - first }
+
+    public init(_ range: Range<Offset>, deliveryCount: Int16) {
+        first = range.lowerBound
+        end = range.upperBound
+        self.deliveryCount = deliveryCount
+    }
+}
+
+/// An acquisition in progress: the records that one member acquires from one partition in one fetch.
+public struct ShareAcquisition: Sendable {
+    /// The ranges acquired so far, in offset order.
+    public private(set) var acquired: [AcquiredRecords] = []
+    public private(set) var count: Int64 = 0
+    /// The offset up to which the log has been scanned.
+    public internal(set) var position: Offset
+    let lock: AcquisitionLock
+    let isStrict: Bool
+    private let recordsMax: Int64
+    private let batchSize: Int64
+    /// The number of records that may still be acquired from the current log batch.
+    private(set) var capacity: Int64 = 0
+    /// The number of records in the current log batch.
+    private(set) var batchCount: Int64 = 0
+    /// True if the claim holds suspected poison records. It then holds no other records.
+    private(set) var hasSuspects = false
+    private var isClosed = false
+
+    init(_ params: ShareAcquireParams, from position: Offset, until deadline: Instant) {
+        lock = AcquisitionLock(member: params.member, until: deadline)
+        isStrict = params.isStrict
+        recordsMax = Int64(params.recordsMax)
+        batchSize = Int64(max(params.batchSize, 1))
+        self.position = position
+    }
+
+    /// True if no records can be acquired from further batches.
+    public var isFull: Bool { isClosed || count >= recordsMax }
+    /// True if more records may be acquired from the current log batch.
+    var hasCapacity: Bool { !isClosed && capacity > 0 }
+
+    /// Starts acquiring from the next log batch.
+    mutating func beginBatch(of records: Int64) {
+        batchCount = records
+        capacity = isStrict ? recordsMax - count : .max
+    }
+
+    /// Closes the claim if it holds suspected poison records, so that they are not mixed with other batches.
+    mutating func endBatch() { if hasSuspects { close() } }
+
+    /// Returns how many more suspected poison records the claim may take.
+    func capacityForSuspects(atMost quota: Int64) -> Int64 {
+        count == 0 || hasSuspects ? max(quota - count, 0) : 0
+    }
+
+    mutating func add(_ range: Range<Offset>, _ deliveryCount: Int16, areSuspect: Bool = false) {
+        hasSuspects = hasSuspects || areSuspect
+        let length = range.upperBound - range.lowerBound
+        count += length
+        capacity -= length
+        if let last = acquired.last, last.end == range.lowerBound, last.deliveryCount == deliveryCount,
+            last.count < batchSize
+        {
+            acquired[acquired.count - 1].end = range.upperBound
+        } else {
+            acquired.append(AcquiredRecords(range, deliveryCount: deliveryCount))
+        }
+    }
+
+    mutating func close() { isClosed = true }
+}

@@ -1,0 +1,177 @@
+/// An invariant that must hold under all faults. A failed seed reports the first one that was violated.
+///
+/// The numbers in parentheses refer to the invariants of the public models: Q for the quorum and R for replication.
+public enum Invariant: String, CaseIterable, Sendable {
+    // Quorum invariants, checked on each node after every turn of its metadata loop.
+    /// A term has at most one leader (Q1).
+    case oneLeaderPerTerm
+    /// A voter casts at most one vote per term, including across restarts and votes for itself. Only votes that another
+    /// node received count (Q7).
+    case oneVotePerTerm
+    /// A voter remembers after a restart every vote that another node received from it (Q7, Q8).
+    case votesAreRemembered
+    /// The term on a voter's disk never decreases, and a stored vote is not lost within its term (Q8).
+    case termsOnDiskNeverFall
+    /// A node increments the term only after a majority has granted its pre-vote (KIP-996, Q12).
+    case candidatesWinPreVote
+    /// A superseded quorum leader steps down within a bounded time (Q13).
+    case oldLeadersStepDown
+    /// A node's term and high watermark never decrease while its process runs (Q6, Q8).
+    case quorumNeverGoesBack
+    /// A record is durable on a majority of the voters at the moment it is committed (Q4).
+    case quorumCommitsOnMajority
+    /// A leader commits entries from earlier terms only together with an entry from its own term (Q11).
+    case quorumCommitsItsTerm
+    /// A leader appends a voter set only after the previous one is committed, so that their majorities overlap (Q10).
+    case votersChangeOneByOne
+    /// A node's current voter set is in its log. Truncation also reverts the truncated voter sets (KIP-853).
+    case votersAreOfTheLog
+    /// All metadata logs are byte-identical below their high watermarks (Q2, R7).
+    case quorumLogsMatch
+    /// A new quorum leader has all previously committed records (Q3).
+    case quorumLeaderIsComplete
+
+    // Metadata invariants, checked on the nodes' images.
+    /// Two nodes that have applied the same offset have the same metadata, whether from the log or from a
+    /// snapshot (Q14).
+    case metadataAgrees
+    /// The ISR, ELR and leader of each partition are consistent with each other (R1, R10).
+    case partitionStatesAreValid
+    /// No fenced broker is in an ISR (R10).
+    case fencedAreNotInSync
+    /// The controller never generates a record that its own validation rejects. That validation protects the cluster,
+    /// but it would hide the bug from all other rules.
+    case decisionsAreSound
+
+    // Partition invariants, checked on each replica and its disk after every turn of its loop.
+    /// A leader that was fenced and replaced holds no lease and acknowledges no `acks=1` writes.
+    case fencedHoldNoLease
+    /// A partition has at most one leader per leader epoch.
+    case oneLeaderPerLeaderEpoch
+    /// A leader's high watermark never decreases while it leads (Q6).
+    case highWatermarkNeverFalls
+    /// A leader uses exactly the ISR that the controller committed (R5, R13).
+    case isrIsAsCommitted
+    /// A record is durable on every ISR member at the moment the leader commits it (R2).
+    case committedIsDurable
+    /// All replicas are byte-identical below their high watermarks (R6).
+    case logsMatch
+    /// The log start offset advances only past committed records, and only if retention allows it or if a client or the
+    /// log's coordinator requested the deletion.
+    case logStartRespectsRetention
+    /// A reassignment completes only when its new replicas are in the ISR. Until then the old replicas are needed.
+    case addedReplicasAreInSync
+    /// A broker does not recreate a replica while one of its log directories holds the log, because an offline disk may
+    /// come back with all its data (KIP-858).
+    case replicasKeepTheirLogs
+    /// A new leader has every record that was below an earlier high watermark (R4).
+    case leaderIsComplete
+    /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
+    case epochsAreOfTheLog
+    /// All data below the checkpointed recovery point is durable, because recovery does not validate it. No data above
+    /// the recovery point is compacted.
+    case recoveryPointsHold
+    /// Every member of the ISR or ELR has all committed records (R2, R3).
+    case candidatesAreComplete
+
+    /// A corrupt batch is repaired from other replicas within a bounded time.
+    case damageIsRepaired
+    /// A corrupt batch is never sent to a consumer.
+    case damageIsNotSent
+
+    // Client-visible invariants.
+    /// A leader rejects a request whose leader epoch differs from its own (KIP-320, R13).
+    case epochsAreFenced
+    /// The latest offset that a leader returns covers only committed records, and includes every record acknowledged
+    /// before the request (KIP-207).
+    case endsAreCurrent
+    /// A record is committed before it is acknowledged with `acks=all`.
+    case acknowledgedIsCommitted
+    /// Consumers receive only committed records (R9).
+    case readsAreCommitted
+    /// Every acknowledged record is in the log at its acknowledged offset.
+    case acknowledgedIsKept
+    /// No offset is acknowledged for two different records.
+    case offsetsAreUnique
+    /// The log contains only records that a producer sent.
+    case onlyWhatWasSent
+    /// No two producers get the same producer id. Otherwise the log would drop one producer's records as duplicates.
+    case producerIDsAreUnique
+    /// An idempotent producer's records appear exactly once and in the order in which they were sent.
+    case onceAndInOrder
+    /// A consumer's offsets increase, unless its next record was deleted. The consumer then resets to the log start
+    /// offset, which can be lower on another leader or after a power loss. As in Kafka, each replica applies retention
+    /// independently.
+    case offsetsRise
+    /// A record that was read at an offset never changes or disappears (R9).
+    case readsAreConsistent
+
+    // Consumer group invariants, checked from the members' view.
+    /// No partition has two owners at the same time, and only its owner reads it.
+    case partitionOwnershipIsExclusive
+    /// A new owner resumes from the group's committed offset. It never starts before an acknowledged commit and never
+    /// skips records.
+    case groupCommitsAreKept
+    /// Within a bounded time after the last fault, all partitions are assigned and all records are consumed.
+    case groupSettles
+
+    // Transaction invariants, checked from the producers' results and a `read_committed` consumer's records.
+    /// Every record of a committed transaction is read exactly once, and no record of an aborted transaction is read.
+    case transactionsAreAtomic
+    /// Within a bounded time after the last fault, every producer commits again and all committed records are read. No
+    /// transaction hangs.
+    case transactionsEnd
+
+    // Share group invariants, checked from the traffic between members and leaders and from the group's coordinator.
+    /// A record is never redelivered after a member has successfully accepted or rejected it.
+    case acknowledgedIsNotRedelivered
+    /// A record that one member has acquired is not delivered to another until the acquisition lock expires.
+    case acquisitionsAreExclusive
+    /// A record's delivery count increases within a leader epoch and never exceeds the limit.
+    case deliveriesAreCounted
+    /// A share partition's start offset never decreases.
+    case shareStartsRise
+    /// A share partition's start offset passes a record only if it was accepted or rejected or reached the delivery
+    /// limit.
+    case shareStartSkipsNoRecord
+    /// Within a bounded time after the last fault, every record is acknowledged or archived.
+    case sharesSettle
+
+    // Liveness invariants of the whole run.
+    /// Within a bounded time after the last fault, the whole cluster serves requests again (R12, Q15).
+    case clusterRecovers
+    /// While all disks or all links are slow, the quorum keeps a leader and every partition accepts writes.
+    case slowClusterIsAvailable
+    /// Each partition whose leader is cut off from the other nodes, but not from its clients, accepts writes and
+    /// delivers them to consumers again within `IsolatedLeaderCheck.limit`.
+    case clientsLeaveIsolatedLeaders
+    /// No component enters a busy loop.
+    case noBusyLoop
+    /// A node neither exits nor takes a log directory offline while its disk is healthy.
+    case healthyNodesKeepRunning
+}
+
+/// A violation of a rule, with a description of its cause.
+public struct Violation: Hashable, Sendable, CustomStringConvertible {
+    public let rule: Invariant
+    public let cause: String
+
+    public var description: String { "\(rule.rawValue): \(cause)" }
+}
+
+/// The list of violations, in the order in which they were detected.
+final class ViolationLog {
+    /// The maximum number of violations retained.
+    static let countMax = 20
+
+    private(set) var list: [Violation] = []
+    /// Called for each new violation.
+    var onViolation: (Violation) -> Void = { _ in }
+
+    func report(_ rule: Invariant, _ cause: String) {
+        let violation = Violation(rule: rule, cause: cause)
+        guard list.count < Self.countMax, !list.contains(violation) else { return }
+        list.append(violation)
+        onViolation(violation)
+    }
+}

@@ -1,0 +1,44 @@
+internal import Broker
+internal import Metadata
+internal import Model
+
+/// The lease invariant: a leader that was fenced and replaced must not still hold the lease that lets it respond
+/// without its followers.
+final class LeaseInvariants {
+    private let violations: ViolationLog
+    /// The newest metadata image observed on any loop.
+    private var newest = MetadataImage()
+    /// The brokers that are fenced in that image, with their broker epochs.
+    private var fenced: [BrokerID: BrokerEpoch] = [:]
+
+    init(_ violations: ViolationLog) { self.violations = violations }
+
+    /// Observes the lease and metadata state of one loop.
+    ///
+    /// - Returns: True if the loop holds a lease while its node is fenced.
+    func observe(
+        _ brokerStatus: ShardStatus, of node: BrokerID, image: () -> MetadataImage?
+    ) -> Bool {
+        if brokerStatus.metadataOffset > newest.position.lastOffset, let image = image() {
+            newest = image
+            fenced = [:]
+            for broker in image.allBrokers where broker.isFenced {
+                fenced[broker.id] = broker.epoch
+            }
+        }
+        return brokerStatus.hasLease && !fenced.isEmpty && fenced[node] == brokerStatus.epoch
+    }
+
+    /// Returns whether the node is fenced in the newest metadata.
+    func isFenced(_ node: BrokerID) -> Bool { fenced[node] != nil }
+
+    /// - Parameter status: The state of a replica on a loop for which `observe` returned true.
+    func check(_ status: LocalReplicaStatus, of node: BrokerID) {
+        guard status.isLeader, let state = newest.partition(status.key) else { return }
+        guard state.leaderEpoch > status.leaderEpoch else { return }
+        violations.report(
+            .fencedHoldNoLease,
+            "\(status.partition) epoch \(status.leaderEpoch.rawValue): \(node.rawValue) was fenced and "
+                + "replaced, and still holds its lease")
+    }
+}

@@ -1,0 +1,150 @@
+internal import Bytes
+internal import Model
+
+/// The checker's registry of the nodes' disks and of the logs on them.
+final class NodeDiskRegistry {
+    private struct LogKey: Hashable {
+        let node: BrokerID
+        let directoryID: DirectoryID?
+        let path: String
+        let isDurable: Bool
+    }
+
+    private var disks: [BrokerID: SimulatedDisk] = [:]
+    /// Replaced disks, each with its content at the time of removal.
+    private var formerDisks: [DirectoryID: SimulatedDisk] = [:]
+    private var formerIDs: [BrokerID: DirectoryID] = [:]
+    private var logs: [LogKey: OnDiskLogView] = [:]
+    private var nodesIgnoringFsync: Set<BrokerID> = []
+    /// The id of each node's metadata log directory.
+    private(set) var directoryIDs: [BrokerID: DirectoryID] = [:]
+
+    /// Records that the node's disk ignores fsync. Everything that the node writes is then treated as durable.
+    func markFsyncIgnored(_ node: BrokerID) { nodesIgnoringFsync.insert(node) }
+
+    /// The log directories on each disk.
+    var directories = [SimulatedNode.dataDirectory]
+    private struct ReplicaName: Hashable {
+        let node: BrokerID
+        let partition: TopicPartition
+    }
+    /// The location of a log: its log directory and the path of its partition directory.
+    private struct LogLocation {
+        let directory: String
+        let path: String
+
+        init(_ partition: TopicPartition, in directory: String) {
+            self.directory = directory
+            path = "\(directory)/\(partition)"
+        }
+    }
+    /// The last known location of each replica. A failed log directory may still hold a copy that the node abandoned.
+    private var locations: [ReplicaName: LogLocation] = [:]
+    private let recoveryPoints = RecoveryPointCache()
+
+    /// Records that a node's replica of the partition is now in `directory`.
+    func recordLocation(_ partition: TopicPartition, on node: BrokerID, in directory: String) {
+        locations[ReplicaName(node: node, partition: partition)] = LogLocation(partition, in: directory)
+    }
+
+    func add(_ node: BrokerID, _ disk: SimulatedDisk, _ directoryID: DirectoryID) {
+        disks[node] = disk
+        directoryIDs[node] = directoryID
+    }
+
+    /// Records that a node's disk `former` was replaced by `disk`.
+    func replaceDisk(
+        _ node: BrokerID, _ former: SimulatedDisk, for disk: SimulatedDisk,
+        _ directoryID: DirectoryID
+    ) {
+        if let formerID = directoryIDs[node], formerID != directoryID {
+            formerDisks[formerID] = former
+            formerIDs[node] = formerID
+        }
+        add(node, disk, directoryID)
+    }
+
+    /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.
+    func isHanging(_ node: BrokerID) -> Bool { disks[node]?.isHanging ?? false }
+
+    /// Returns a counter that changes whenever the durable directory entries on the node's disk may have changed.
+    func durableNamesVersion(of node: BrokerID) -> Int { disks[node]?.durableNamesVersion ?? 0 }
+
+    /// Returns the file that would have `name` in the directory `path` after a power loss. Returns nil if there is none
+    /// or if the disk ignores fsync.
+    func durableFile(_ name: String, of node: BrokerID, in path: String) -> DiskFile? {
+        guard !nodesIgnoringFsync.contains(node), let directory = disks[node]?.directory(at: path) else {
+            return nil
+        }
+        guard case .file(let file)? = directory.durable[name] else { return nil }
+        return file
+    }
+
+    /// Returns the node's log of a partition, from whichever log directory holds it.
+    func log(of node: BrokerID, _ partition: TopicPartition, _ depth: OnDiskLogView.ContentView) -> OnDiskLogView? {
+        log(of: node, in: location(of: partition, of: node, on: disks[node]).path, depth)
+    }
+
+    /// The log in the directory where the node last had the replica, without a fallback to other directories.
+    func currentLog(of node: BrokerID, _ partition: TopicPartition) -> OnDiskLogView? {
+        locations[ReplicaName(node: node, partition: partition)].flatMap {
+            log(of: node, in: $0.path, .visible)
+        }
+    }
+
+    /// Returns the partition's log on the node's replaced disk, or nil if no disk was replaced.
+    func formerLog(of node: BrokerID, _ partition: TopicPartition) -> OnDiskLogView? {
+        formerIDs[node].flatMap { id in
+            durableLog(of: node, id, in: location(of: partition, of: node, on: formerDisks[id]).path)
+        }
+    }
+
+    private func location(
+        of partition: TopicPartition, of node: BrokerID, on disk: SimulatedDisk?
+    ) -> LogLocation {
+        if let last = locations[ReplicaName(node: node, partition: partition)],
+            directories.count == 1 || disk?.directory(at: last.path) != nil
+        {
+            return last
+        }
+        let others = directories.dropFirst().lazy.map { LogLocation(partition, in: $0) }
+        return others.first { disk?.directory(at: $0.path) != nil }
+            ?? LogLocation(partition, in: directories[0])
+    }
+
+    /// Returns the recovery point in the node's durable checkpoint file. Log recovery does not validate data below it.
+    func recoveryPoint(of node: BrokerID, _ partition: TopicPartition) -> Offset {
+        let directory = location(of: partition, of: node, on: disks[node]).directory
+        guard let file = durableFile(RecoveryPointCache.fileName, of: node, in: directory) else {
+            return .zero
+        }
+        return recoveryPoints.offset(
+            of: partition, in: file, at: RecoveryPointCache.LogDirectoryKey(node: node, directory: directory))
+    }
+
+    /// Returns the log in the directory `path`, or nil if the node is not registered.
+    func log(of node: BrokerID, in path: String, _ depth: OnDiskLogView.ContentView) -> OnDiskLogView? {
+        disks[node].map { log(on: $0, of: node, nil, in: path, depth) }
+    }
+
+    /// Returns the durable log on the node's current or replaced disk with directory id `id`. Returns nil if the node
+    /// never had that directory.
+    func durableLog(of node: BrokerID, _ id: DirectoryID, in path: String) -> OnDiskLogView? {
+        if id == directoryIDs[node] { return log(of: node, in: path, .durable) }
+        guard let disk = formerDisks[id], formerIDs[node] == id else { return nil }
+        return log(on: disk, of: node, id, in: path, .durable)
+    }
+
+    private func log(
+        on disk: SimulatedDisk, of node: BrokerID, _ directoryID: DirectoryID?, in path: String,
+        _ depth: OnDiskLogView.ContentView
+    ) -> OnDiskLogView {
+        let key = LogKey(
+            node: node, directoryID: directoryID, path: path,
+            isDurable: depth == .durable && !nodesIgnoringFsync.contains(node))
+        if let log = logs[key] { return log }
+        let log = OnDiskLogView(disk, path, key.isDurable ? .durable : .visible)
+        logs[key] = log
+        return log
+    }
+}

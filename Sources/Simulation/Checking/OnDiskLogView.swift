@@ -1,0 +1,228 @@
+internal import Bytes
+public import Model
+internal import Records
+
+/// The checker's view of a log, parsed from the segment files on a simulated disk. It is updated incrementally, so the
+/// cost of a check is proportional to what changed.
+final class OnDiskLogView {
+    enum ContentView {
+        /// The content that the node's process would read.
+        case visible
+        /// The content that is guaranteed to survive a power loss.
+        case durable
+    }
+
+    private struct SegmentFingerprints {
+        /// The file name under which the segment would be found after a restart.
+        let name: String
+        let base: Offset
+        let file: DiskFile
+        var fingerprints: [BatchFingerprint] = []
+        /// The end position of each batch in the file.
+        var ends: [Int] = []
+
+        /// The offset after the last batch, or the base offset if the segment is empty.
+        var end: Offset { fingerprints.last?.nextOffset ?? base }
+    }
+
+    private let disk: SimulatedDisk
+    private let path: String
+    private let depth: ContentView
+    private var directory: DiskDirectory?
+    private var version: Int?
+    private var segments: [SegmentFingerprints] = []
+    /// The number of leading segments that are closed and fully durable, which `refresh` skips. It is reset when the
+    /// disk is corrupted.
+    private var stableSegmentCount = 0
+    private var corruptionCount = 0
+
+    /// - Parameter path: The partition's directory.
+    init(_ disk: SimulatedDisk, _ path: String, _ depth: ContentView) {
+        self.disk = disk
+        self.path = path
+        self.depth = depth
+    }
+
+    /// The lowest offset that the log can hold: the base offset of its first segment or, if it has none, the end offset
+    /// of its latest snapshot. Lower offsets were replaced by a snapshot.
+    private(set) var start = Offset.zero
+
+    /// The offset after the last complete batch.
+    var end: Offset { segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero }
+
+    /// The end offset of the last segment. It exceeds `end` if compaction removed the trailing batches.
+    var compactedEnd: Offset { segments.last?.end ?? .zero }
+
+    /// Returns the fingerprints of the batches that currently overlap `range`.
+    func fingerprints(in range: Range<Offset>) -> [BatchFingerprint] {
+        refresh()
+        guard !range.isEmpty else { return [] }
+        var found: [BatchFingerprint] = []
+        for segment in segments where segment.end > range.lowerBound {
+            let first = segment.fingerprints.firstIndex(endingAfter: range.lowerBound)
+            for print in segment.fingerprints[first...] {
+                guard print.baseOffset < range.upperBound else { return found }
+                found.append(print)
+            }
+        }
+        return found
+    }
+
+    /// Returns the batches whose base offset is in `range`.
+    func batches(in range: Range<Offset>) -> [RecordBatchView] {
+        refresh()
+        var found: [RecordBatchView] = []
+        for segment in segments {
+            let content = depth == .durable ? segment.file.durableContent : segment.file.content
+            let first = segment.fingerprints.firstIndexAfter { $0.baseOffset >= range.lowerBound }
+            for index in first..<segment.fingerprints.count {
+                guard segment.fingerprints[index].baseOffset < range.upperBound else { return found }
+                let start = index == 0 ? 0 : segment.ends[index - 1]
+                let bytes = content.read(at: start, count: segment.ends[index] - start)
+                do throws(RecordBatchError) {
+                    found.append(try RecordBatchView(bytes))
+                } catch {
+                    preconditionFailure("cannot parse a batch that was parsed before: \(error)")
+                }
+            }
+        }
+        return found
+    }
+
+    /// The records in `range`.
+    func records(in range: Range<Offset>) -> [RecordFingerprint] {
+        guard let first = fingerprints(in: range).first else { return [] }
+        var found: [RecordFingerprint] = []
+        for batch in batches(in: first.baseOffset..<range.upperBound) where !batch.isControl {
+            do throws(RecordBatchError) {
+                var cursor = try batch.records()
+                while let record = try cursor.next() {
+                    guard range.contains(record.offset) else { continue }
+                    found.append(
+                        RecordFingerprint(offset: record.offset, key: record.key, value: record.value))
+                }
+            } catch {
+                // Skip a batch that cannot be decoded. The comparison then reports its records as missing.
+                continue
+            }
+        }
+        return found
+    }
+
+    /// Returns the total size of the segments whose base offset is at least `offset`.
+    func byteCount(from offset: Offset) -> Int {
+        refresh()
+        return segments.filter { $0.base >= offset }.reduce(0) { $0 + $1.file.content.size }
+    }
+
+    /// Returns the batches of all closed segments, each with its location on disk.
+    func closedSegmentBatches() -> [ClosedSegmentBatch] {
+        refresh()
+        var found: [ClosedSegmentBatch] = []
+        for segment in segments.dropLast() {
+            for (index, print) in segment.fingerprints.enumerated() {
+                let start = index == 0 ? 0 : segment.ends[index - 1]
+                found.append(
+                    ClosedSegmentBatch(
+                        path: "\(path)/\(segment.name)", bytes: start..<segment.ends[index],
+                        offsets: print.baseOffset..<print.nextOffset))
+            }
+        }
+        return found
+    }
+
+    // MARK: Incremental updates
+
+    func refresh() {
+        let found = disk.directory(at: path)
+        let names = depth == .durable ? found?.durableSegments : found?.segments
+        if found !== directory || names?.version != version {
+            directory = found
+            version = names?.version
+            list(names?.rows ?? [])
+        }
+        if disk.corruptionCount != corruptionCount {
+            corruptionCount = disk.corruptionCount
+            stableSegmentCount = 0
+        }
+        for index in segments.indices.dropFirst(stableSegmentCount) {
+            Self.read(&segments[index], depth)
+            let isStable = segments[index].file.isDurable && index + 1 < segments.count
+            if isStable, index == stableSegmentCount { stableSegmentCount += 1 }
+        }
+    }
+
+    private func list(_ rows: [SegmentFileIndex.Row]) {
+        stableSegmentCount = 0
+        let named = rows.filter { $0.kind == .log }
+        start = named.first?.base ?? rows.last { $0.kind == .snapshot }?.base ?? .zero
+        segments = fingerprints(of: named)
+        // Rewritten `.swap` segments replace their source segments, as they do during log recovery.
+        let limit = rows.first { $0.kind == .cleaned }?.base ?? Offset(.max)
+        for var swap in fingerprints(of: rows.filter { $0.kind == .swap && $0.base < limit }) {
+            Self.read(&swap, depth)
+            let replaced = swap.base..<max(swap.end, swap.base.next)
+            segments.removeAll { replaced.contains($0.base) }
+            segments.insert(swap, at: segments.firstIndexAfter { $0.base > swap.base })
+        }
+    }
+
+    /// Returns a segment for each row, and reuses the fingerprints of files that were already parsed.
+    private func fingerprints(of rows: [SegmentFileIndex.Row]) -> [SegmentFingerprints] {
+        var cursor = 0
+        return rows.map { row in
+            while cursor < segments.count, segments[cursor].base < row.base { cursor += 1 }
+            if cursor < segments.count, segments[cursor].file === row.file,
+                segments[cursor].name == row.name
+            {
+                return segments[cursor]
+            }
+            return SegmentFingerprints(name: row.name, base: row.base, file: row.file)
+        }
+    }
+
+    private static func read(_ segment: inout SegmentFingerprints, _ depth: ContentView) {
+        let file = segment.file
+        let dirty = depth == .durable ? file.takeDurableDirtyOffset() : file.takeDirtyOffset()
+        guard dirty != .max || segment.ends.isEmpty else { return }
+        while let end = segment.ends.last, end > dirty {
+            segment.ends.removeLast()
+            segment.fingerprints.removeLast()
+        }
+        let content = depth == .durable ? file.durableContent : file.content
+        var position = segment.ends.last ?? 0
+        guard position < content.size else { return }
+        let rest = content.read(at: position, count: content.size - position)
+        var cursor = 0
+        while cursor < rest.count {
+            do throws(RecordBatchError) {
+                let batch = try RecordBatchView(rest, at: cursor)
+                // A torn write may have corrupted the base offset, which the CRC does not cover.
+                guard batch.baseOffset >= segment.end else { return }
+                cursor += batch.sizeInBytes
+                position += batch.sizeInBytes
+                segment.fingerprints.append(BatchFingerprint(batch))
+                segment.ends.append(position)
+            } catch {
+                // An incomplete batch at the tail is not part of the log.
+                return
+            }
+        }
+    }
+}
+
+/// The location of a batch in a closed segment.
+public struct ClosedSegmentBatch: Sendable {
+    /// The path of the segment file.
+    public let path: String
+    /// The batch's byte range in that file.
+    public let bytes: Range<Int>
+    public let offsets: Range<Offset>
+}
+
+extension [BatchFingerprint] {
+    /// Returns the index of the first batch whose next offset is greater than `offset`.
+    func firstIndex(endingAfter offset: Offset) -> Int {
+        firstIndexAfter { $0.nextOffset > offset }
+    }
+}

@@ -1,0 +1,68 @@
+internal import Broker
+internal import Metadata
+internal import Model
+
+/// The checker's state for one partition.
+final class PartitionCheckState {
+    /// The last observed state of a replica, used to skip the checks when nothing has changed.
+    struct ReplicaObservation: Equatable {
+        let isLeader: Bool
+        let leaderEpoch: LeaderEpoch
+        let partitionEpoch: PartitionEpoch
+        let inSyncReplicas: [BrokerID]
+        let logEndOffset: Offset
+        let highWatermark: Offset
+        let directory: String
+        let newestEpochStart: Offset?
+        let logStartOffset: Offset
+        let cleanedUpTo: Offset
+
+        init(_ status: LocalReplicaStatus) {
+            isLeader = status.isLeader
+            leaderEpoch = status.leaderEpoch
+            partitionEpoch = status.partitionEpoch
+            inSyncReplicas = status.inSyncReplicas
+            logEndOffset = status.logEndOffset
+            highWatermark = status.highWatermark
+            directory = status.directory
+            newestEpochStart = status.newestEpochStart
+            logStartOffset = status.logStartOffset
+            cleanedUpTo = status.cleanedUpTo
+        }
+    }
+
+    /// The leader of one leader epoch and its high watermark.
+    struct LeaderTenure {
+        let incarnation: InvariantChecker.Incarnation
+        var highWatermark: Offset
+    }
+
+    let name: TopicPartition
+    var committed = CommittedLog()
+    var tenures: [LeaderEpoch: LeaderTenure] = [:]
+    var observations: [InvariantChecker.Incarnation: ReplicaObservation] = [:]
+    /// The state last committed by the controller.
+    var newest: PartitionImage?
+    /// Nodes that lost durable data and that the controller has not yet removed from the ISR and ELR.
+    var exempted: Set<BrokerID> = []
+    /// The partition epoch at which the controller removed each such node.
+    var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
+    /// The log directory in which each node's replica was last observed.
+    var lastDirectories: [BrokerID: String] = [:]
+    /// Nodes that were removed from the replica set at some point. Their earlier logs are irrelevant.
+    var removedReplicas: Set<BrokerID> = []
+    /// Nodes whose replica has a flipped bit that is not yet repaired.
+    var corruptReplicas: Set<BrokerID> = []
+    /// True if records are acknowledged without an fsync, so committed records may be lost.
+    var isVolatile = false
+    /// True if the topic is deleted. Followers may remove their logs before the leader applies the deletion.
+    var isDeleted = false
+
+    init(_ name: TopicPartition) { self.name = name }
+
+    /// The replicas that can be elected leader: the ISR and the ELR.
+    var candidates: [BrokerID] { (newest?.isr ?? []) + (newest?.eligibleLeaderReplicas ?? []) }
+
+    /// Returns whether the node is allowed to lack committed records.
+    func isExempt(_ node: BrokerID) -> Bool { exempted.contains(node) || corruptReplicas.contains(node) }
+}

@@ -1,0 +1,122 @@
+internal import Broker
+internal import Metadata
+internal import Model
+
+/// The invariants of a log's checkpoints: the leader epoch cache and the recovery point.
+extension PartitionInvariants {
+    func checkCheckpoints(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState,
+        _ before: PartitionCheckState.ReplicaObservation?
+    ) {
+        checkEpochs(status, incarnation, track, before)
+        guard let before, before.directory == status.directory else { return }
+        checkRecoveryPoint(status, incarnation, track, from: before.logEndOffset)
+        if status.cleanedUpTo > before.cleanedUpTo { checkCompaction(status, incarnation, track) }
+    }
+
+    /// Checks that compaction stays below the recovery point, because recovery treats offset gaps as corruption
+    /// (decision 0020). A log that was just moved has no checkpoint entry and is covered by a marker instead.
+    private func checkCompaction(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState
+    ) {
+        let point = disks.recoveryPoint(of: incarnation.node, track.name)
+        guard point > .zero, status.cleanedUpTo > point else { return }
+        violations.report(
+            .recoveryPointsHold,
+            "\(track.name): node \(incarnation.node.rawValue) has compacted up to "
+                + "\(status.cleanedUpTo.rawValue), but the recovery point is \(point.rawValue)")
+    }
+
+    /// Checks that no leader epoch starts beyond the log end offset. A new leader's epoch may start exactly there,
+    /// because the leader records it before the first append.
+    private func checkEpochs(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState,
+        _ before: PartitionCheckState.ReplicaObservation?
+    ) {
+        guard let start = status.newestEpochStart, start >= status.logEndOffset else { return }
+        let wasCut = before.map { status.logEndOffset < $0.logEndOffset } ?? false
+        let mayBeEmpty = status.isLeader || !wasCut
+        guard start > status.logEndOffset || !mayBeEmpty else { return }
+        violations.report(
+            .epochsAreOfTheLog,
+            "\(track.name): the log of node \(incarnation.node.rawValue) ends at "
+                + "\(status.logEndOffset.rawValue) and has an epoch that begins at \(start.rawValue)"
+        )
+    }
+
+    /// The share coordinator deletes the records of this topic after it has rewritten them, independently of retention.
+    private static let shareStateTopic: Identifier = "__share_group_state"
+
+    /// Checks that a log start offset higher than any observed before is justified. Other replicas may then advance to
+    /// it too.
+    func checkStart(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
+        let start = status.logStartOffset
+        let prefix =
+            "\(track.name): the log of node \(incarnation.node.rawValue) begins at \(start.rawValue)"
+        defer { track.committed.start = start }
+        guard start <= track.committed.end else {
+            return violations.report(
+                .logStartRespectsRetention,
+                "\(prefix), and only \(track.committed.end.rawValue) is committed")
+        }
+        guard start > deletions[track.name] ?? .zero, !track.isVolatile,
+            track.name.topic != Self.shareStateTopic
+        else { return }
+        guard let kept = retained[track.name.topic] else {
+            return violations.report(.logStartRespectsRetention, "\(prefix), but the topic must retain all records")
+        }
+        guard let log = disks.log(of: incarnation.node, track.name, .visible) else { return }
+        let left = log.byteCount(from: start)
+        guard left < kept else { return }
+        violations.report(
+            .logStartRespectsRetention, "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
+    }
+
+    /// Checks that a replica that leaves the adding set of a reassignment is either in the ISR or being removed.
+    func checkAddedReplicas(
+        from before: PartitionImage, to state: PartitionImage, _ track: PartitionCheckState
+    ) {
+        let late = before.addingReplicas.first {
+            state.replicas.contains($0) && !state.addingReplicas.contains($0)
+                && !state.removingReplicas.contains($0) && !state.isr.contains($0)
+        }
+        guard let late else { return }
+        violations.report(
+            .addedReplicasAreInSync,
+            "\(track.name): the reassignment added node \(late.rawValue), but the ISR is "
+                + "\(state.isr.map(\.rawValue))")
+    }
+
+    /// Checks that a replica did not leave a longer log behind in its previous log directory. Called when the replica
+    /// is first observed after a restart or has moved.
+    func checkPreviousDirectory(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
+        guard let home = track.lastDirectories.updateValue(status.directory, forKey: incarnation.node),
+            home != status.directory, !track.removedReplicas.contains(incarnation.node),
+            let left = disks.log(of: incarnation.node, in: "\(home)/\(track.name)", .visible)
+        else { return }
+        left.refresh()
+        guard left.end > status.logEndOffset else { return }
+        violations.report(
+            .replicasKeepTheirLogs,
+            "\(track.name): node \(incarnation.node.rawValue) resumes at \(status.logEndOffset.rawValue) "
+                + "in \(status.directory), and has a log up to \(left.end.rawValue) in \(home)")
+    }
+
+    /// Checks that the batches just appended from `offset` onward are either above the recovery point or already
+    /// durable.
+    private func checkRecoveryPoint(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState, from offset: Offset
+    ) {
+        guard status.logEndOffset > offset, !track.isExempt(incarnation.node) else { return }
+        let end = min(status.logEndOffset, disks.recoveryPoint(of: incarnation.node, track.name))
+        guard offset < end, let seen = disks.log(of: incarnation.node, track.name, .visible),
+            let durable = disks.log(of: incarnation.node, track.name, .durable)
+        else { return }
+        let written = seen.fingerprints(in: offset..<end)
+        guard written != durable.fingerprints(in: offset..<end) else { return }
+        violations.report(
+            .recoveryPointsHold,
+            "\(track.name): node \(incarnation.node.rawValue) writes at \(offset.rawValue), but log recovery "
+            + "would not validate the unsynced data below \(end.rawValue)")
+    }
+}

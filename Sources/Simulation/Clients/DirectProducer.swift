@@ -1,0 +1,63 @@
+internal import Bytes
+internal import Client
+internal import Compression
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Records
+internal import WireMessages
+
+/// A client that produces single records with `acks=1` to a given node, whether or not that node is the leader.
+final class DirectProducer: @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+    private let host: SimulatedClientHost
+    private var driver: ClientDriver?
+
+    init(on host: SimulatedClientHost) { self.host = host }
+
+    /// - Parameter acknowledged: Called with the record's offset if the node acknowledges it.
+    func write(
+        _ text: String, to key: PartitionKey, on node: BrokerID,
+        acknowledged: @escaping (Offset) -> Void
+    ) {
+        let acknowledged = Callback(invoke: acknowledged)
+        host.run { [self] in
+            if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
+            let request = OutgoingRequest(request(text, to: key), versions: 13...13)
+            driver?.call(request, to: .node(node)) { result in
+                let response: ProduceResponse? = SimulatedAdmin.decodedResponse(result)
+                guard let partition = response?.responses.first?.partitionResponses.first,
+                    partition.errorCode == .none
+                else { return }
+                acknowledged.invoke(Offset(partition.baseOffset))
+            }
+        }
+    }
+
+    /// A wrapper that passes a non-`Sendable` closure to a loop on the same thread.
+    private struct Callback: @unchecked Sendable {
+        // SAFETY: The whole simulation runs on a single thread.
+        let invoke: (Offset) -> Void
+    }
+
+    private func request(_ text: String, to key: PartitionKey) -> ProduceRequest {
+        var batch = RecordBatchBuilder()
+        batch.append(
+            timestamp: host.runtime.loop.wallTime, key: nil, value: SharedBytes(utf8: text))
+        var data = ProduceRequest.PartitionProduceData()
+        data.index = key.partition
+        do throws(CompressionError) {
+            data.records = try batch.finish()
+        } catch {
+            preconditionFailure("cannot build an uncompressed batch: \(error)")
+        }
+        var topic = ProduceRequest.TopicProduceData()
+        topic.topicID = key.topicID.uuid
+        topic.partitionData = [data]
+        var request = ProduceRequest()
+        request.acks = 1
+        request.timeoutMs = 5_000
+        request.topicData = [topic]
+        return request
+    }
+}

@@ -1,0 +1,95 @@
+internal import Bytes
+internal import Client
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// A client that sends requests with wrong leader epochs. The leader must reject each one. Otherwise a stale leader
+/// could keep serving clients with stale metadata (KIP-320).
+public final class LeaderEpochProbe: @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+
+    /// A leader epoch observed on a node. From then on, the node's epoch for the partition is at least this one.
+    public struct Leadership: Sendable {
+        let topicPartition: TopicPartition
+        let node: BrokerID
+        let epoch: LeaderEpoch
+    }
+
+    private let host: SimulatedClientHost
+    private let report: (String) -> Void
+    private var driver: ClientDriver?
+
+    /// - Parameter report: Called when the leader serves a request that it should have rejected.
+    init(on host: SimulatedClientHost, report: @escaping (String) -> Void) {
+        self.host = host
+        self.report = report
+    }
+
+    /// Sends Fetch and OffsetForLeaderEpoch requests with the previous epoch and with an epoch far in the future.
+    func sendProbe(_ leadership: Leadership) {
+        host.run { [self] in
+            if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
+            let epoch = leadership.epoch.rawValue
+            for wrongEpoch in [epoch - 1, epoch + 1_000_000] where wrongEpoch >= 0 {
+                fetch(leadership, wrongEpoch)
+                requestEpochEndOffset(leadership, wrongEpoch)
+            }
+        }
+    }
+
+    private func fetch(_ leadership: Leadership, _ wrongEpoch: Int32) {
+        var partition = FetchRequest.FetchPartition()
+        partition.partition = leadership.topicPartition.partition
+        partition.currentLeaderEpoch = wrongEpoch
+        partition.fetchOffset = 0
+        partition.partitionMaxBytes = 1_024
+        var topic = FetchRequest.FetchTopic()
+        topic.topic = leadership.topicPartition.topic
+        topic.partitions = [partition]
+        var request = FetchRequest()
+        request.maxBytes = 1_024
+        request.topics = [topic]
+        // Version 12 is the last one that identifies topics by name.
+        call(request, versions: 12...12, leadership, wrongEpoch) { response in
+            response.responses.first?.partitions.first?.errorCode
+        }
+    }
+
+    private func requestEpochEndOffset(_ leadership: Leadership, _ wrongEpoch: Int32) {
+        var partition = OffsetForLeaderEpochRequest.OffsetForLeaderPartition()
+        partition.partition = leadership.topicPartition.partition
+        partition.currentLeaderEpoch = wrongEpoch
+        partition.leaderEpoch = leadership.epoch.rawValue
+        var topic = OffsetForLeaderEpochRequest.OffsetForLeaderTopic()
+        topic.topic = leadership.topicPartition.topic
+        topic.partitions = [partition]
+        var request = OffsetForLeaderEpochRequest()
+        request.topics = [topic]
+        call(request, versions: 4...4, leadership, wrongEpoch) { response in
+            response.topics.first?.partitions.first?.errorCode
+        }
+    }
+
+    private func call<Request: RequestMessage>(
+        _ request: Request, versions: ClosedRange<Int16>, _ leadership: Leadership,
+        _ wrongEpoch: Int32, error: @escaping @Sendable (Request.Response) -> ErrorCode?
+    ) {
+        driver?.call(
+            OutgoingRequest(request, versions: versions), to: .node(leadership.node)
+        ) { [report] result in
+            guard case .success(let reply) = result else { return }
+            do throws(DecodeError) {
+                var reader = ByteReader(reply.body)
+                let response = try Request.Response(from: &reader, version: reply.version)
+                guard error(response) == ErrorCode.none else { return }
+                report(
+                    "\(leadership.topicPartition): node \(leadership.node.rawValue), which led epoch "
+                        + "\(leadership.epoch.rawValue), served \(Request.apiKey) of epoch \(wrongEpoch)"
+                )
+            } catch {
+                report("\(Request.apiKey): cannot decode the response: \(error)")
+            }
+        }
+    }
+}

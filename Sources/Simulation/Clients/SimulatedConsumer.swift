@@ -1,0 +1,78 @@
+internal import Bytes
+internal import Client
+public import Model
+internal import Ports
+
+/// A consumer that reads a topic from the earliest offset.
+public final class SimulatedConsumer: @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+    private let host: SimulatedClientHost
+    private let topicPartitions: [TopicPartition]
+    /// The consumer's `client.rack`, or empty if it has none.
+    private let rack: Identifier
+    private let isolation: IsolationLevel
+    private let timeline: Timeline
+    private var driver: ClientDriver?
+    /// The records read so far, by partition.
+    public private(set) var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
+    /// Called for each record.
+    var onRecord: (String, Offset, TopicPartition) -> Void = { _, _, _ in }
+    /// Called when the consumer receives a corrupt batch.
+    var onCorruptBatch: (String) -> Void = { _ in }
+    private var positions: [TopicPartition: Offset] = [:]
+
+    init(
+        on host: SimulatedClientHost, topic: Identifier, partitionCount: Int32,
+        rack: Identifier = "",
+        isolation: IsolationLevel = .readUncommitted, timeline: Timeline
+    ) {
+        self.host = host
+        self.rack = rack
+        self.isolation = isolation
+        self.timeline = timeline
+        topicPartitions = (0..<partitionCount).map { TopicPartition(topic, $0) }
+    }
+
+    public func start() {
+        host.run { [self] in
+            var configuration = ConsumerConfiguration.fromBeginning
+            configuration.rack = rack
+            configuration.isolationLevel = isolation
+            driver = host.makeConsumer(configuration) { [unowned self] in take() }
+            driver?.assign(topicPartitions.map { (partition: $0, start: .reset(.earliest)) })
+        }
+    }
+
+    private func take() {
+        guard let driver else { return }
+        do throws(ClientError) {
+            for chunk in try driver.take() {
+                try chunk.forEachRecord { record in
+                    let text = record.value?.utf8 ?? "no text"
+                    records[chunk.partition, default: []].append((record.offset, text))
+                    onRecord(text, record.offset, chunk.partition)
+                }
+                positions[chunk.partition] = chunk.nextOffset
+            }
+        } catch {
+            timeline.add("consumer: \(error)")
+            if case .corruptBatch = error { onCorruptBatch("\(error)") }
+        }
+    }
+
+    /// Returns whether the consumer has passed every acknowledged record that `history` requires to be retained.
+    public func hasReached(_ history: ProduceConsumeHistory) -> Bool {
+        topicPartitions.allSatisfy { topicPartition in
+            // Retention may have deleted the remaining records, in which case the position skips past them.
+            let next = history.allowsRetention ? driver?.position(of: topicPartition) : nil
+            return max(positions[topicPartition] ?? .zero, next ?? .zero) >= history.end(of: topicPartition)
+        }
+    }
+
+    public func close() {
+        host.run { [self] in
+            driver?.close()
+            driver = nil
+        }
+    }
+}

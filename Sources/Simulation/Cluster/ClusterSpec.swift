@@ -1,0 +1,109 @@
+public import Model
+
+/// The topology and configuration of a simulated cluster.
+public struct ClusterSpec: Sendable {
+    public enum Role: String, Sendable {
+        case combined = "broker,controller"
+        case controller
+        case broker
+
+        public var isController: Bool { self != .broker }
+        public var isBroker: Bool { self != .controller }
+    }
+
+    public struct Member: Sendable {
+        public let id: BrokerID
+        public let role: Role
+    }
+
+    public var members: [Member]
+    /// True if the voters are stored in the metadata log with their directory ids (`kraft.version` 1) rather than
+    /// configured statically.
+    public var hasDynamicQuorum = false
+    /// The number of log directories per node.
+    public var directoryCount = 1
+    /// If true, each broker has its own rack and consumers fetch from the replica in their rack (KIP-392).
+    public var fetchesFromFollowers = false
+    /// Controller listeners have their own event loop, as in a real process. Otherwise they share the data loops,
+    /// which keeps the histories of recorded seeds.
+    public var hasControllerListenerLoop = false
+    /// Lines of `server.properties` for all nodes.
+    public var settings: [String] = []
+    /// Additional `server.properties` lines for broker-only nodes.
+    public var brokerSettings: [String] = []
+
+    /// Returns a plan with `count` nodes that are both broker and controller.
+    public static func combined(_ count: Int) -> ClusterSpec {
+        ClusterSpec(
+            members: (1...count).map { Member(id: BrokerID(Int32($0)), role: .combined) })
+    }
+
+    /// Returns a plan with dedicated controllers and brokers. The controllers get the lowest ids.
+    public static func separate(controllers: Int, brokers: Int) -> ClusterSpec {
+        ClusterSpec(
+            members: (1...controllers + brokers).map {
+                Member(
+                    id: BrokerID(Int32($0)), role: $0 <= controllers ? .controller : .broker)
+            })
+    }
+
+    var controllers: [Member] { members.filter(\.role.isController) }
+
+    /// The log directories of each node. The first one holds the metadata log.
+    var directories: [String] {
+        (1...directoryCount).map {
+            $0 == 1 ? SimulatedNode.dataDirectory : "\(SimulatedNode.dataDirectory)\($0)"
+        }
+    }
+
+    /// A short description of the topology, for a seed's report.
+    public var description: String {
+        let both = members.filter { $0.role == .combined }.count
+        let shape =
+            both > 0
+            ? "\(both) combined"
+            : "\(controllers.count)+\(members.count - controllers.count)"
+        return shape + (hasDynamicQuorum ? ", dynamic quorum" : "")
+    }
+
+    // MARK: Settings of a node
+
+    func lines(for member: Member) -> [String] {
+        let host = SimulatedNode.host(of: member.id)
+        var listeners: [String] = []
+        if member.role.isBroker {
+            listeners.append("PLAINTEXT://\(host):\(SimulatedNode.brokerPort)")
+        }
+        if member.role.isController {
+            listeners.append("CONTROLLER://\(host):\(SimulatedNode.controllerPort)")
+        }
+        let addresses = controllers.map {
+            "\(SimulatedNode.host(of: $0.id)):\(SimulatedNode.controllerPort)"
+        }
+        let quorum =
+            hasDynamicQuorum
+            ? "controller.quorum.bootstrap.servers=\(addresses.joined(separator: ","))"
+            : "controller.quorum.voters="
+                + zip(controllers, addresses).map { "\($0.id.rawValue)@\($1)" }
+                .joined(separator: ",")
+        return [
+            "process.roles=\(member.role.rawValue)", "node.id=\(member.id.rawValue)",
+            "listeners=\(listeners.joined(separator: ","))",
+            "controller.listener.names=CONTROLLER", quorum,
+            "log.dirs=\(directories.joined(separator: ","))", "default.replication.factor=3",
+            "min.insync.replicas=2", "num.partitions=3", "http.listener=",
+        ] + rackLines(member) + settings + (member.role == .broker ? brokerSettings : [])
+    }
+
+    /// The rack of a broker.
+    public static func rack(of broker: BrokerID) -> Identifier { "rack-\(broker.rawValue)" }
+
+    private func rackLines(_ member: Member) -> [String] {
+        guard fetchesFromFollowers, member.role.isBroker else { return [] }
+        return [
+            "broker.rack=\(Self.rack(of: member.id))",
+            "replica.selector.class="
+                + "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+        ]
+    }
+}

@@ -1,0 +1,102 @@
+internal import Model
+
+/// Faults in the small state files that nodes store next to their logs: the recovery point, cleaner, high watermark and
+/// leader epoch checkpoints, and `quorum-state`.
+extension FaultInjector {
+    /// The state of the checkpoint fault. It has its own random generator, so it does not affect the run's other
+    /// choices.
+    struct CheckpointFault {
+        var random: PRNG
+        /// The time at which the fault ends. The fault occurs at most once per run.
+        var end: Instant?
+
+        init(seed: UInt64) { random = PRNG(seed: seed ^ 0xb00c) }
+
+        mutating func milliseconds(_ range: ClosedRange<Int>) -> Duration {
+            .milliseconds(range.lowerBound + random.below(range.count))
+        }
+    }
+
+    private enum Ending {
+        case recovery
+        case kill
+        case powerLoss
+    }
+
+    /// Randomly schedules a period in which checkpoint writes fail or hang while everything else works. The logs keep
+    /// growing, rolling and being compacted, which would not happen on a freshly restarted node. The period usually
+    /// ends with a crash, so the restarted processes find stale checkpoints.
+    ///
+    /// - Returns: True if other faults must be suspended for now.
+    func injectCheckpointFault() -> Bool {
+        guard var fault = checkpointFault, !cluster.time.isHalted else { return false }
+        defer { checkpointFault = fault }
+        if let end = fault.end { return cluster.time.now < end }
+        guard fault.random.below(4) == 0 else { return false }
+        healAllFaults()
+        let start = fault.milliseconds(500...2_000)
+        let length = fault.milliseconds(2_000...4_500)
+        fault.end = cluster.time.now + start + length
+        cluster.time.schedule(after: start) { [weak self] in self?.beginCheckpointFault(for: length) }
+        return true
+    }
+
+    private func beginCheckpointFault(for length: Duration) {
+        guard var fault = checkpointFault, !isOver, !cluster.time.isHalted else { return }
+        defer { checkpointFault = fault }
+        faultCount += 1
+        let one = cluster.nodes[fault.random.below(cluster.nodes.count)]
+        let affected = fault.random.below(4) == 0 ? [one] : cluster.nodes
+        if fault.random.below(2) == 0 {
+            for node in affected { hang(node, for: length, &fault.random) }
+        } else {
+            failCheckpointWrites(of: affected, &fault.random)
+        }
+        let ending: Ending =
+            switch fault.random.below(8) {
+            case 0: .recovery
+            case 1...4: .kill
+            default: .powerLoss
+            }
+        let delay = fault.milliseconds(5...500)
+        cluster.time.schedule(after: length) { [weak self] in
+            self?.endCheckpointFault(of: affected, with: ending, delay)
+        }
+    }
+
+    private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
+        // Each log directory has two threads: the first for fsyncs and checkpoints, the second for slow work.
+        let thread = 1 + 2 * random.below(node.directories.count)
+        markForRestart(node)
+        node.disk.hang(thread: thread, for: length)
+        cluster.timeline.add("thread \(thread) of node \(node.id.rawValue)'s disk hangs")
+    }
+
+    private func failCheckpointWrites(of affected: [SimulatedNode], _ random: inout PRNG) {
+        let steps = FileReplacementFault.Step.allCases
+        let step = steps[random.below(steps.count)]
+        let names = random.below(3) == 0 ? "" : "-offset-checkpoint"
+        let cause = "cannot replace its files *\(names): \(step.rawValue) fails"
+        for node in affected {
+            markForRestart(node)
+            node.disk.replacementFault = FileReplacementFault(step, of: names)
+            cluster.timeline.add("node \(node.id.rawValue) \(cause)")
+        }
+    }
+
+    private func endCheckpointFault(
+        of affected: [SimulatedNode], with ending: Ending, _ delay: Duration
+    ) {
+        guard !isOver, !cluster.time.isHalted else { return }
+        for node in affected {
+            switch ending {
+            case .recovery: break
+            case .kill: node.kill()
+            case .powerLoss: losePower(node)
+            }
+            node.disk.replacementFault = nil
+            cluster.timeline.add("node \(node.id.rawValue) can write its checkpoints again")
+            cluster.time.schedule(after: delay) { node.start() }
+        }
+    }
+}

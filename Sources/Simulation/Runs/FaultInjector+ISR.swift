@@ -1,0 +1,94 @@
+internal import Bytes
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// Faults that are timed to coincide with an AlterPartition request that expands an ISR. The request and its response
+/// are in flight for about a millisecond, so random faults would rarely hit them.
+extension FaultInjector {
+    /// The minimum interval between two of these faults, which lets the ISRs recover.
+    private static let isrFaultInterval = Duration.milliseconds(1_500)
+
+    /// Called when a client or node sends `bytes` on the connection `connection`. May inject a fault if they expand an ISR.
+    func requestSent(_ bytes: SharedBytes, by connection: SimulatedConnection) {
+        guard connection.port == SimulatedNode.controllerPort, !isOver, cluster.time.now >= nextISRFaultTime,
+            let (leader, joiner) = expansion(in: bytes), cluster.randomInt(0...1) == 0
+        else { return }
+        faultCount += 1
+        nextISRFaultTime = cluster.time.now + Self.isrFaultInterval
+        if cluster.randomInt(0...1) == 0 {
+            delayRequest(of: leader, on: connection, about: joiner)
+        } else {
+            dropResponse(to: leader, on: connection, about: joiner)
+        }
+    }
+
+    /// Delays the request and crashes the joining follower, so its broker epoch is stale when the request arrives
+    /// (KIP-903).
+    private func delayRequest(
+        of leader: SimulatedNode, on connection: SimulatedConnection, about joiner: SimulatedNode
+    ) {
+        let delay = Duration.milliseconds(cluster.randomInt(400...2_500))
+        cluster.timeline.add(
+            "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; request delayed by \(delay)")
+        connection.delay(until: cluster.time.now + delay)
+        soon { [self] in
+            switch cluster.randomInt(0...2) {
+            case 0: replaceDisk(of: joiner)
+            case 1: losePower(joiner)
+            default: break
+            }
+            joiner.kill()
+            cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...1_500))) { joiner.start() }
+        }
+    }
+
+    /// Drops the response and delays the leader's metadata, while the joining follower immediately starts to lag. The
+    /// leader must count the follower as an ISR member without knowing that the controller added it (KIP-497).
+    private func dropResponse(
+        to leader: SimulatedNode, on connection: SimulatedConnection, about joiner: SimulatedNode
+    ) {
+        let delay = Duration.milliseconds(cluster.randomInt(200...900))
+        cluster.timeline.add(
+            "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; the response is dropped"
+        )
+        let network = cluster.network
+        network.delayAll(from: connection.remoteHost, to: leader.host, port: connection.port, by: delay)
+        network.delayAll(
+            from: leader.host, to: joiner.host, port: SimulatedNode.brokerPort, by: delay * 2)
+        cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...50))) { connection.closeSilently() }
+    }
+
+    /// Runs `injectFault` after a short delay, because the request is sent in the middle of a node's turn.
+    private func soon(_ injectFault: @escaping () -> Void) {
+        cluster.time.schedule(after: cluster.time.microseconds(1...2_000)) { [weak self] in
+            if self?.isOver == false { injectFault() }
+        }
+    }
+
+    /// Returns the leader and the joining follower if `frame` is an AlterPartition request that expands an ISR.
+    private func expansion(in frame: SharedBytes) -> (SimulatedNode, SimulatedNode)? {
+        guard frame.count > 8,
+            frame.integer(at: 4, as: Int16.self) == ApiKey.alterPartition.rawValue
+        else { return nil }
+        let request: AlterPartitionRequest
+        do throws(DecodeError) {
+            var reader = ByteReader(frame.suffix(from: 4))
+            let header = try RequestHeader(request: &reader)
+            request = try AlterPartitionRequest(from: &reader, version: header.requestApiVersion)
+        } catch {
+            preconditionFailure("cannot decode a node's AlterPartition request: \(error)")
+        }
+        for topic in request.topics {
+            for partitionData in topic.partitions {
+                let key = PartitionKey(TopicID(topic.topicID), partitionData.partitionIndex)
+                let inSync = cluster.checker.inSync(key)
+                let members = partitionData.newISRWithEpochs.map { BrokerID($0.brokerID) }
+                guard !inSync.isEmpty, let joiner = members.first(where: { !inSync.contains($0) })
+                else { continue }
+                return (cluster[Int(request.brokerID)], cluster[Int(joiner.rawValue)])
+            }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,313 @@
+internal import Model
+internal import Ports
+
+/// The fault injector. It chooses faults from the seed and stays within the limits in which Martlet guarantees no data
+/// loss.
+///
+/// The limits are:
+/// - At most one node's disk is replaced. That is fewer than `min.insync.replicas` (2) and a minority of the voters.
+/// - A voter's disk is replaced only if the voters are stored in the log with their directory ids. Without those ids,
+///   the quorum cannot detect that a voter has lost its votes.
+/// - A disk that ignores fsync never loses power afterwards, because no guarantee could hold on such a disk.
+/// - Bits flip on at most one disk, only if no disk was replaced, and only in data that all other replicas have.
+final class FaultInjector {
+    let cluster: SimulatedCluster
+    var faultCount = 0
+    /// The node whose disk was replaced. No other disk may be replaced.
+    private(set) var replaced: BrokerID?
+    private var nodesIgnoringFsync: Set<BrokerID> = []
+    /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
+    private var nodesNeedingRestart: Set<BrokerID> = []
+
+    /// Returns whether a voter's disk may be replaced now. The lost voter must be a minority of the current voter set.
+    var mayReplaceVoterDisk: () -> Bool = { true }
+
+    /// Called when the quorum leader is isolated with a new voter set that it has not replicated.
+    var onLeaderIsolated: (SimulatedNode) -> Void = { _ in }
+
+    /// Called when a bit of a partition's log is flipped.
+    var onBitFlip: (TopicPartition) -> Void = { _ in }
+
+    /// The node on whose disk bits flip. No other disk may be corrupted.
+    private var bitFlipNode: BrokerID?
+    /// Partitions in which bits may flip. Empty in most runs.
+    private let corruptiblePartitions: [TopicPartition]
+    /// Partitions with a durability guarantee.
+    let durablePartitions: [TopicPartition]
+
+    private let lacksDescriptors: Bool
+    /// The state of the checkpoint fault. Nil in most runs.
+    var checkpointFault: CheckpointFault?
+    /// Until this time, voters may crash right after they grant a vote.
+    var stormUntil = Instant.zero
+    /// Until this time, no fault is injected into ISR expansions.
+    var nextISRFaultTime = Instant.zero
+    /// True once fault injection has ended.
+    private(set) var isOver = false
+
+    /// - Parameters:
+    ///   - durablePartitions: Partitions that must not lose data.
+    ///   - corruptiblePartitions: Partitions in which bits flip on disk.
+    ///   - features: The optional faults that are enabled in this run.
+    init(
+        of cluster: SimulatedCluster, durablePartitions: [TopicPartition], corruptiblePartitions: [TopicPartition],
+        _ features: FaultRunFeatures
+    ) {
+        self.cluster = cluster
+        self.durablePartitions = durablePartitions
+        self.corruptiblePartitions = corruptiblePartitions
+        lacksDescriptors = features.lacksDescriptors
+        if features.failsCheckpoints { checkpointFault = CheckpointFault(seed: cluster.seed) }
+        if features.losesPowerAfterTruncation {
+            cluster.checker.onLogTruncation { [weak self] in self?.logTruncated(on: $0) }
+        }
+        if features.targetsISRChanges {
+            cluster.network.onRequestSent = { [weak self] in self?.requestSent($0, by: $1) }
+        }
+        cluster.checker.onVoteGranted { [weak self] in self?.voteGranted(by: $0) }
+        cluster.checker.onVoterSetAppended { [weak self] in self?.votersWritten(by: $0) }
+    }
+
+    private func drawNode() -> SimulatedNode {
+        cluster.nodes[cluster.randomInt(0...cluster.nodes.count - 1)]
+    }
+
+    /// Injects or heals one random fault.
+    func injectFault() {
+        guard !cluster.time.isHalted else { return }
+        faultCount += 1
+        if lacksDescriptors { changeDescriptorSupply(of: drawNode()) }
+        let node = drawNode()
+        if !corruptiblePartitions.isEmpty, cluster.randomInt(0...2) == 0 { return flipBit(on: node) }
+        if node.directories.count > 1, cluster.randomInt(0...7) == 0 {
+            return cluster.randomInt(0...1) == 0 ? failDirectory(of: node) : shrinkISRToOneReplica()
+        }
+        guard node.isRunning else { return node.start() }
+        switch cluster.randomInt(0...28) {
+        case 0, 1: node.kill()
+        case 2: losePower(node)
+        case 3: losePowerDuringWrite(node)
+        case 4: for node in cluster.nodes { losePower(node) }
+        case 5: cluster.controller?.kill()
+        case 6, 7: if node.isPaused { node.resume() } else { node.pause() }
+        case 8, 9: cutOff(node)
+        case 10: partitionNetwork(around: node)
+        case 11, 12, 13: injectDiskFault(of: node)
+        case 14: slowLinks(of: node)
+        case 15: breakConnections(of: node)
+        case 16: node.clock.set(aheadBy: .seconds(cluster.randomInt(-2_000...2_000)))
+        case 17: replaceDisk(of: node)
+        case 18: healAllFaults()
+        case 24, 25: beginElectionStorm()
+        case 26, 27: delayOneConnection(of: node)
+        case 28: shrinkISRToOneReplica()
+        case 19, 20: cluster.heal()
+        default: for other in cluster.nodes where !other.isRunning { other.start() }
+        }
+    }
+
+    // MARK: Power and disks
+
+    func losePower(_ node: SimulatedNode) {
+        if !nodesIgnoringFsync.contains(node.id) { node.losePower() }
+    }
+
+    private func losePowerDuringWrite(_ node: SimulatedNode) {
+        if !nodesIgnoringFsync.contains(node.id) { node.losePower(afterOperations: cluster.randomInt(0...40)) }
+    }
+
+    /// Marks the node's disk as faulty, so that `healAllFaults` restarts the node to bring offline directories back.
+    func markForRestart(_ node: SimulatedNode) { nodesNeedingRestart.insert(node.id) }
+
+    private func injectDiskFault(of node: SimulatedNode) {
+        let fault: String
+        switch cluster.randomInt(0...5) {
+        case 0, 1:
+            let length = Duration.milliseconds(cluster.randomInt(10...8_000))
+            node.disk.stall(for: length)
+            nodesNeedingRestart.insert(node.id)
+            fault = "hangs for \(length)"
+        case 2:
+            node.disk.syncLatency = 5_000...80_000
+            fault = "is slow"
+        case 3:
+            node.disk.isFull = true
+            nodesNeedingRestart.insert(node.id)
+            fault = "is full"
+        case 4:
+            node.disk.failsSyncs = true
+            nodesNeedingRestart.insert(node.id)
+            fault = "fails to sync"
+        default:
+            guard replaced == nil else { return }
+            nodesIgnoringFsync.insert(node.id)
+            // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
+            node.disk.cancelPowerFailure()
+            cluster.checker.markFsyncIgnored(node.id)
+            node.disk.ignoresSyncs = cluster.randomInt(0...1) == 0
+            fault = "may ignore fsync"
+        }
+        cluster.timeline.add("disk of node \(node.id.rawValue) \(fault)")
+    }
+
+    /// Sets a random level of file descriptor availability. The level does not change when the node closes descriptors.
+    private func changeDescriptorSupply(of node: SimulatedNode) {
+        let stages: [FileDescriptorPressure] = [.ample, .low, .rejectingAllConnections, .exhausted]
+        let supply = stages[cluster.randomInt(0...stages.count - 1)]
+        node.disk.descriptorSupply = supply
+        cluster.timeline.add("descriptors of node \(node.id.rawValue): \(supply)")
+    }
+
+    /// Fails a log directory other than the metadata directory, which the node cannot run without. In half of the cases
+    /// reads fail too, and the node restarts without the directory. The directory later returns with all its data.
+    func failDirectory(of node: SimulatedNode) {
+        let others = node.directories.dropFirst()
+        let directory = others[others.startIndex + cluster.randomInt(0...others.count - 1)]
+        nodesNeedingRestart.insert(node.id)
+        guard cluster.randomInt(0...1) == 0 else {
+            node.disk.failingDirectories.insert(directory)
+            cluster.timeline.add("directory \(directory) of node \(node.id.rawValue) fails")
+            return
+        }
+        node.disk.deadDirectories.insert(directory)
+        cluster.timeline.add("directory \(directory) of node \(node.id.rawValue) is dead")
+        cluster.time.schedule(after: .milliseconds(cluster.randomInt(500...4_000))) { [weak self] in
+            guard self?.isOver == false, node.disk.deadDirectories.contains(directory) else {
+                return
+            }
+            node.kill()
+            node.start()
+        }
+    }
+
+    /// Replaces the node's disk, unless that would exceed the fault limits.
+    func replaceDisk(of node: SimulatedNode) {
+        guard replaced == nil, nodesIgnoringFsync.isEmpty, bitFlipNode == nil else { return }
+        guard !node.role.isController || cluster.plan.hasDynamicQuorum else { return }
+        guard !node.role.isController || mayReplaceVoterDisk() else { return }
+        replaced = node.id
+        node.replaceDisk()
+    }
+
+    /// Flips one bit in a batch that all other replicas have.
+    private func flipBit(on node: SimulatedNode) {
+        guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id else {
+            return
+        }
+        let topicPartition = corruptiblePartitions[cluster.randomInt(0...corruptiblePartitions.count - 1)]
+        let batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
+        guard !batches.isEmpty else { return }
+        let batch = batches[cluster.randomInt(0...batches.count - 1)]
+        let byte = cluster.randomInt(Self.checkedFrom...batch.bytes.count - 1)
+        bitFlipNode = node.id
+        cluster.checker.recordCorruption(of: topicPartition, on: node.id)
+        cluster.timeline.add(
+            "disk of node \(node.id.rawValue) flips a bit of \(topicPartition) at "
+                + "\(batch.offsets.lowerBound.rawValue), byte \(byte) of the batch")
+        node.disk.flipBit(
+            cluster.randomInt(0...7), ofByte: batch.bytes.lowerBound + byte, in: batch.path)
+        onBitFlip(topicPartition)
+    }
+
+    /// The first byte of a batch that may be corrupted. The preceding bytes are the offset, length and epoch, which the
+    /// CRC does not cover, and the magic byte, without which even the checker cannot parse the log.
+    private static let checkedFrom = 17
+
+    /// In half of the cases, cuts the power shortly after a truncation, before later appends and checkpoints are
+    /// durable.
+    private func logTruncated(on id: BrokerID) {
+        guard !isOver, cluster.randomInt(0...1) == 0 else { return }
+        let (delay, downtime) = (
+            cluster.time.microseconds(1...4_000), cluster.time.microseconds(5_000...60_000)
+        )
+        cluster.time.schedule(after: delay) { [weak self] in
+            guard let self, !isOver, let node = cluster.nodes.first(where: { $0.id == id }),
+                node.isRunning
+            else { return }
+            faultCount += 1
+            losePower(node)
+            cluster.time.schedule(after: downtime) { node.start() }
+        }
+    }
+
+    // MARK: Links
+
+    private func others(than node: SimulatedNode) -> [SimulatedNode] {
+        cluster.nodes.filter { $0.id != node.id }
+    }
+
+    private func cutOff(_ node: SimulatedNode) {
+        let isBothWays = cluster.randomInt(0...1) == 0
+        let isFromAll = cluster.randomInt(0...1) == 0
+        let others = others(than: node)
+        for other in isFromAll ? others : [others[cluster.randomInt(0...others.count - 1)]] {
+            cluster.cut(from: node, to: other)
+            if isBothWays { cluster.cut(from: other, to: node) }
+        }
+    }
+
+    /// Splits the network into two random groups. In half of the cases, `node` stays connected to both.
+    private func partitionNetwork(around node: SimulatedNode) {
+        let isBridge = cluster.randomInt(0...1) == 0
+        var sides: [Bool] = []
+        for _ in cluster.nodes { sides.append(cluster.randomInt(0...1) == 0) }
+        for (from, fromSide) in zip(cluster.nodes, sides) {
+            for (to, toSide) in zip(cluster.nodes, sides) where fromSide != toSide {
+                if isBridge, from === node || to === node { continue }
+                cluster.cut(from: from, to: to)
+            }
+        }
+    }
+
+    private func slowLinks(of node: SimulatedNode) {
+        let quality = SimulatedNetwork.LinkQuality(
+            extraDelay: .milliseconds(cluster.randomInt(0...100)), lossOneIn: cluster.randomInt(0...20))
+        cluster.timeline.add("links of node \(node.id.rawValue) are slow")
+        for other in others(than: node) {
+            cluster.network.degrade(from: node.host, to: other.host, quality)
+            cluster.network.degrade(from: other.host, to: node.host, quality)
+        }
+    }
+
+    private func breakConnections(of node: SimulatedNode) {
+        cluster.network.duplicateConnectionOneIn = cluster.randomInt(0...1) * 5
+        let others = others(than: node)
+        let other = others[cluster.randomInt(0...others.count - 1)]
+        cluster.timeline.add(
+            "connections of node \(node.id.rawValue) to \(other.id.rawValue) become half-open")
+        cluster.network.breakSilently(at: node.host, to: other.host)
+    }
+
+    /// Delays one connection between two nodes and leaves their other connections unaffected.
+    private func delayOneConnection(of node: SimulatedNode) {
+        let others = others(than: node)
+        let other = others[cluster.randomInt(0...others.count - 1)]
+        let delay = Duration.milliseconds(cluster.randomInt(20...3_000))
+        cluster.timeline.add(
+            "a connection from node \(node.id.rawValue) to \(other.id.rawValue) is delayed by \(delay)"
+        )
+        cluster.network.delayOne(from: node.host, to: other.host, by: delay)
+    }
+
+    // MARK: Healing
+
+    /// Ends fault injection and heals all faults.
+    func end() {
+        isOver = true
+        healAllFaults()
+    }
+
+    /// Heals all faults and restarts stopped nodes. Lost data stays lost.
+    func healAllFaults() {
+        guard !cluster.time.isHalted else { return }
+        cluster.heal()
+        for node in cluster.nodes {
+            node.disk.recover()
+            if nodesNeedingRestart.contains(node.id) { node.kill() }
+            node.resume()
+            if !node.isRunning { node.start() }
+        }
+        nodesNeedingRestart = []
+        stormUntil = .zero
+    }
+}

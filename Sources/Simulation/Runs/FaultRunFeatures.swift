@@ -1,0 +1,87 @@
+internal import Model
+
+/// The optional features and faults of a `FaultRun`. Every third seed chooses most of them with a separate random
+/// generator, so adding a trait does not change the histories of the other seeds.
+struct FaultRunFeatures {
+    /// Bits flip on disk, and the scrubber runs continuously.
+    private(set) var flipsBits = false
+    /// A topic is compacted.
+    private(set) var compacts = false
+    /// Brokers have two log directories that can fail independently, and replicas move between them.
+    private(set) var hasTwoDirectories = false
+    /// Partitions are reassigned between brokers.
+    private(set) var reassigns = false
+    /// Controllers are removed from the voter set and added back.
+    private(set) var changesVoters = false
+    /// A topic has size-based retention and receives DeleteRecords requests.
+    private(set) var hasRetention = false
+    /// A topic has `retention.bytes=0` and few writes, so its logs are usually empty.
+    private(set) var hasZeroRetention = false
+    /// Consumers fetch from the replica in their rack (KIP-392).
+    private(set) var fetchesFromFollowers = false
+    /// The power often fails soon after a log truncation.
+    private(set) var losesPowerAfterTruncation = false
+    /// Checkpoint writes fail or hang for a while, although all other writes succeed.
+    private(set) var failsCheckpoints = false
+    /// Faults are timed to coincide with changes of the ISR or of `min.insync.replicas`.
+    let targetsISRChanges: Bool
+    /// Nodes occasionally run low on file descriptors.
+    let lacksDescriptors: Bool
+    /// The run starts with a `IsolatedLeaderCheck`.
+    let isolatesLeader: Bool
+
+    /// The padding of each record in the durable topics. A record that spans several sectors can be torn in the middle.
+    private(set) var paddingBytes = 0
+
+    init(of seed: UInt64) {
+        targetsISRChanges = seed % 4 == 3
+        isolatesLeader = seed % 4 == 2
+        lacksDescriptors = seed % 32 == 29
+        guard seed.isMultiple(of: 3) else {
+            changesVoters = seed % 4 == 1
+            return
+        }
+        var random = PRNG(seed: seed &* 0x9e37_79b9_7f4a_7c15)
+        flipsBits = random.below(2) == 0
+        compacts = random.below(2) == 0
+        hasTwoDirectories = random.below(2) == 0
+        reassigns = random.below(3) == 0
+        losesPowerAfterTruncation = random.below(2) == 0
+        if random.below(2) == 0 { paddingBytes = 1_200 }
+        hasRetention = random.below(2) == 0
+        fetchesFromFollowers = random.below(3) == 0
+        hasZeroRetention = hasRetention && random.below(2) == 0
+        failsCheckpoints = random.below(2) > 0
+    }
+
+    /// Lines of `server.properties`.
+    var settings: [String] {
+        (flipsBits ? ["log.scrub.interval.ms=2000"] : [])
+            + (compacts
+                ? ["log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152"] : [])
+            + (hasRetention ? ["log.retention.check.interval.ms=300"] : [])
+            // Keep this out of phase with the free-space check, which would otherwise always run just before it.
+            + (failsCheckpoints ? ["log.flush.offset.checkpoint.interval.ms=1100"] : [])
+    }
+
+    /// The segment size of the durable topics. It is smaller when bits flip, because only closed segments are scrubbed.
+    var segmentBytes: String { flipsBits ? "4096" : "16384" }
+
+    /// The segment size of the compacted topic. Offset gaps between segments appear only when the compacted data fills
+    /// more than one segment, and that must happen early for a restart to encounter them.
+    var compactedSegmentBytes: String { failsCheckpoints ? "2048" : "4096" }
+
+    /// The enabled traits as text, for a seed's report.
+    var description: String {
+        let words: [(Bool, String)] = [
+            (flipsBits, "bits flip"), (compacts, "compaction"),
+            (hasTwoDirectories, "two directories"), (reassigns, "reassignment"),
+            (changesVoters, "voters change"),
+            (hasRetention, "retention"), (hasZeroRetention, "empty logs"), (fetchesFromFollowers, "follower fetching"),
+            (losesPowerAfterTruncation, "power loss after truncation"), (failsCheckpoints, "checkpoint faults"),
+            (targetsISRChanges, "ISR faults"), (paddingBytes > 0, "large records"),
+            (lacksDescriptors, "few descriptors"),
+        ]
+        return words.filter(\.0).map { ", \($0.1)" }.joined()
+    }
+}

@@ -1,0 +1,216 @@
+internal import Model
+
+/// The share group run for one seed. Members accept, release and reject records, and they join, leave, crash and lose
+/// power while brokers are killed, paused and isolated. After all faults are healed, every record must be acknowledged
+/// or archived.
+///
+/// In half of the seeds, the group uses `read_committed` and a transactional producer writes to its topic.
+public final class ShareGroupRun {
+    /// The node to fail while a partition leader writes share state to the share coordinator.
+    public enum FaultTarget: CaseIterable, Sendable {
+        case leader
+        case coordinator
+        case both
+        /// The leader keeps running but is isolated from the other brokers. Members can still reach it.
+        case isolatedLeader
+    }
+
+    static let faultTime = Duration.seconds(15)
+    static let convergenceTimeout = Duration.seconds(60)
+    static let memberMax = 4
+    static let lock = Duration.seconds(3)
+    static let deliveriesMax: Int16 = 6
+    static let group: Identifier = "sharers"
+
+    public let cluster: SimulatedCluster
+    public let history: ShareGroupHistory
+    private let workload: Workload
+    private let admin: SimulatedAdmin
+    private let probe: ShareStartOffsetProbe
+    private var members: [SimulatedShareConsumer] = []
+    private var memberCount = 0
+    private var faultCount = 0
+    /// The only kind of fault to inject, or nil to inject all kinds.
+    private let victim: FaultTarget?
+    public private(set) var stateWriteFaultCount = 0
+    /// The transaction history, or nil if the group uses `read_uncommitted`.
+    private let transactions: TransactionHistory?
+    private var transactionalProducer: SimulatedTransactionalProducer?
+    /// The records already delivered. The transaction check counts a redelivered record only once.
+    private var seen: Set<String> = []
+
+    /// - Parameters:
+    ///   - victim: If set, the only injected fault is the failure of this node during a share state write.
+    ///   - recordsTimeline: Whether to record the timeline.
+    public init(seed: UInt64, _ victim: FaultTarget? = nil, recordsTimeline: Bool = true) {
+        self.victim = victim
+        var plan = ClusterSpec.combined(3)
+        plan.settings = [
+            "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
+            "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
+            "share.coordinator.state.topic.num.partitions=3",
+            "share.coordinator.snapshot.update.records.per.snapshot=10",
+            "share.coordinator.state.topic.prune.interval.ms=1000",
+            "group.share.min.record.lock.duration.ms=1000",
+            "group.share.record.lock.duration.ms=\(Self.lock.inMilliseconds)",
+            "group.share.delivery.count.limit=\(Self.deliveriesMax)",
+            "group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=500",
+            "group.share.min.session.timeout.ms=5000", "group.share.session.timeout.ms=5000",
+            "group.share.initialize.retry.interval.ms=1000",
+        ]
+        let cluster = SimulatedCluster(seed: seed, plan)
+        self.cluster = cluster
+        cluster.beginRun(recordsTimeline: recordsTimeline)
+        let report: (Invariant, String) -> Void = { [checker = cluster.checker] in
+            checker.report($0, $1)
+        }
+        let history = ShareGroupHistory(lockDuration: Self.lock, deliveriesMax: Self.deliveriesMax, report: report)
+        self.history = history
+        let isCommitted = victim == nil && cluster.randomInt(0...1) == 0
+        transactions = isCommitted ? TransactionHistory(report: report) : nil
+        cluster.checker.observeShareTraffic(for: history)
+        let workload = Workload(on: cluster, topic: "orders", partitionCount: 3)
+        self.workload = workload
+        admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+        probe = ShareStartOffsetProbe(on: cluster.makeClient(), group: Self.group, workload, history: history)
+    }
+
+    deinit { cluster.end() }
+
+    /// A one-line summary of the run.
+    public var summary: String {
+        "\(cluster.verdict), share group, \(cluster.time.eventCount) events in "
+            + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
+            + "\(history.deliveryCount) deliveries, \(history.doneCount) acknowledged, trace "
+            + String(cluster.time.trace.hash, radix: 16)
+    }
+
+    // MARK: Running
+
+    /// Runs the seed to completion or to the first violation.
+    public func execute() {
+        // An isolated leader is replaced only after its broker session expires, so wait longer between faults.
+        let faultIntervals = victim == .isolatedLeader ? 3_000...5_000 : 200...2_000
+        cluster.runScenario(workload, faultTime: Self.faultTime, faultIntervals: faultIntervals) {
+            begin()
+        } injectFault: {
+            injectFault()
+        } recover: {
+            recover()
+        }
+    }
+
+    private func begin() {
+        admin.configure(Self.group, "share.auto.offset.reset", "earliest", isGroup: true)
+        if transactions != nil {
+            admin.configure(Self.group, "share.isolation.level", "read_committed", isGroup: true)
+        }
+        _ = cluster.time.advance(atMost: .seconds(5)) { admin.isIdle }
+        // Give every broker time to apply the group's configuration.
+        cluster.time.advance(.milliseconds(500))
+        workload.start(1, every: .milliseconds(20))
+        if let transactions {
+            let producer = SimulatedTransactionalProducer(
+                on: cluster.makeClient(), id: "t", incarnation: 1, workload,
+                usesTransactionV2: cluster.randomInt(0...1) == 0, history: transactions,
+                timeline: cluster.timeline)
+            transactionalProducer = producer
+            producer.start()
+        }
+        for _ in 0..<2 { join() }
+        probe.start()
+    }
+
+    private func join() {
+        let member = SimulatedShareConsumer(
+            on: cluster.makeClient(), number: memberCount, group: Self.group,
+            topic: workload.topic, lockDuration: Self.lock, timeline: cluster.timeline)
+        member.onRecord = { [weak self] text, topicPartition, offset in
+            guard let self, let transactions, seen.insert("\(topicPartition)@\(offset.rawValue)").inserted
+            else { return }
+            transactions.read(text)
+        }
+        memberCount += 1
+        members.append(member)
+        member.start()
+    }
+
+    private func injectFault() {
+        faultCount += 1
+        if let victim {
+            cluster.healAllFaults()
+            // Spread the leaders. A broker that leads both the partition and its state sends no request.
+            admin.electPreferredLeaders()
+            return failDuringStateWrite(victim)
+        }
+        let node = cluster.nodes[cluster.randomInt(0...cluster.nodes.count - 1)]
+        guard node.isRunning else { return node.start() }
+        if node.isPaused { return node.resume() }
+        switch cluster.randomInt(0...14) {
+        case 0, 1: node.kill()
+        case 2: node.losePower()
+        case 3: node.pause()
+        case 4: cluster.isolate(node)
+        case 5, 6: if members.count < Self.memberMax { join() }
+        case 7: if members.count > 1 { drawMember().leave() }
+        case 8: if members.count > 1 { drawMember().crash() }
+        case 9: if members.count > 1 { drawMember().losePower() }
+        case 10: admin.electPreferredLeaders()
+        case 11, 12: failDuringStateWrite(FaultTarget.allCases[cluster.randomInt(0...3)])
+        default: cluster.healAllFaults()
+        }
+    }
+
+    /// Fails `victim` at or shortly after the next WriteShareGroupState request. The state may already be persisted by
+    /// then, with the response still in flight.
+    private func failDuringStateWrite(_ victim: FaultTarget) {
+        let delay = Duration.microseconds(Int64(cluster.randomInt(0...3_000)))
+        cluster.checker.onShareStateWrite { [unowned self] leader, coordinator in
+            cluster.checker.onShareStateWrite { _, _ in }
+            stateWriteFaultCount += 1
+            cluster.time.schedule(after: delay) { [unowned self] in
+                for node in cluster.nodes {
+                    switch victim {
+                    case .leader: if node.id == leader { node.kill() }
+                    case .coordinator: if node.id == coordinator { node.kill() }
+                    case .both: if node.id == leader || node.id == coordinator { node.kill() }
+                    case .isolatedLeader: if node.id == leader { cluster.isolate(node) }
+                    }
+                }
+            }
+        }
+    }
+
+    private func drawMember() -> SimulatedShareConsumer {
+        members.remove(at: cluster.randomInt(0...members.count - 1))
+    }
+
+    private func recover() {
+        cluster.checker.onShareStateWrite { _, _ in }
+        cluster.healAllFaults()
+        guard !cluster.time.isHalted else { return }
+        for member in members { member.acceptAllRecords() }
+        transactionalProducer?.finish()
+        guard expect(workload.stop(), "the producers did not finish") else { return }
+        let settles = cluster.time.advance(atMost: Self.convergenceTimeout) { [self] in
+            transactionalProducer?.isDone != false && transactions?.isAllRead != false
+                && workload.partitions.allSatisfy {
+                    history.start(of: $0) >= workload.history.end(of: $0)
+                }
+        }
+        let ends = workload.partitions.map {
+            "\(history.start(of: $0).rawValue) of \(workload.history.end(of: $0).rawValue)"
+        }
+        guard expect(settles, "the share start offsets only reached \(ends)") else { return }
+        transactions?.verify()
+        for topicPartition in workload.partitions {
+            guard let key = cluster.checker.key(of: topicPartition) else { continue }
+            history.verify(workload.history.acknowledgedOffsets(of: topicPartition), of: topicPartition, key)
+        }
+    }
+
+    private func expect(_ condition: Bool, _ cause: String) -> Bool {
+        if !condition, !cluster.time.isHalted { cluster.checker.report(.sharesSettle, cause) }
+        return condition
+    }
+}

@@ -1,0 +1,37 @@
+/// The parameters that fully determine a simulation run.
+public struct SimulationConfig: Equatable, Sendable {
+    public let seed: UInt64
+    public let kind: SimulationKind
+    /// The size of the run. It applies only to the kind `faults`.
+    public let size: FaultRun.Size
+
+    /// - Parameter kind: The kind of run, or nil to derive it from the seed.
+    public init(_ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultRun.Size = .init()) {
+        self.seed = seed
+        self.kind = kind ?? SimulationKind(of: seed)
+        self.size = size
+    }
+
+    /// The command-line arguments that reproduce this run.
+    public var arguments: [String] {
+        var arguments = ["\(seed)"]
+        if kind != SimulationKind(of: seed) { arguments.append(kind.rawValue) }
+        if let count = size.nodeCount { arguments += ["--nodes", "\(count)"] }
+        if size.faultTime != FaultRun.Size().faultTime {
+            arguments += ["--seconds", "\(size.faultTime.components.seconds)"]
+        }
+        return arguments
+    }
+
+    /// - Parameter recordsTimeline: Whether to record the timeline.
+    func makeRun(recordsTimeline: Bool) -> any SimulationRun {
+        switch kind {
+        case .faults: FaultRun(seed: seed, size, recordsTimeline: recordsTimeline)
+        case .groups: ConsumerGroupRun(seed: seed, recordsTimeline: recordsTimeline)
+        case .transactions: TransactionRun(seed: seed, recordsTimeline: recordsTimeline)
+        case .shares: ShareGroupRun(seed: seed, recordsTimeline: recordsTimeline)
+        case .slow: SlowClusterRun(seed: seed, recordsTimeline: recordsTimeline)
+        case .streams: ConsumerGroupRun(seed: seed, .streams, recordsTimeline: recordsTimeline)
+        }
+    }
+}

@@ -1,0 +1,46 @@
+/// A complete simulation of one seed, from cluster startup to final verification.
+protocol SimulationRun: AnyObject {
+    var cluster: SimulatedCluster { get }
+    /// A one-line summary of the run.
+    var summary: String { get }
+    /// Runs the seed to completion or to the first violation.
+    func execute()
+}
+
+extension SimulationRun {
+    var hasPassed: Bool { cluster.checker.violations.isEmpty }
+
+    /// Returns the violations, followed by the last `lines` lines of the timeline.
+    func report(lines: Int) -> [String] {
+        cluster.checker.violations.map(\.description) + cluster.timeline.last(lines)
+    }
+}
+
+extension FaultRun: SimulationRun {}
+extension ConsumerGroupRun: SimulationRun {}
+extension TransactionRun: SimulationRun {}
+extension ShareGroupRun: SimulationRun {}
+extension SlowClusterRun: SimulationRun {}
+
+/// The kind of run that a seed executes. The raw values are the command-line flags.
+public enum SimulationKind: String, Sendable {
+    case faults = "--faults"
+    case groups = "--groups"
+    case transactions = "--transactions"
+    case shares = "--shares"
+    /// Runs only when requested explicitly. No seed selects it by default.
+    case streams = "--streams"
+    /// All disks or all links are slow at once. Not part of the default mix.
+    case slow = "--slow"
+
+    /// Derives the kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and one share
+    /// groups.
+    init(of seed: UInt64) {
+        switch seed % 16 {
+        case 0, 8: self = .groups
+        case 4, 12: self = .transactions
+        case 10, 14: self = .shares
+        default: self = .faults
+        }
+    }
+}

@@ -1,9 +1,0 @@
-/// The definitions of all metrics. Names follow the usual mapping from Kafka's JMX beans to Prometheus, so existing
-/// dashboards and alerts keep working. Metrics named `martlet_…` are specific to Martlet.
-public enum Catalogue {
-    /// Every metric, in the table's order.
-    public static let all: [MetricDefinition] = [
-        controllerTable, replicationTable, topicsTable, requestsTable, networkTable, storageTable,
-        quorumTable, processTable, groupsTable, transactionsTable, shareStateTable, sharesTable,
-    ].flatMap { $0 }
-}

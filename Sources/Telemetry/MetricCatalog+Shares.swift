@@ -1,0 +1,28 @@
+extension MetricCatalog {
+    public static let shareAcknowledgements = MetricDefinition(
+        "kafka_server_sharegroupmetrics_recordacknowledgements_total", .counter,
+        labels: ["acktype"], "Records acknowledged by share consumers, by acknowledgement type.")
+    public static let shareLoadTime = MetricDefinition(
+        "kafka_server_sharegroupmetrics_partitionloadtimems_max", .maximum,
+        "Longest load time of a share partition, in milliseconds.")
+    public static let shareLockTimeouts = MetricDefinition(
+        "kafka_server_sharepartitionmetrics_acquisitionlocktimeouts_total", .counter,
+        "Acquisition locks that expired before the records were acknowledged.")
+    public static let shareRecordsInFlight = MetricDefinition(
+        "kafka_server_sharepartitionmetrics_inflightmessagecount", .gauge,
+        "Records between the start and the end offset of share groups.")
+    public static let sharePartitions = MetricDefinition(
+        "martlet_share_partitions", .gauge,
+        "Share partitions (pairs of share group and partition) that this broker leads.")
+    public static let shareSessions = MetricDefinition(
+        "kafka_server_sharesessioncache_sharesessionscount", .gauge,
+        "Open share sessions.")
+    public static let shareSessionEvictions = MetricDefinition(
+        "kafka_server_sharesessioncache_sharesessionevictions_total", .counter,
+        "Share sessions evicted because their connection closed.")
+
+    static let sharesTable: [MetricDefinition] = [
+        shareAcknowledgements, shareLoadTime, shareLockTimeouts, shareRecordsInFlight,
+        sharePartitions, shareSessions, shareSessionEvictions,
+    ]
+}

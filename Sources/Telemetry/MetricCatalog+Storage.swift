@@ -1,0 +1,73 @@
+extension MetricCatalog {
+    public static let logSize = MetricDefinition(
+        "kafka_log_log_size", .gauge, labels: ["topic", "partition"],
+        "Size of a replica's log, in bytes.")
+    public static let flushes = MetricDefinition(
+        "kafka_log_logflushstats_logflushrateandtimems", .summary(scale: 1e-6),
+        "Count and duration of log flushes, in milliseconds.")
+    public static let flushedFiles = MetricDefinition(
+        "martlet_flush_files", .summary(scale: 1),
+        "Files made durable by one group commit.")
+
+    public static let fullDirectories = MetricDefinition(
+        "martlet_full_log_directories", .gauge,
+        "Log directories that reject appends because their disk is full.")
+    public static let stalledDirectories = MetricDefinition(
+        "martlet_stalled_log_directories", .gauge,
+        "Log directories, including the metadata log's, with a sync that exceeds log.flush.stall.ms."
+    )
+    public static let maxDirtyPercent = MetricDefinition(
+        "kafka_log_logcleanermanager_max_dirty_percent", .maximum,
+        "Highest dirty ratio of any compacted log, in percent.")
+    public static let uncleanablePartitions = MetricDefinition(
+        "kafka_log_logcleanermanager_uncleanable_partitions_count", .gauge,
+        labels: ["logDirectory"],
+        "Logs that cannot be compacted because they contain a corrupt batch.")
+    public static let maxCompactionDelay = MetricDefinition(
+        "kafka_log_logcleaner_max_compaction_delay_secs", .maximum,
+        "Longest time by which compaction has exceeded max.compaction.lag.ms, in seconds.")
+    public static let cleanerRecopyPercent = MetricDefinition(
+        "kafka_log_logcleaner_cleaner_recopy_percent", .maximum,
+        "Bytes written by the last compaction, as a percentage of the bytes that it read.")
+    public static let maxCleanTime = MetricDefinition(
+        "kafka_log_logcleaner_max_clean_time_secs", .maximum,
+        "Seconds that the last compaction took.")
+    public static let cleanings = MetricDefinition(
+        "martlet_log_cleanings", .summary(scale: 1e-6),
+        "Count and duration of log compactions, in milliseconds.")
+    public static let cleanerBytes = MetricDefinition(
+        "martlet_log_cleaner_bytes_total", .counter, labels: ["direction"],
+        "Bytes that compactions read and wrote.")
+
+    public static let offlineDirectories = MetricDefinition(
+        "kafka_log_logmanager_offlinelogdirectorycount", .gauge,
+        "Log directories that failed; their replicas are offline until a restart.")
+
+    public static let remainingLogs = MetricDefinition(
+        "kafka_log_logmanager_remaininglogstorecover", .gauge, labels: ["dir"],
+        "Logs in a directory that remain to be loaded at startup.")
+    public static let remainingSegments = MetricDefinition(
+        "kafka_log_logmanager_remainingsegmentstorecover", .gauge, labels: ["dir", "threadNum"],
+        "Segments that remain to be recovered in a recovery thread's current log.")
+
+    public static let scrubbedBytes = MetricDefinition(
+        "martlet_log_scrubbed_bytes_total", .counter,
+        "Bytes of inactive segments that the scrubber checked for corruption.")
+    public static let repairedSegments = MetricDefinition(
+        "martlet_log_repaired_segments_total", .counter,
+        "Corrupt segments that were repaired.")
+    public static let corruptSegments = MetricDefinition(
+        "martlet_log_damaged_segments", .gauge,
+        "Corrupt segments that have not been repaired yet.")
+    public static let differingSegments = MetricDefinition(
+        "martlet_log_differing_segments", .gauge,
+        "Segments with valid checksums whose batches differ from the leader's.")
+
+    static let storageTable: [MetricDefinition] = [
+        logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
+        remainingLogs, remainingSegments,
+        maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
+        maxCleanTime, cleanings, cleanerBytes,
+        scrubbedBytes, repairedSegments, corruptSegments, differingSegments,
+    ]
+}

@@ -1,0 +1,58 @@
+/// Spelling suggestions for a mistyped flag, subcommand or tool name.
+enum SpellingSuggestion {
+    /// The most names that one suggestion lists.
+    private static let namesMax = 5
+
+    /// A new line with "Did you mean …?", or an empty string if no candidate is similar to `word`.
+    ///
+    /// - Parameter prefix: Text to print before each name, such as the dashes of a flag.
+    static func line(for word: String, among candidates: [String], prefix: String = "") -> String {
+        let names = similar(to: word, among: candidates).map { prefix + $0 }
+        return names.isEmpty ? "" : "\nDid you mean \(alternatives(names))?"
+    }
+
+    /// Joins names as "a, b or c".
+    static func alternatives(_ names: [String]) -> String {
+        guard let last = names.last, names.count > 1 else { return names.joined() }
+        return names.dropLast().joined(separator: ", ") + " or " + last
+    }
+
+    /// The candidates with the smallest edit distance or, if none is close, those that contain `word` or that
+    /// `word` starts with. Candidates that start with `word` are always included. Case is ignored.
+    static func similar(to word: String, among candidates: [String]) -> [String] {
+        let word = word.lowercased()
+        guard word.count > 1 else { return [] }
+        let limit = max(1, word.count / 3)
+        let distances = candidates.map { editDistance(word, $0.lowercased()) }
+        let smallest = min(distances.min() ?? limit, limit)
+        var names = zip(candidates, distances).filter { $0.1 == smallest }.map { $0.0 }
+        if names.isEmpty, word.count > 2 {
+            names = candidates.filter {
+                $0.lowercased().contains(word) || ($0.count > 3 && word.hasPrefix($0.lowercased()))
+            }
+        }
+        names += candidates.filter { $0.lowercased().hasPrefix(word) && !names.contains($0) }
+        return Array(names.prefix(namesMax))
+    }
+
+    /// The optimal string alignment distance: an insertion, a deletion, a substitution and a swap of two
+    /// adjacent bytes each count as one edit.
+    private static func editDistance(_ first: String, _ second: String) -> Int {
+        let (a, b) = (Array(first.utf8), Array(second.utf8))
+        var beforePrevious: [Int] = []
+        var previous = Array(0...b.count)
+        for i in a.indices {
+            var current = [i + 1]
+            for j in b.indices {
+                let substitution = previous[j] + (a[i] == b[j] ? 0 : 1)
+                var best = min(substitution, previous[j + 1] + 1, current[j] + 1)
+                if i > 0, j > 0, a[i] == b[j - 1], a[i - 1] == b[j] {
+                    best = min(best, beforePrevious[j - 1] + 1)
+                }
+                current.append(best)
+            }
+            (beforePrevious, previous) = (previous, current)
+        }
+        return previous[b.count]
+    }
+}

@@ -1,0 +1,85 @@
+public import Configuration
+internal import Patterns
+internal import Platform
+internal import Ports
+
+/// The resolver of config provider variables in property files. It reads the local environment and files.
+public enum ConfigVariableResolver {
+    /// Returns the properties with all config provider variables replaced by their values.
+    ///
+    /// - Throws: `ConfigError` if a provider is misconfigured, or a path is unreadable or not allowed.
+    public static func resolve(_ properties: Properties) throws(ConfigError) -> Properties {
+        try resolve(properties, environment: HostProcess.environment)
+    }
+
+    static func resolve(
+        _ properties: Properties, environment: [String: String]
+    ) throws(ConfigError) -> Properties {
+        var files: [String: Properties] = [:]
+        return try properties.resolvingVariables { provider, path, key throws(ConfigError) in
+            switch provider.providerType {
+            case .environment:
+                guard path.isEmpty, try allows(provider, name: key) else { return nil }
+                return environment[key]
+            case .file:
+                try check(provider, path)
+                if files[path] == nil { files[path] = try parsed(provider, path) }
+                return files[path]?[key]
+            case .directory:
+                guard !key.contains("/") else { return nil }
+                try check(provider, path)
+                return try text(provider, "\(path)/\(key)")
+            }
+        }
+    }
+
+    private static func parsed(
+        _ provider: ConfigProvider, _ path: String
+    ) throws(ConfigError) -> Properties {
+        let text = try text(provider, path)
+        do { return try Properties(parsing: text) } catch {
+            throw problem(provider, path, "a valid properties file: \(error)")
+        }
+    }
+
+    private static func text(
+        _ provider: ConfigProvider, _ path: String
+    ) throws(ConfigError) -> String {
+        do { return try LinuxFileSystem().text(of: path) } catch {
+            throw problem(provider, path, "a readable file: \(error.reason)")
+        }
+    }
+
+    /// Returns true if the provider may read the environment variable. `allowlist.pattern` may match any part of the
+    /// name.
+    private static func allows(
+        _ provider: ConfigProvider, name: String
+    ) throws(ConfigError) -> Bool {
+        guard let pattern = provider.limit else { return true }
+        do { return try Patterns.TopicPattern.compile(".*(?:\(pattern)).*").matches(name) } catch {
+            throw ConfigError(
+                "config.providers.\(provider.name).param.allowlist.pattern", value: pattern,
+                allowed: "a pattern: \(error)")
+        }
+    }
+
+    /// Throws if `path` is outside the provider's allowed paths.
+    private static func check(
+        _ provider: ConfigProvider, _ path: String
+    ) throws(ConfigError) {
+        guard let limit = provider.limit else { return }
+        let steps = path.split(separator: "/").filter { $0 != "." }
+        let isBelow = SettingKind.entries(limit).contains {
+            steps.starts(with: $0.split(separator: "/"))
+        }
+        guard path.hasPrefix("/"), isBelow, !steps.contains("..") else {
+            throw problem(provider, path, "below one of \(limit)")
+        }
+    }
+
+    private static func problem(
+        _ provider: ConfigProvider, _ path: String, _ allowed: String
+    ) -> ConfigError {
+        ConfigError("config.providers.\(provider.name)", value: path, allowed: allowed)
+    }
+}

@@ -1,0 +1,187 @@
+internal import Bytes
+internal import Client
+internal import Configuration
+internal import Model
+internal import Records
+
+/// The output format of `kafka-console-consumer`, as configured by `--formatter` and `--formatter-property`.
+struct ConsoleRecordFormat: Sendable {
+    /// The supported message formatters, which are selected by Kafka's class names.
+    enum Formatter: Sendable {
+        case fields
+        case nothing
+        /// Prints one JSON object for each coordinator record of the given types.
+        case coordinator(CoordinatorRecord.InternalTopic, types: Set<Int16>)
+
+        private static let byClass: [String: Formatter] = [
+            "DefaultMessageFormatter": .fields, "LoggingMessageFormatter": .fields,
+            "NoOpMessageFormatter": .nothing,
+            "OffsetsMessageFormatter": .coordinator(.groups, types: [0, 1]),
+            "GroupMetadataMessageFormatter": .coordinator(.groups, types: [2]),
+            "TransactionLogMessageFormatter": .coordinator(.transactions, types: [0]),
+            "ShareGroupStateMessageFormatter": .coordinator(.shares, types: [0, 1]),
+        ]
+
+        init(_ className: String) throws(ToolFailure) {
+            let name = className.split { $0 == "." || $0 == "$" }.last.map(String.init) ?? ""
+            guard let known = Self.byClass[name] else {
+                let all = Self.byClass.keys.sorted().joined(separator: ", ")
+                throw .usage("Unknown formatter \(className). Supported formatters: \(all)")
+            }
+            self = known
+        }
+    }
+
+    /// An error that occurred while formatting a record.
+    struct FormatError: Error {
+        let reason: String
+    }
+
+    var formatter = Formatter.fields
+    var keyDeserializer = FieldDeserializer.text
+    var valueDeserializer = FieldDeserializer.text
+    var headersDeserializer = FieldDeserializer.text
+    var printsTimestamp = false
+    var printsPartition = false
+    var printsOffset = false
+    var printsDelivery = false
+    var printsEpoch = false
+    var printsHeaders = false
+    var printsKey = false
+    var printsValue = true
+    var keySeparator = "\t"
+    var lineSeparator = "\n"
+    var headersSeparator = ","
+    var nullLiteral = "null"
+
+    init() {}
+
+    init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
+        if let name = arguments.value("formatter") { formatter = try Formatter(name) }
+        var properties = Properties()
+        if let path = arguments.value("formatter-config") {
+            properties = try host.properties(ofFile: path)
+        }
+        for setting in arguments.values("formatter-property") {
+            do { try properties.override(setting) } catch { throw .failed("\(error)") }
+        }
+        for flag in ["key-deserializer", "value-deserializer"] {
+            guard let name = arguments.value(flag) else { continue }
+            properties[String(flag.map { $0 == "-" ? "." : $0 })] = name
+        }
+        for key in properties.keys {
+            guard let value = properties[key] else { continue }
+            let isOn = value.lowercased().filter { !$0.isWhitespace } == "true"
+            switch key {
+            case "print.timestamp": printsTimestamp = isOn
+            case "print.partition": printsPartition = isOn
+            case "print.offset": printsOffset = isOn
+            case "print.delivery": printsDelivery = isOn
+            case "print.epoch": printsEpoch = isOn
+            case "print.headers": printsHeaders = isOn
+            case "print.key": printsKey = isOn
+            case "print.value": printsValue = isOn
+            case "key.separator": keySeparator = value
+            case "line.separator": lineSeparator = value
+            case "headers.separator": headersSeparator = value
+            case "null.literal": nullLiteral = value
+            case "key.deserializer": keyDeserializer = try FieldDeserializer(value)
+            case "value.deserializer": valueDeserializer = try FieldDeserializer(value)
+            case "headers.deserializer": headersDeserializer = try FieldDeserializer(value)
+            default: break
+            }
+        }
+    }
+
+    /// Appends the formatted record to `bytes`. Some formatters produce no output for a record.
+    ///
+    /// - Parameter deliveryCount: The record's delivery count in a share group.
+    func append(
+        _ record: ConsumerRecord, deliveryCount: Int16? = nil, to bytes: inout [UInt8]
+    ) throws(FormatError) {
+        switch formatter {
+        case .fields: try appendFields(record, deliveryCount, to: &bytes)
+        case .nothing: break
+        case .coordinator(let log, let types):
+            guard let key = record.key else { return }
+            do {
+                let read = try CoordinatorRecord(log, key: key, value: record.value)
+                if types.contains(read.type) { bytes += (read.line + "\n").utf8 }
+            } catch {
+                // Skip unknown record types, as Kafka's formatters do.
+                guard case .unreadable(let cause) = error else { return }
+                throw FormatError(reason: "the record at offset \(record.offset.rawValue): \(cause)")
+            }
+        }
+    }
+
+    private func appendFields(
+        _ record: ConsumerRecord, _ deliveryCount: Int16?, to bytes: inout [UInt8]
+    ) throws(FormatError) {
+        let parts = try prefixes(of: record, deliveryCount)
+        for (index, part) in parts.enumerated() {
+            if index > 0 { bytes += keySeparator.utf8 }
+            bytes += part.utf8
+        }
+        var isFirst = parts.isEmpty
+        for (isPrinted, field, deserializer) in [
+            (printsKey, record.key, keyDeserializer),
+            (printsValue, record.value, valueDeserializer),
+        ] where isPrinted {
+            if !isFirst { bytes += keySeparator.utf8 }
+            isFirst = false
+            try append(field, deserializer, to: &bytes)
+        }
+        // If no field is printed, omit the line separator too.
+        guard !isFirst else { return }
+        bytes += lineSeparator.utf8
+    }
+
+    private func prefixes(
+        of record: ConsumerRecord, _ deliveryCount: Int16?
+    ) throws(FormatError) -> [String] {
+        var parts: [String] = []
+        if printsTimestamp {
+            let kind = record.timestampType == .createTime ? "CreateTime" : "LogAppendTime"
+            parts.append(
+                record.timestamp == .none ? "NO_TIMESTAMP" : "\(kind):\(record.timestamp.rawValue)")
+        }
+        if printsPartition { parts.append("Partition:\(record.partition.partition)") }
+        if printsOffset { parts.append("Offset:\(record.offset.rawValue)") }
+        if printsDelivery {
+            parts.append("Delivery:" + (deliveryCount.map { "\($0)" } ?? "NOT_PRESENT"))
+        }
+        if printsEpoch { parts.append("Epoch:\(record.leaderEpoch.rawValue)") }
+        if printsHeaders { parts.append(try headers(of: record)) }
+        return parts
+    }
+
+    private func headers(of record: ConsumerRecord) throws(FormatError) -> String {
+        guard !record.headers.isEmpty else { return "NO_HEADERS" }
+        var texts: [String] = []
+        for header in record.headers {
+            var value: [UInt8] = []
+            try append(header.value, headersDeserializer, to: &value)
+            texts.append(
+                String(decoding: header.key.array + Array(":".utf8) + value, as: UTF8.self))
+        }
+        return texts.joined(separator: headersSeparator)
+    }
+
+    private func append(
+        _ field: SharedBytes?, _ deserializer: FieldDeserializer, to bytes: inout [UInt8]
+    ) throws(FormatError) {
+        guard let field else {
+            bytes += nullLiteral.utf8
+            return
+        }
+        if deserializer == .text {
+            bytes += field.array
+            return
+        }
+        guard let text = deserializer.text(of: field) else {
+            throw FormatError(reason: "\(field.count) bytes cannot be deserialized as \(deserializer)")
+        }
+        bytes += text.utf8
+    }
+}

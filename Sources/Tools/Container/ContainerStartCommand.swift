@@ -1,0 +1,177 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Platform
+internal import Ports
+
+/// `martlet container-start`, the default command of the container image.
+///
+/// It writes `server.properties`, formats new storage, and then replaces itself with `martlet server-start`, so that
+/// the node receives the engine's signals directly.
+enum ContainerStartCommand: Tool {
+    static let name = "container-start"
+    static let summary = "Start a node that is configured by KAFKA_* environment variables."
+    static let scripts: [String] = []
+    static let helpExitCode: Int32 = ExitCode.success
+    static let flags = [
+        Flag(
+            "mounted", .value("directory"), "The directory of a mounted server.properties. Default: /mnt/shared/config."
+        ),
+        Flag(
+            "config-dir", .value("directory"),
+            "The directory for the generated server.properties. Default: /opt/kafka/config."),
+        Flag("configure", .value("file"), "Only write the configuration to this file."),
+        Flag("launch", .value("file"), "Start the node from a file that --configure wrote."),
+        Flag(
+            "create-topics", .value("file"),
+            "Only create KAFKA_CREATE_TOPICS on the running node that has this configuration."),
+    ]
+
+    /// The cluster ID of Apache's image, for new storage if no variable specifies one.
+    static let defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
+    private static let header = "# Written by `martlet container-start`.\n"
+    /// The suffix of a file beside the configuration. The health check fails while that file exists.
+    private static let pendingTopicsSuffix = ".topics-pending"
+    private static let initScriptsDirectory = "/docker-entrypoint-initdb.d"
+
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32 {
+        let container = try ContainerHost.current(host)
+        if let file = arguments.value("create-topics") {
+            try await createTopics(file, container, host)
+            return ExitCode.success
+        }
+        let directory = arguments.value("config-dir") ?? "/opt/kafka/config"
+        var file = directory + "/server.properties"
+        var mounted = [(arguments.value("mounted") ?? "/mnt/shared/config") + "/server.properties"]
+        if container.exists(file), try !container.read(file).hasPrefix(header) {
+            // The user mounted a file where the generated one would go.
+            mounted.append(file)
+            file = (HostProcess.environment["TMPDIR"] ?? "/tmp") + "/martlet-server.properties"
+        }
+        let configuration = try ContainerConfiguration(
+            variables: HostProcess.environment, mountedPaths: mounted, host: container)
+        let launched = arguments.value("launch")
+        file = launched ?? arguments.value("configure") ?? file
+        if launched == nil { try write(header + configuration.properties.text, to: file, host) }
+        if arguments.has("configure") { return ExitCode.success }
+
+        try rejectInitScripts(host)
+        // Formatting stores the SCRAM users once, so it must not run for a configuration that cannot start.
+        let node = try nodeConfiguration(file, host)
+        let storedClusterID = try storedClusterID(node, host)
+        if let claim = configuration.zooKeeperClaim {
+            host.output.error("Checking ZooKeeper for other brokers. This can take 20 seconds.")
+            let holder = await claim.register(using: try host.runtime())
+            if let reason = claim.rejection(holder: holder, isFormatted: storedClusterID != nil) {
+                throw .failed(reason)
+            }
+        }
+        for notice in configuration.notices { host.output.error("NOTICE: \(notice)") }
+        // Between `configure` and `launch`, scripts for Confluent's image format the storage with an ID of their own.
+        let clusterID =
+            (launched == nil ? nil : storedClusterID) ?? configuration.environment.clusterID
+            ?? storedClusterID ?? defaultClusterID
+        let code = await Tools.run(
+            ["martlet", StorageTool.name, "format", "--ignore-formatted", "--config", file]
+                + ["--cluster-id=\(clusterID)"]
+                + configuration.scramCredentials.flatMap { ["--add-scram", $0] }
+                + quorumFlags(node, configuration, isFormatted: storedClusterID != nil, host),
+            on: host)
+        guard code == ExitCode.success else { return code }
+        try start(file, createsTopics: node.isBroker && !configuration.topics.isEmpty, host)
+    }
+
+    private static func start(
+        _ file: String, createsTopics: Bool, _ host: ToolContext
+    ) throws(ToolFailure) -> Never {
+        if createsTopics { try write("", to: file + pendingTopicsSuffix, host) }
+        do {
+            let program = try HostProcess.executablePath()
+            if createsTopics {
+                _ = try ChildProcess(
+                    path: program, arguments: ["martlet", name, "--create-topics", file])
+            }
+            try HostProcess.exec(path: program, arguments: ["martlet", "server-start", file])
+        } catch {
+            throw .failed("the node cannot be started: \(error.reason)")
+        }
+    }
+
+    private static func createTopics(
+        _ file: String, _ container: ContainerHost, _ host: ToolContext
+    ) async throws(ToolFailure) {
+        let environment = try ContainerEnvironment(HostProcess.environment, host: container)
+        let creator = try StartupTopicCreator(node: try nodeConfiguration(file, host), host: host)
+        try await creator.create(try StartupTopic.list(in: environment))
+        let marker = file + pendingTopicsSuffix
+        guard container.exists(marker) else { return }
+        do { try host.fileSystem.remove(marker) } catch {
+            throw .failed("\(marker) cannot be removed: \(error.reason)")
+        }
+    }
+
+    private static func write(
+        _ text: String, to file: String, _ host: ToolContext
+    ) throws(ToolFailure) {
+        let directory = file.lastIndex(of: "/").map { String(file[..<$0]) } ?? ""
+        try host.write(text, to: file, in: directory.isEmpty ? "." : directory)
+    }
+
+    private static func nodeConfiguration(
+        _ file: String, _ host: ToolContext
+    ) throws(ToolFailure) -> NodeConfiguration {
+        let properties = try host.nodeProperties(ofFile: file)
+        do { return try NodeConfiguration.parse(properties, hostName: HostProcess.hostName) } catch
+        { throw .failed("\(file): \(error.description)") }
+    }
+
+    /// The cluster ID in the metadata directory, or nil if that directory is not formatted.
+    private static func storedClusterID(
+        _ node: NodeConfiguration, _ host: ToolContext
+    ) throws(ToolFailure) -> String? {
+        let directory = node.metadataDirectory
+        let stored: MetaProperties?
+        do { stored = try MetaProperties.read(in: directory, on: host.fileSystem) } catch {
+            throw .failed("\(directory) cannot be used: \(error). Check its owner and permissions.")
+        }
+        guard stored?.version != 0 else {
+            throw .failed(
+                "\(directory) holds the data of a broker whose metadata is in ZooKeeper, which "
+                    + "Martlet cannot read. Migrate the cluster to KRaft with Kafka 3.9 first, or "
+                    + "start with an empty volume.")
+        }
+        return stored?.clusterID
+    }
+
+    /// Bitnami's image runs these scripts before the broker starts. They may configure security, so skipping them is
+    /// unsafe.
+    private static func rejectInitScripts(_ host: ToolContext) throws(ToolFailure) {
+        guard host.fileSystem.exists(initScriptsDirectory) else { return }
+        let names: [String]
+        do { names = try host.fileSystem.list(initScriptsDirectory).map(\.name) } catch {
+            throw .failed("\(initScriptsDirectory) cannot be read: \(error.reason)")
+        }
+        guard let script = names.sorted().first(where: { $0.hasSuffix(".sh") }) else { return }
+        throw .failed(
+            "\(initScriptsDirectory)/\(script) is mounted, but this image does not run "
+                + "initialization scripts. Use KAFKA_CREATE_TOPICS, or run the script in a separate "
+                + "service.")
+    }
+
+    /// A controller without static voters joins an existing quorum, unless the variables specify the initial voters.
+    private static func quorumFlags(
+        _ node: NodeConfiguration, _ configuration: ContainerConfiguration, isFormatted: Bool,
+        _ host: ToolContext
+    ) -> [String] {
+        let given = configuration.environment.quorumFlags
+        guard given.isEmpty else { return given }
+        guard node.staticVoters.isEmpty, node.isController else { return [] }
+        if !isFormatted {
+            host.output.error(
+                "No voters are configured, so this controller waits to join an existing quorum. To form "
+                + "one, set KAFKA_CONTROLLER_QUORUM_VOTERS, or STORAGE_FORMAT_ARGS to --standalone on one "
+                    + "controller or to the same --initial-controllers … on all.")
+        }
+        return ["--no-initial-controllers"]
+    }
+}

@@ -1,0 +1,292 @@
+internal import Client
+internal import Model
+
+/// The checks of partition health. Findings are grouped by root cause rather than reported per partition.
+extension ClusterChecks {
+    /// The maximum number of partitions that a finding names. Further partitions are only counted.
+    private static let maxNamesPerFinding = 5
+
+    static func names(_ partitions: [TopicPartition]) -> String {
+        let named = partitions.prefix(maxNamesPerFinding).map(\.description).joined(separator: ", ")
+        let rest = partitions.count - maxNamesPerFinding
+        return rest > 0 ? "\(named) and \(rest) more" : named
+    }
+
+    static func list(_ brokers: some Sequence<BrokerID>) -> String {
+        brokers.sorted().map { String($0.rawValue) }.joined(separator: ", ")
+    }
+
+    private static func topicPartition(
+        _ topic: ClusterSnapshot.Topic, _ partition: PartitionDescription
+    ) -> TopicPartition {
+        TopicPartition(topic.description.name, partition.partition)
+    }
+
+    // MARK: Leaderless
+
+    /// Reports offline partitions, grouped by the unavailable brokers that are eligible to lead them.
+    static func leaderless(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        let serving = Set(snapshot.unfencedBrokers.map(\.id))
+        var waitingFor: [[BrokerID]: [TopicPartition]] = [:]
+        var withoutEligibleLeader: [TopicPartition] = []
+        for (topic, partition) in snapshot.partitions where partition.leader == .none {
+            let able = Set(partition.inSyncReplicas).union(partition.eligibleLeaders ?? [])
+            let candidates = able.isEmpty ? partition.lastKnownEligibleLeaders ?? [] : Array(able)
+            let missing = candidates.filter { !serving.contains($0) }.sorted()
+            if missing.isEmpty {
+                withoutEligibleLeader.append(topicPartition(topic, partition))
+            } else {
+                waitingFor[missing, default: []].append(topicPartition(topic, partition))
+            }
+        }
+        var findings = waitingFor.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
+            brokers, partitions in
+            HealthFinding(
+                .error, "leaderless",
+                "\(partitions.count) partitions have no leader: all of their in-sync replicas are offline.",
+                evidence: "\(names(partitions)) wait for broker \(list(brokers))",
+                remedy: "start broker \(list(brokers)); if it is permanently lost, run martlet "
+                    + "leader-election --election-type unclean, which loses records")
+        }
+        if !withoutEligibleLeader.isEmpty {
+            findings.append(
+                HealthFinding(
+                    .error, "leaderless",
+                    "\(withoutEligibleLeader.count) partitions have no leader and no eligible replica.",
+                    evidence: names(withoutEligibleLeader),
+                    remedy:
+                        "check the log directories of their replicas; martlet leader-election "
+                        + "--election-type unclean elects any available replica and may lose "
+                        + "records"))
+        }
+        return findings
+    }
+
+    // MARK: Under-replicated
+
+    /// The reason why a replica is not in the ISR.
+    private enum OutOfSyncReason: Hashable {
+        case fenced(BrokerID)
+        case unregistered(BrokerID)
+        case offlineDirectory(BrokerID)
+        case behind(BrokerID)
+
+        /// A sort key that makes the order of findings deterministic.
+        var key: (BrokerID, Int) {
+            switch self {
+            case .fenced(let id): (id, 0)
+            case .unregistered(let id): (id, 1)
+            case .offlineDirectory(let id): (id, 2)
+            case .behind(let id): (id, 3)
+            }
+        }
+    }
+
+    static func underReplicated(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        let known = Dictionary(uniqueKeysWithValues: snapshot.cluster.nodes.map { ($0.id, $0) })
+        let failed = Set(snapshot.directories.filter(\.hasFailures).map(\.broker))
+        var causes: [OutOfSyncReason: [TopicPartition]] = [:]
+        var belowMinimum: [TopicPartition] = []
+        var missing: Set<BrokerID> = []
+        for (topic, partition) in snapshot.partitions where partition.leader != .none {
+            let inSync = Set(partition.inSyncReplicas)
+            let addingReplicas = snapshot.addingReplicas[topicPartition(topic, partition)] ?? []
+            for replica in partition.replicas where !inSync.contains(replica) {
+                let isOffline = partition.offlineReplicas.contains(replica)
+                let cause: OutOfSyncReason =
+                    known[replica].map { node in
+                        node.isFenced
+                            ? .fenced(replica)
+                            : isOffline && failed.contains(replica)
+                                ? .offlineDirectory(replica) : .behind(replica)
+                    } ?? .unregistered(replica)
+                // A replica that a reassignment is adding is expected to lag.
+                if case .behind = cause, addingReplicas.contains(replica) { continue }
+                causes[cause, default: []].append(topicPartition(topic, partition))
+            }
+            let needed = min(topic.minInSync ?? 1, partition.replicas.count)
+            guard inSync.count < needed else { continue }
+            belowMinimum.append(topicPartition(topic, partition))
+            missing.formUnion(Set(partition.replicas).subtracting(inSync))
+        }
+        var findings = causes.sorted { $0.key.key < $1.key.key }.map { cause, partitions in
+            finding(cause, partitions, snapshot)
+        }
+        if !belowMinimum.isEmpty {
+            findings.append(
+                HealthFinding(
+                    .error, "below-min-isr",
+                    "\(belowMinimum.count) partitions reject writes with acks=all.",
+                    evidence: "\(names(belowMinimum)): fewer replicas in sync than "
+                        + "min.insync.replicas",
+                    remedy: "start broker \(list(missing)); if it is running, read its log to see "
+                        + "why its replicas are out of sync"))
+        }
+        return findings
+    }
+
+    private static func finding(
+        _ cause: OutOfSyncReason, _ partitions: [TopicPartition], _ snapshot: ClusterSnapshot
+    ) -> HealthFinding {
+        let what: String
+        let remedy: String
+        switch cause {
+        case .fenced(let id):
+            what = "because broker \(id.rawValue) is down or starting"
+            remedy = "start broker \(id.rawValue), or read its log"
+        case .unregistered(let id):
+            what = "because broker \(id.rawValue) is not in the cluster"
+            remedy =
+                "start broker \(id.rawValue), or move its replicas with martlet "
+                + "reassign-partitions"
+        case .offlineDirectory(let id):
+            what = "because a log directory of broker \(id.rawValue) has failed"
+            remedy =
+                "repair the disk and restart broker \(id.rawValue), or remove the directory from "
+                + "log.dirs"
+        case .behind(let id):
+            what = "because broker \(id.rawValue) is running but lags behind their leaders"
+            remedy =
+                "check that broker \(id.rawValue) can reach the leaders' inter-broker listeners, and "
+                + "that its disk and network are not saturated"
+        }
+        return HealthFinding(
+            .warning, "under-replicated",
+            "\(partitions.count) partitions are under-replicated \(what).",
+            evidence: names(partitions), remedy: remedy)
+    }
+
+    // MARK: Replication factors
+
+    static func replication(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        // Count fenced brokers too, because a temporary outage does not justify a lower replication factor.
+        let count = snapshot.cluster.nodes.count
+        return excessiveReplicationConfigs(snapshot, count) + topicReplicationFindings(snapshot) + uncleanElections(snapshot)
+    }
+
+    /// Reports configs that require more replicas than there are brokers.
+    static func excessiveReplicationConfigs(_ snapshot: ClusterSnapshot, _ count: Int) -> [HealthFinding] {
+        var found: [String: [(broker: BrokerID, value: Int)]] = [:]
+        for numbers in snapshot.replicationConfigs {
+            for name in ClusterSnapshot.replicaSettings {
+                guard let value = numbers.settings[name], value > count else { continue }
+                found[name, default: []].append((numbers.broker, value))
+            }
+        }
+        return found.sorted { $0.key < $1.key }.map { name, brokers in
+            let value = brokers.map(\.value).max() ?? 0
+            return HealthFinding(
+                .error, "replication-factor",
+                "\(name) requires \(value) brokers, but only \(count) are registered.",
+                evidence: "as set on broker \(list(brokers.map(\.broker)))",
+                remedy: "set \(name) to at most \(count), or run more brokers")
+        }
+    }
+
+    private static func uncleanElections(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        let names = snapshot.topics.filter(\.allowsUncleanElection).map(\.description.name)
+        return finding(
+            names, .warning, "unclean-election",
+            "allow unclean leader election, which can lose acknowledged records.",
+            "set unclean.leader.election.enable=false; if an unclean election is needed, run "
+                + "martlet leader-election --election-type unclean")
+    }
+
+    /// Returns one finding that lists `topics`, or no finding if `topics` is empty.
+    private static func finding(
+        _ topics: [Identifier], _ severity: HealthFinding.Severity, _ check: String, _ what: String,
+        _ remedy: String
+    ) -> [HealthFinding] {
+        guard !topics.isEmpty else { return [] }
+        let named = topics.prefix(maxNamesPerFinding).joined(separator: ", ")
+        let rest = topics.count - maxNamesPerFinding
+        return [
+            HealthFinding(
+                severity, check, "\(topics.count) topics \(what)",
+                evidence: rest > 0 ? "\(named) and \(rest) more" : named, remedy: remedy)
+        ]
+    }
+
+    private static func topicReplicationFindings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        var single: [Identifier] = []
+        var impossible: [Identifier] = []
+        var tight: [Identifier] = []
+        for topic in snapshot.topics {
+            guard let factor = topic.description.partitions.map(\.replicas.count).min() else {
+                continue
+            }
+            let name = topic.description.name
+            let least = topic.minInSync ?? 1
+            if factor == 1, snapshot.cluster.nodes.count > 1 { single.append(name) }
+            if least > factor { impossible.append(name) }
+            if factor > 1, least == factor { tight.append(name) }
+        }
+        return finding(
+            single, .warning, "replication-factor",
+            "have a single replica: one broker failure makes them unavailable or loses data.",
+            "add replicas with martlet reassign-partitions")
+            + finding(
+                impossible, .warning, "min-insync-replicas",
+                "have a min.insync.replicas above their replication factor.",
+                "lower min.insync.replicas, or add replicas")
+            + finding(
+                tight, .warning, "min-insync-replicas",
+                "reject writes with acks=all as soon as one broker is down.",
+                "set min.insync.replicas below the number of replicas")
+    }
+
+    // MARK: Disks
+
+    /// The fractions of free disk space below which the check reports a warning and an error, respectively.
+    private static let lowSpaceWarningRatio = 0.10
+    private static let lowSpaceErrorRatio = 0.03
+
+    static func disks(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        snapshot.directories.flatMap { entry -> [HealthFinding] in
+            let id = entry.broker.rawValue
+            switch entry.result {
+            // Another check reports a broker that does not respond.
+            case .failure: return []
+            case .success(let directories):
+                return directories.compactMap { disk($0, of: id) }
+            }
+        }
+    }
+
+    private static func disk(_ directory: LogDirectoryDescription, of id: Int32) -> HealthFinding? {
+        guard directory.error == .none else {
+            return HealthFinding(
+                .error, "failed-directory", "A log directory of broker \(id) is offline.",
+                evidence: "\(directory.path): \(directory.error.name)",
+                remedy: "repair the disk and restart broker \(id), or remove the directory from "
+                    + "log.dirs")
+        }
+        guard let total = directory.totalBytes, let usable = directory.usableBytes, total > 0 else {
+            return nil
+        }
+        return lowDiskSpaceFinding(usable, of: total, at: directory.path, "broker \(id)")
+    }
+
+    /// Returns a finding if the file system is nearly full.
+    static func lowDiskSpaceFinding(
+        _ usable: Int64, of total: Int64, at path: String, _ owner: String
+    ) -> HealthFinding? {
+        let share = Double(usable) / Double(max(total, 1))
+        guard share < lowSpaceWarningRatio else { return nil }
+        return HealthFinding(
+            share < lowSpaceErrorRatio ? .error : .warning, "disk-space",
+            "A disk of \(owner) is nearly full.",
+            evidence: "\(path): \(usable) of \(total) bytes are free, "
+                + "\(TextFormatting.fixed(share * 100, 1)) %",
+            remedy:
+                "lower retention.bytes or retention.ms, move replicas away, or add disk space")
+    }
+}
+
+extension ClusterSnapshot.BrokerLogDirectories {
+    /// True if any of the broker's log directories is offline.
+    var hasFailures: Bool {
+        guard case .success(let directories) = result else { return false }
+        return directories.contains { $0.error != .none }
+    }
+}

@@ -1,0 +1,190 @@
+internal import Client
+internal import Model
+
+/// The collector of the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, its data is omitted or the
+/// failure is recorded in the snapshot.
+struct ClusterInspector: Sendable {
+    /// The client for topic metadata and for requests to specific brokers.
+    let admin: Admin
+    let client: ClientConfiguration
+    let host: ToolContext
+
+    /// The timeout for probing one broker.
+    private static let responseTimeout = Duration.seconds(5)
+    /// The timeout of one admin operation. An unhealthy cluster may respond late or not at all.
+    static let operationTimeout = Duration.seconds(10)
+
+    /// Adds details to the result of a `ClusterProbe`. This method sends no request to a broker or a quorum
+    /// that the probe found unavailable, so an outage does not add further timeouts.
+    func snapshot(extending probed: ClusterSnapshot) async -> ClusterSnapshot {
+        var snapshot = probed
+        let reachesController = HealthAssessment(.snapshot(probed)).suspected.isEmpty
+        async let addingReplicas = reachesController ? addingReplicas() : [:]
+        let unchecked = snapshot.unfencedBrokers.filter { [.reachable, .notProbed].contains(snapshot.reachability[$0.id]) }
+        snapshot.reachability.merge(await reachability(unchecked, of: snapshot.cluster.clusterID)) { $1 }
+        for node in snapshot.unfencedBrokers where snapshot.reachability[node.id] == .reachable {
+            snapshot.directories.append(
+                .init(broker: node.id, result: await directories(of: node.id)))
+            snapshot.replicationConfigs.append(.init(broker: node.id, settings: await replicationConfigs(of: node.id)))
+        }
+        do {
+            snapshot.topics = try await topics()
+            snapshot.maxTimestamps = await maxTimestamps(snapshot)
+        } catch {
+            snapshot.topicsFailure = error
+        }
+        snapshot.addingReplicas = await addingReplicas
+        return snapshot
+    }
+
+    private func result<R>(
+        _ body: () async throws(ClientError) -> R
+    ) async -> Result<R, ClientError> {
+        do { return .success(try await body()) } catch { return .failure(error) }
+    }
+
+    /// Runs one operation on a temporary admin client, and closes the client afterwards.
+    private static func withTemporaryAdmin<R: Sendable>(
+        _ client: ClientConfiguration, _ host: ToolContext,
+        _ operation: (Admin) async throws(ClientError) -> R
+    ) async throws(ClientError) -> R {
+        let runtime: ClientRuntime
+        do { runtime = try host.runtime() } catch {
+            throw .disconnected(
+                peer: client.bootstrapServers.map(\.description).joined(separator: ", "),
+                cause: "the client could not be created")
+        }
+        let admin = Admin(client, runtime: runtime)
+        do {
+            let response = try await operation(admin)
+            await admin.close()
+            return response
+        } catch {
+            await admin.close()
+            throw error
+        }
+    }
+
+    private func directories(
+        of broker: BrokerID
+    ) async -> Result<[LogDirectoryDescription], ClientError> {
+        await result { () async throws(ClientError) in
+            try await admin.describeLogDirectories(of: broker, topics: [])
+        }
+    }
+
+    // MARK: Brokers
+
+    /// Opens a new connection to each broker's advertised address and returns the reachability of each.
+    private func reachability(
+        _ nodes: [NodeDescription], of clusterID: String
+    ) async -> [BrokerID: ClusterSnapshot.Reachability] {
+        await withTaskGroup(of: (BrokerID, ClusterSnapshot.Reachability).self) { group in
+            for node in nodes {
+                group.addTask { (node.id, await reachability(node, of: clusterID)) }
+            }
+            var found: [BrokerID: ClusterSnapshot.Reachability] = [:]
+            for await (id, reachability) in group { found[id] = reachability }
+            return found
+        }
+    }
+
+    private func reachability(
+        _ node: NodeDescription, of clusterID: String
+    ) async -> ClusterSnapshot.Reachability {
+        do {
+            let response = try await Self.probe(node.address, for: node.id, client, host)
+            if response.clusterID != clusterID { return .otherCluster(response.clusterID) }
+            return response.isExpected ? .reachable : .otherNode
+        } catch {
+            if case .unresponsive = error { return .unresponsive(reason: error.description) }
+            return .down(reason: error.description)
+        }
+    }
+
+    /// Probes the server at `address`, using a client that has no other bootstrap server.
+    static func probe(
+        _ address: ServerAddress, for broker: BrokerID, _ client: ClientConfiguration,
+        _ host: ToolContext
+    ) async throws(ClientError) -> ProbeResult {
+        var alone = client
+        alone.bootstrapServers = [address]
+        alone.endpointType = .brokers
+        return try await withTemporaryAdmin(alone, host) { admin throws(ClientError) in
+            try await admin.probe(
+                for: broker, within: min(responseTimeout, client.operationTimeout))
+        }
+    }
+
+    private func replicationConfigs(of broker: BrokerID) async -> [String: Int] {
+        var replicationConfigs: [String: Int] = [:]
+        let resource = ConfigResource(.broker, Identifier(node: broker))
+        // Other broker versions may lack some of these configs. A config that is not returned is not checked.
+        guard
+            case .success(let described) = await result({ () async throws(ClientError) in
+                try await admin.describeConfigs([resource])
+            })
+        else { return [:] }
+        for entry in described.flatMap(\.entries)
+        where ClusterSnapshot.replicaSettings.contains(entry.name) {
+            replicationConfigs[entry.name] = entry.value.flatMap { Int($0) }
+        }
+        return replicationConfigs
+    }
+
+    // MARK: Topics
+
+    /// Returns the replicas that reassignments are adding. The result is empty if no controller is active, which
+    /// another check reports.
+    private func addingReplicas() async -> [TopicPartition: Set<BrokerID>] {
+        let found = await result { () async throws(ClientError) in
+            try await Self.withTemporaryAdmin(client, host) { admin throws(ClientError) in
+                try await admin.listReassignments()
+            }
+        }
+        guard case .success(let reassignments) = found else { return [:] }
+        return Dictionary(
+            reassignments.map { ($0.partition, Set($0.adding)) }, uniquingKeysWith: { $1 })
+    }
+
+    private func topics() async throws(ClientError) -> [ClusterSnapshot.Topic] {
+        let names = try await admin.listTopics().map(\.name)
+        let described = try await admin.describeTopics(names)
+        var topics: [ClusterSnapshot.Topic] = []
+        for (name, result) in described {
+            // Skip a topic that was deleted after it was listed.
+            guard case .success(let description) = result else { continue }
+            let entries = await self.result { () async throws(ClientError) in
+                try await admin.describeConfigs([ConfigResource(.topic, name)])
+            }
+            guard case .success(let configs) = entries else { continue }
+            func value(_ name: String) -> String? {
+                configs.first?.entries.first { $0.name == name }?.value
+            }
+            topics.append(
+                .init(
+                    description: description,
+                    minInSync: value("min.insync.replicas").flatMap { Int($0) },
+                    allowsUncleanElection: value("unclean.leader.election.enable") == "true"))
+        }
+        return topics
+    }
+
+    private func maxTimestamps(
+        _ snapshot: ClusterSnapshot
+    ) async -> [(partition: TopicPartition, time: Timestamp)] {
+        let reachable = snapshot.partitions.filter { snapshot.reachability[$0.partition.leader] == .reachable }
+        let led = reachable.map { topic, partition in
+            TopicPartition(topic.description.name, partition.partition)
+        }
+        let found = await result { () async throws(ClientError) in
+            try await admin.listOffsets(led.map { ($0, .maxTimestamp) })
+        }
+        // Other checks report a broker that fails this request.
+        guard case .success(let listed) = found else { return [] }
+        return listed.compactMap { partition, result in
+            guard case .success(let offset) = result, offset.timestamp != .none else { return nil }
+            return (partition, offset.timestamp)
+        }
+    }
+}

@@ -1,0 +1,51 @@
+internal import Client
+internal import Configuration
+internal import Model
+
+/// The `martlet doctor` tool, which checks a running cluster, or a node's configuration before startup, for common
+/// problems. Each finding states the problem, the evidence and the remedy.
+enum DoctorCommand: Tool {
+    static let name = "doctor"
+    static let summary = "Diagnose problems in a cluster, or in a node before it starts."
+    static let scripts: [String] = []
+    static let helpExitCode = ExitCode.success
+    static let flags = [
+        Flag.bootstrapServer, Flag.commandConfig,
+        Flag(
+            "config", .value("file"), "Check this local server.properties instead of a cluster.",
+            letter: "c"),
+        Flag("json", "Write one JSON object instead of text."),
+        Flag.timeout,
+    ]
+
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let report: DoctorReport
+        if let path = arguments.value("config") {
+            try arguments.checkMutuallyExclusive("config", "bootstrap-server")
+            try arguments.checkMutuallyExclusive("config", "command-config")
+            report = try await NodeInspector(host: host, path: path).report()
+        } else {
+            var client = try host.clientConfiguration(arguments)
+            client.operationTimeout = min(
+                ClusterInspector.operationTimeout, client.operationTimeout)
+            let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
+            async let outcome = probe.confirmedResult()
+            let admin = try await host.diagnosticAdmin(client, arguments)
+            let probed = try await outcome.get()
+            await probe.close()
+            let examination = ClusterInspector(admin: admin, client: client, host: host)
+            let snapshot = await examination.snapshot(extending: probed)
+            await admin.close()
+            report = DoctorReport(
+                findings: ClusterChecks.findings(snapshot),
+                examined: [
+                    ("brokers", snapshot.cluster.nodes.count), ("topics", snapshot.topics.count),
+                    ("partitions", snapshot.partitions.count),
+                ])
+        }
+        for line in arguments.has("json") ? [report.json] : report.lines { host.output.line(line) }
+        return report.exitCode
+    }
+}

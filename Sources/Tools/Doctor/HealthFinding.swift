@@ -1,0 +1,107 @@
+/// The result of a health check: a problem, its evidence and its remedy.
+struct HealthFinding: Hashable, Sendable {
+    enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
+        /// The finding is informational and requires no action.
+        case note
+        /// The cluster works, but will fail soon or after one more failure.
+        case warning
+        /// Part of the cluster or node is not working.
+        case error
+
+        static func < (a: Severity, b: Severity) -> Bool { a.rank < b.rank }
+
+        private var rank: Int {
+            switch self {
+            case .note: 0
+            case .warning: 1
+            case .error: 2
+            }
+        }
+    }
+
+    let severity: Severity
+    /// The identifier of the check, for use in scripts.
+    let check: String
+    let problem: String
+    let evidence: String
+    let remedy: String
+
+    init(
+        _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: String
+    ) {
+        self.severity = severity
+        self.check = check
+        self.problem = problem
+        self.evidence = evidence
+        self.remedy = remedy
+    }
+
+    var lines: [String] {
+        [
+            "\(severity.rawValue): \(problem) [\(check)]", "    evidence: \(evidence)",
+            "    remedy:   \(remedy)",
+        ]
+    }
+
+    var json: JSONOutputValue {
+        .object([
+            ("severity", .text(severity.rawValue)), ("check", .text(check)),
+            ("what", .text(problem)), ("evidence", .text(evidence)), ("remedy", .text(remedy)),
+        ])
+    }
+}
+
+/// The findings of one `martlet doctor` run, with a summary of the examined resources.
+struct DoctorReport: Sendable {
+    var findings: [HealthFinding]
+    /// The number of examined resources of each type.
+    let examined: [(name: String, count: Int)]
+
+    /// For each check, the checks whose findings can be its cause although they are less severe.
+    private static let milderCauses = ["below-min-isr": ["under-replicated"]]
+
+    /// The findings by descending severity, except that a cause always precedes its consequence. Findings of
+    /// equal severity keep their order.
+    private var sorted: [HealthFinding] {
+        var rest = HealthFinding.Severity.allCases.reversed().flatMap { severity in
+            findings.filter { $0.severity == severity }
+        }
+        var ordered: [HealthFinding] = []
+        while let next = rest.first {
+            let causes = Self.milderCauses[next.check] ?? []
+            ordered.append(rest.remove(at: rest.firstIndex { causes.contains($0.check) } ?? 0))
+        }
+        return ordered
+    }
+
+    private func count(_ severity: HealthFinding.Severity) -> Int {
+        findings.filter { $0.severity == severity }.count
+    }
+
+    /// 0 if healthy, 2 for warnings and 3 for errors. Exit code 1 means that the tool could not run its checks.
+    var exitCode: Int32 {
+        switch findings.map(\.severity).max() {
+        case nil, .note: ExitCode.success
+        case .warning: 2
+        case .error: 3
+        }
+    }
+
+    /// The report as human-readable text.
+    var lines: [String] {
+        let seen = examined.map { "\($0.count) \($0.name)" }.joined(separator: ", ")
+        let counts = HealthFinding.Severity.allCases.reversed().map { severity in
+            "\(count(severity)) \(severity.rawValue)\(count(severity) == 1 ? "" : "s")"
+        }
+        return sorted.flatMap(\.lines)
+            + ["Examined \(seen): \(counts.joined(separator: ", "))."]
+    }
+
+    /// The report as a single line of JSON.
+    var json: String {
+        JSONOutputValue.object([
+            ("examined", .object(examined.map { ($0.name, .number(Int64($0.count))) })),
+            ("findings", .list(sorted.map(\.json))),
+        ]).rendered
+    }
+}

@@ -1,0 +1,317 @@
+internal import Client
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Networking
+internal import Platform
+internal import Ports
+
+/// The checks of a node's configuration against the machine that it runs on, normally run before the node starts.
+struct NodeInspector: Sendable {
+    let host: ToolContext
+    let path: String
+
+    /// The timeout for a response from another node.
+    private static let responseTimeout = Duration.seconds(1)
+
+    func report() async throws(ToolFailure) -> DoctorReport {
+        let properties = try host.nodeProperties(ofFile: path)
+        let node: NodeConfiguration
+        do {
+            node = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
+        } catch {
+            let findings = error.problems.map { problem in
+                HealthFinding(
+                    .error, "configuration", "\(problem.name) prevents the node from starting.",
+                    evidence: problem.description, remedy: "it must be \(problem.allowed)")
+            }
+            return DoctorReport(findings: findings, examined: [("files", 1)])
+        }
+        var findings = node.warnings.map { warning in
+            HealthFinding(
+                .warning, "configuration", "\(warning.name) has no effect in this configuration.",
+                evidence: warning.reason, remedy: "correct it in \(path), or remove it")
+        }
+        let directories = directories(of: node)
+        findings += directories.findings
+        findings += NodeConfigChecks.checkReplicaCounts(node)
+        findings += NodeConfigChecks.checkAdvertisedListeners(node)
+        findings += certificates(of: node)
+        findings += limits()
+        findings += await ports(of: node, directories.clusterID)
+        findings += await quorum(of: node, directories.clusterID)
+        return DoctorReport(
+            findings: findings,
+            examined: [
+                ("directories", node.logDirectories.count),
+                ("listeners", node.brokerListeners.count + node.controllerListeners.count),
+                ("controllers", Self.controllers(of: node).count),
+            ])
+    }
+
+    // MARK: Directories
+
+    private struct DirectoryCheckResult {
+        var findings: [HealthFinding] = []
+        var clusterID: String?
+    }
+
+    private func directories(of node: NodeConfiguration) -> DirectoryCheckResult {
+        var found = DirectoryCheckResult()
+        for directory in node.directories.sorted() {
+            guard host.fileSystem.exists(directory) else {
+                found.findings.append(unformatted(directory, "it does not exist"))
+                continue
+            }
+            examine(directory, node, &found)
+        }
+        return found
+    }
+
+    private func unformatted(_ directory: String, _ evidence: String) -> HealthFinding {
+        HealthFinding(
+            .error, "directory", "\(directory) is not formatted: the node will not start.",
+            evidence: evidence,
+            remedy:
+                "martlet storage format -t CLUSTER_ID -c \(path) --ignore-formatted, with the id "
+                + "that the other nodes have")
+    }
+
+    private func examine(
+        _ directory: String, _ node: NodeConfiguration, _ found: inout DirectoryCheckResult
+    ) {
+        do throws(LogError) {
+            if let properties = try MetaProperties.read(in: directory, on: host.fileSystem) {
+                let expected = found.clusterID ?? properties.clusterID
+                found.clusterID = expected
+                let mismatch = properties.mismatch(
+                    clusterID: expected ?? "", nodeID: node.nodeID, in: directory)
+                if let mismatch {
+                    found.findings.append(
+                        HealthFinding(
+                            .error, "directory", "\(directory) belongs to another node or cluster.",
+                            evidence: "\(MetaProperties.fileName) of \(directory)", remedy: mismatch
+                        ))
+                }
+            } else {
+                found.findings.append(unformatted(directory, "no \(MetaProperties.fileName) in it"))
+            }
+        } catch {
+            found.findings.append(
+                HealthFinding(
+                    .error, "directory", "\(directory) cannot be read.", evidence: "\(error)",
+                    remedy: "repair the disk, or correct log.dirs"))
+        }
+        examineSpace(directory, &found)
+    }
+
+    private func examineSpace(_ directory: String, _ found: inout DirectoryCheckResult) {
+        do throws(FileError) {
+            let usable = try host.fileSystem.freeBytes(at: directory)
+            let total = try host.fileSystem.totalBytes(at: directory)
+            if let finding = ClusterChecks.lowDiskSpaceFinding(usable, of: total, at: directory, "this node") {
+                found.findings.append(finding)
+            }
+        } catch {
+            found.findings.append(
+                HealthFinding(
+                    .warning, "disk-space", "The free disk space could not be determined.",
+                    evidence: error.description, remedy: "check \(directory)"))
+        }
+    }
+
+    // MARK: Limits
+
+    /// The recommended minimum file descriptor limit, which covers both files and connections.
+    private static let recommendedFileDescriptorLimit = 100_000
+
+    private func limits() -> [HealthFinding] {
+        do {
+            let limit = try HostProcess.raiseDescriptorLimit()
+            guard limit < Self.recommendedFileDescriptorLimit else { return [] }
+            return [
+                HealthFinding(
+                    .warning, "file-limit", "The file descriptor limit is too low.",
+                    evidence: "the hard limit of this process is \(limit)",
+                    remedy:
+                        "raise it to \(Self.recommendedFileDescriptorLimit) or more: LimitNOFILE= of systemd, "
+                        + "ulimit -n -H, or ulimits of the container")
+            ]
+        } catch {
+            return [
+                HealthFinding(
+                    .warning, "file-limit", "The file descriptor limit could not be read.",
+                    evidence: error.reason, remedy: "check ulimit -n -H")
+            ]
+        }
+    }
+
+    // MARK: Addresses
+
+    /// Reports listener ports that another process is already using.
+    private func ports(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
+        var findings: [HealthFinding] = []
+        for (endpoint, isController) in node.brokerListeners.map({ ($0, false) })
+            + node.controllerListeners.map({ ($0, true) })
+        {
+            guard endpoint.port != 0 else { continue }
+            let isWildcard = HostAndPort(host: endpoint.host, port: endpoint.port).isWildcard
+            let address = ServerAddress(
+                host: isWildcard ? "127.0.0.1" : endpoint.host, port: endpoint.port)
+            let listener = ProbeTarget(address, endpoint.listener, isController: isController, of: node)
+            guard let conflictingServer = await conflictingServer(at: listener, node, clusterID) else {
+                continue
+            }
+            findings.append(
+                HealthFinding(
+                    .error, "port", "The port of the listener \(endpoint.listener) is in use.",
+                    evidence: "\(address): \(conflictingServer)",
+                    remedy: "stop the process that uses it, or choose another port in listeners"))
+        }
+        return findings
+    }
+
+    /// Describes the server at the address, or returns nil if there is none or it is this node. A controller is
+    /// identified by its cluster ID only.
+    private func conflictingServer(
+        at peer: ProbeTarget, _ node: NodeConfiguration, _ clusterID: String?
+    ) async -> String? {
+        guard case .connected(let found) = await contact(peer) else {
+            return nil
+        }
+        guard let found else { return "the server does not speak the Kafka protocol" }
+        guard found == clusterID else { return "a node of cluster \(found) is listening" }
+        guard !peer.isController else { return nil }
+        do {
+            var client = ClientConfiguration(bootstrapServers: [peer.address])
+            client.tls = peer.tls
+            let response = try await ClusterInspector.probe(
+                peer.address, for: node.nodeID, client, host)
+            return response.isExpected ? nil : "another node of the cluster is listening"
+        } catch {
+            return "the server responded, but the probe failed: \(error.description)"
+        }
+    }
+
+    static func controllers(of node: NodeConfiguration) -> [(id: BrokerID?, address: ServerAddress)]
+    {
+        node.staticVoters.map {
+            ($0.id, ServerAddress(host: $0.address.host, port: $0.address.port))
+        } + node.bootstrapServers.map { (nil, ServerAddress(host: $0.host, port: $0.port)) }
+    }
+
+    private enum ConnectionResult {
+        case connected(clusterID: String?)
+        case unreachable(reason: String)
+    }
+
+    /// A listener to probe, with the TLS settings that this node has for the listener of the same name.
+    private struct ProbeTarget {
+        let address: ServerAddress
+        let isController: Bool
+        let tls: TLSSettings?
+
+        init(
+            _ address: ServerAddress, _ listener: String, isController: Bool,
+            of node: NodeConfiguration
+        ) {
+            self.address = address
+            self.isController = isController
+            let isEncrypted = node.securityProtocols[listener]?.isEncrypted == true
+            // A separate check reports TLS settings that cannot be read.
+            var tls: TLSSettings?
+            if isEncrypted, case .success(let settings) = node.readTLS(of: listener) {
+                tls = settings
+                // The address is local or comes from the voter list, so it may not match the certificate.
+                tls?.checksHostNames = false
+            }
+            self.tls = tls
+        }
+    }
+
+    /// Reports TLS listeners whose keys or certificates cannot be loaded.
+    private func certificates(of node: NodeConfiguration) -> [HealthFinding] {
+        node.securityProtocols.filter(\.value.isEncrypted).keys.sorted().compactMap { listener in
+            let problem: any Error
+            do {
+                _ = try LinuxTransport().makeTLSContext(try node.readTLS(of: listener).get())
+                return nil
+            } catch {
+                problem = error
+            }
+            return HealthFinding(
+                .error, "certificates", "TLS cannot be set up for the listener \(listener).",
+                evidence: "\(problem)", remedy: "correct ssl.* in \(path), or the files it names")
+        }
+    }
+
+    private func contact(_ peer: ProbeTarget) async -> ConnectionResult {
+        var client = ClientConfiguration(bootstrapServers: [peer.address])
+        client.endpointType = peer.isController ? .controllers : .brokers
+        client.tls = peer.tls
+        client.operationTimeout = Self.responseTimeout
+        do {
+            let admin = Admin(client, runtime: try host.runtime())
+            let contact = await queryClusterID(admin)
+            await admin.close()
+            return contact
+        } catch {
+            return .unreachable(reason: "the client could not be created")
+        }
+    }
+
+    private func queryClusterID(_ admin: Admin) async -> ConnectionResult {
+        do {
+            try await admin.waitUntilReachable(within: Self.responseTimeout)
+        } catch {
+            // A malformed response still proves that a process is listening.
+            if case .malformedResponse = error { return .connected(clusterID: nil) }
+            return .unreachable(reason: error.description)
+        }
+        do {
+            return .connected(clusterID: try await admin.describeCluster().clusterID)
+        } catch {
+            return .connected(clusterID: nil)
+        }
+    }
+
+    /// Checks that the other controllers respond and that their cluster ID matches that of the log directories.
+    private func quorum(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
+        var findings: [HealthFinding] = []
+        var silent: [String] = []
+        let others = Self.controllers(of: node).filter { $0.id != node.nodeID }
+        for (_, address) in others {
+            let listener = node.controllerListenerNames.first ?? ""
+            switch await contact(ProbeTarget(address, listener, isController: true, of: node)) {
+            case .unreachable(let reason): silent.append("\(address): \(reason)")
+            case .connected(let found):
+                guard let found, let clusterID, found != clusterID else { continue }
+                findings.append(
+                    HealthFinding(
+                        .error, "other-cluster", "A controller belongs to another cluster.",
+                        evidence: "\(address) belongs to cluster \(found), log.dirs to \(clusterID)",
+                        remedy: "correct the addresses of the controllers, or log.dirs"))
+            }
+        }
+        if !silent.isEmpty {
+            let areAllUnreachable = silent.count == others.count
+            findings.append(
+                HealthFinding(
+                    areAllUnreachable ? .warning : .note, "controllers",
+                    areAllUnreachable
+                        ? "No other controller is reachable from this machine."
+                        : "\(silent.count) of \(others.count) controllers are unreachable.",
+                    evidence: silent.joined(separator: "; "),
+                    remedy: "start them, or check the network path from this machine"))
+        }
+        return findings
+    }
+}
+
+extension NodeConfiguration {
+    fileprivate func readTLS(of listener: String) -> Result<TLSSettings, ConfigError> {
+        do throws(ConfigError) { return .success(try tlsSettings(of: listener)) } catch {
+            return .failure(error)
+        }
+    }
+}

@@ -1,0 +1,77 @@
+internal import Bytes
+internal import Model
+internal import Platform
+internal import Ports
+
+/// The `kafka-dump-log` tool, which prints log segments, indexes and snapshots (Kafka's `DumpLogSegments`).
+enum DumpLogSegments: Tool {
+    static let name = "dump-log"
+    static let summary = "Print the contents of log segments, indexes and snapshots."
+    static let flags = [
+        Flag("files", .value("a,b,..."), "The files to dump.", isRequired: true),
+        Flag("print-data-log", "Show keys and values."),
+        Flag("deep-iteration", "Show each record, not only the batches."),
+        Flag("cluster-metadata-decoder", "Show the metadata log's records."),
+        Flag("offsets-decoder", "Show the records of __consumer_offsets."),
+        Flag("transaction-log-decoder", "Show the records of __transaction_state."),
+        Flag("share-group-state-decoder", "Show the records of __share_group_state."),
+        Flag("skip-record-metadata", "Show only keys and values."),
+        Flag("index-sanity-check", "Only run a sanity check on the index files."),
+        Flag("verify-index-only", "Only check index files against the log."),
+        Flag("max-bytes", .value("number"), "The maximum bytes to read from each log file."),
+        Flag("max-message-size", .value("number"), "The maximum batch size to read."),
+        Flag("value-decoder-class", .value("class"), "Ignored. Bytes are printed as text."),
+        Flag("key-decoder-class", .value("class"), "Ignored. Bytes are printed as text."),
+        Flag(
+            "remote-log-metadata-decoder",
+            .unimplemented(requires: "tiered storage"), ""),
+    ]
+
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let options = try LogDump.Options(arguments)
+        var problems: [String] = []
+        var code = ExitCode.success
+        for path in try arguments.required("files").split(separator: ",").map(String.init) {
+            host.output.line("Dumping \(path)")
+            let file = try open(path, host)
+            defer { file.close() }
+            do {
+                switch kind(of: path) {
+                case "log", "checkpoint":
+                    var dump = LogDump(file, path: path, options: options, output: host.output)
+                    try dump.run()
+                    problems += dump.problems
+                case "index", "timeindex":
+                    var dump = IndexDump(file, path: path, options: options, host: host)
+                    try dump.run()
+                    problems += dump.problems
+                case "txnindex":
+                    try TransactionStateDump.transactions(file, output: host.output)
+                case "snapshot":
+                    try TransactionStateDump.producers(file, output: host.output)
+                default:
+                    host.output.error("Ignoring unknown file \(path)")
+                    code = ExitCode.failure
+                }
+            } catch {
+                throw .failed("\(path): \(error.reason)")
+            }
+        }
+        for problem in problems { host.output.error(problem) }
+        return code
+    }
+
+    private static func open(
+        _ path: String, _ host: ToolContext
+    ) throws(ToolFailure) -> any File {
+        do { return try host.fileSystem.open(path, .read) } catch {
+            throw .failed("\(path): \(error.reason)")
+        }
+    }
+
+    private static func kind(of path: String) -> String {
+        path.split(separator: ".").last.map(String.init) ?? ""
+    }
+}

@@ -1,0 +1,51 @@
+internal import Client
+
+extension ToolContext {
+    /// The monitor starts when the tool has connected, or after this delay. A tool with wrong credentials
+    /// normally fails sooner, so the monitor does not repeat its failed authentication.
+    private static let monitorDelay = Duration.milliseconds(500)
+    /// How long `doctor` and `status` try to connect, unless `--timeout-ms` is given.
+    private static let diagnosticConnectTimeout = Duration.milliseconds(3_500)
+
+    /// Returns a connected admin client, and starts the health monitor for its cluster.
+    func monitoredAdmin(
+        _ configuration: ClientConfiguration, topics: WatchedTopics
+    ) async throws(ToolFailure) -> Admin {
+        let delayedStart = Task {
+            guard await pause(for: Self.monitorDelay) else { return }
+            await health.start(configuration, topics: topics, on: self)
+        }
+        defer { delayedStart.cancel() }
+        do {
+            let admin = try await connect(configuration, within: Self.bootstrapTimeout)
+            await health.start(configuration, topics: topics, on: self)
+            return admin
+        } catch {
+            await health.stop()
+            throw error
+        }
+    }
+
+    /// Returns a connected admin client for a tool that diagnoses the cluster itself.
+    func diagnosticAdmin(
+        _ configuration: ClientConfiguration, _ arguments: Arguments
+    ) async throws(ToolFailure) -> Admin {
+        try await connect(
+            configuration,
+            within: arguments.has("timeout-ms") ? Self.bootstrapTimeout : Self.diagnosticConnectTimeout)
+    }
+
+    private func connect(
+        _ configuration: ClientConfiguration, within limit: Duration
+    ) async throws(ToolFailure) -> Admin {
+        let admin = Admin(configuration, runtime: try runtime())
+        do {
+            try await admin.waitUntilReachable(within: min(limit, configuration.operationTimeout))
+        } catch {
+            guard error.isRetriable else { throw ToolFailure(error) }
+            let remedy = ClusterChecks.noServerRemedy(isFrozen: error.isTimeout)
+            throw .failed("\(error.description). To fix this, \(remedy).")
+        }
+        return admin
+    }
+}

@@ -1,0 +1,127 @@
+internal import Client
+internal import Model
+
+/// The `kafka-log-dirs` tool, which describes the log directories of brokers and the replicas in them.
+enum LogDirsCommand: Tool {
+    static let name = "log-dirs"
+    static let summary = "Show the log directories of brokers and the size of each replica."
+    static let flags = [
+        Flag.bootstrapServerFlag(),
+        Flag.commandConfig, Flag.zookeeper,
+        Flag("describe", "Describe the log directories of the brokers."),
+        Flag.json(with: "--describe"),
+        Flag("broker-list", .value("ids"), "The broker ids to query, such as 1,2. Default: all."),
+        Flag("topic-list", .value("names"), "The topics to show, such as a,b. Default: all."),
+    ]
+
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        guard arguments.has("describe") else {
+            throw .usage("Missing required argument \"[describe]\"")
+        }
+        let topics = Set(words(arguments.value("topic-list")).map(Identifier.init))
+        let wanted = try brokers(arguments.value("broker-list"), of: "broker-list")
+        let admin = try await host.admin(arguments)
+        let known = try await mapClientError { () async throws(ClientError) in
+            try await admin.describeCluster().nodes.map(\.id)
+        }
+        let missing = wanted.filter { !known.contains($0) }
+        guard missing.isEmpty else {
+            throw .failed(
+                "ERROR: The given brokers do not exist from --broker-list: \(list(missing)). "
+                    + "Current existent brokers: \(list(known))")
+        }
+        let queried = wanted.isEmpty ? known : wanted
+        if !arguments.isJSON {
+            host.output.line("Querying brokers for log directories information")
+        }
+        var found: [(BrokerID, [LogDirectoryDescription])] = []
+        for broker in queried {
+            let directories = try await mapClientError { () async throws(ClientError) in
+                try await admin.describeLogDirectories(of: broker)
+            }
+            found.append((broker, directories))
+        }
+        await admin.close()
+        if arguments.isJSON {
+            host.output.json(document(found, topics: topics))
+            return ExitCode.success
+        }
+        host.output.line("Received log directory information from brokers \(list(queried))")
+        host.output.line(json(found, topics: topics))
+        return ExitCode.success
+    }
+
+    /// The `--json` document. Unlike Kafka's format it has volume sizes and separate topic and partition fields.
+    private static func document(
+        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
+    ) -> JSONOutputValue {
+        func describe(_ directory: LogDirectoryDescription) -> JSONOutputValue {
+            let replicas = directory.replicas.filter {
+                topics.isEmpty || topics.contains($0.partition.topic)
+            }
+            let error: String? = directory.error == .none ? nil : directory.error.name
+            return [
+                "path": directory.path, "error": error, "totalBytes": directory.totalBytes,
+                "usableBytes": directory.usableBytes, "partitions": replicas,
+            ]
+        }
+        let described = brokers.map { broker -> JSONOutputValue in
+            ["id": broker.0, "logDirs": broker.1.map(describe)]
+        }
+        return ["brokers": described]
+    }
+
+    private static func words(_ text: String?) -> [String] {
+        (text ?? "").split(separator: ",").map(String.init)
+    }
+
+    private static func list(_ brokers: [BrokerID]) -> String {
+        brokers.map { "\($0.rawValue)" }.joined(separator: ",")
+    }
+
+    /// Parses comma-separated broker IDs and sorts them. Returns an empty array if `text` is nil.
+    static func brokers(_ text: String?, of flag: String) throws(ToolFailure) -> [BrokerID] {
+        var brokers: Set<BrokerID> = []
+        for word in words(text) {
+            guard let id = Int32(word), id >= 0 else {
+                throw .usage("Cannot parse argument '\(word)' of option \(flag): not a broker id")
+            }
+            brokers.insert(BrokerID(id))
+        }
+        return brokers.sorted()
+    }
+
+    /// Formats Kafka's single-line JSON output, with fields in Kafka's order. An empty `topics` selects all topics.
+    static func json(
+        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
+    ) -> String {
+        let parts = brokers.map { broker, directories in
+            let inner = directories.map { json($0, topics) }.joined(separator: ",")
+            return "{\"broker\":\(broker.rawValue),\"logDirs\":[\(inner)]}"
+        }
+        return "{\"version\":1,\"brokers\":[\(parts.joined(separator: ","))]}"
+    }
+
+    private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>)
+        -> String
+    {
+        let error = directory.error == .none ? "null" : JSONEscaping.quoted(javaName(directory.error))
+        let partitions = directory.replicas.filter {
+            topics.isEmpty || topics.contains($0.partition.topic)
+        }.map { replica in
+            "{\"partition\":\(JSONEscaping.quoted(replica.partition.description)),"
+                + "\"size\":\(replica.size),\"offsetLag\":\(replica.offsetLag),"
+                + "\"isFuture\":\(replica.isFuture)}"
+        }
+        return "{\"logDir\":\(JSONEscaping.quoted(directory.path)),\"error\":\(error),"
+            + "\"partitions\":[\(partitions.joined(separator: ","))]}"
+    }
+
+    /// Returns the Java exception class name that Kafka's tool prints for a log directory error.
+    private static func javaName(_ error: ErrorCode) -> String {
+        error == .kafkaStorageError
+            ? "org.apache.kafka.common.errors.KafkaStorageException" : error.name
+    }
+}

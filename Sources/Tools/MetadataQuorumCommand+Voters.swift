@@ -1,0 +1,96 @@
+internal import Client
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Networking
+internal import Platform
+
+/// The `add-controller` and `remove-controller` subcommands (KIP-853).
+extension MetadataQuorumCommand {
+    /// Adds a controller to the quorum. `--command-config` names the controller's configuration file, which provides
+    /// its node ID, its listeners, and the metadata directory that holds its directory ID.
+    static func addController(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) {
+        guard let path = arguments.value("command-config") else {
+            throw .failed(
+                "You must supply the configuration file of the controller you are adding when "
+                    + "using add-controller.")
+        }
+        let newController = try newController(path, host)
+        let line =
+            "controller \(newController.id.rawValue) with directory id \(newController.directory)"
+            + " and endpoints: "
+            + newController.endpoints.map { "\($0.listener)://\(address(of: $0))" }
+            .joined(separator: ", ")
+        let admin = try await host.admin(arguments)
+        if !arguments.has("dry-run") {
+            try await mapClientError { () async throws(ClientError) in
+                try await admin.addVoter(
+                    newController.id, directory: newController.directory, endpoints: newController.endpoints)
+            }
+        }
+        host.output.line((arguments.has("dry-run") ? "DRY RUN of adding " : "Added ") + line)
+        await admin.close()
+    }
+
+    private static func newController(
+        _ path: String, _ host: ToolContext
+    ) throws(ToolFailure) -> (id: BrokerID, directory: DirectoryID, endpoints: [Endpoint]) {
+        let properties = try host.properties(ofFile: path)
+        let hint = "Is this a valid controller configuration file?"
+        guard properties["node.id"] != nil else {
+            throw .failed("node.id not found in configuration file. \(hint)")
+        }
+        guard properties["process.roles"]?.contains("controller") == true else {
+            throw .failed(
+                "process.roles did not contain 'controller' in configuration file. \(hint)")
+        }
+        guard properties["controller.listener.names"] != nil else {
+            throw .failed("controller.listener.names was not found. \(hint)")
+        }
+        let node: NodeConfiguration
+        do {
+            node = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
+        } catch {
+            throw .failed("\(path): \(error.description)")
+        }
+        let directory: DirectoryID?
+        do {
+            directory =
+                try MetaProperties.read(in: node.metadataDirectory, on: host.fileSystem)?
+                .directoryID
+        } catch {
+            throw .failed("\(error)")
+        }
+        guard let directory else {
+            throw .failed("No directory id found in \(node.metadataDirectory): is it formatted?")
+        }
+        return (node.nodeID, directory, node.advertisedControllerListeners)
+    }
+
+    static func removeController(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) {
+        guard let id = try arguments.number("controller-id", in: 0...Int64(Int32.max)) else {
+            throw .usage("argument --controller-id/-i is required")
+        }
+        guard let text = arguments.value("controller-directory-id") else {
+            throw .usage("argument --controller-directory-id/-d is required")
+        }
+        guard let directory = UUID(text) else {
+            throw .failed("Failed to parse --controller-directory-id: '\(text)' is not a valid UUID")
+        }
+        let admin = try await host.admin(arguments)
+        if !arguments.has("dry-run") {
+            try await mapClientError { () async throws(ClientError) in
+                try await admin.removeVoter(
+                    BrokerID(Int32(id)), directory: DirectoryID(directory))
+            }
+        }
+        // The dry-run message contains a double space, to match Kafka's output.
+        let began = arguments.has("dry-run") ? "DRY RUN of removing " : "Removed"
+        host.output.line("\(began) KRaft controller \(id) with directory id \(directory)")
+        await admin.close()
+    }
+}

@@ -1,0 +1,40 @@
+internal import Client
+internal import Model
+
+/// The transaction control of the producer performance test. It initializes the producer ID and commits through the
+/// admin client, separately from the produce path.
+struct PerfTestTransactionManager: Sendable {
+    typealias ProducerIDAndEpoch = (id: ProducerID, epoch: Int16)
+
+    private let id: Identifier
+    private let admin: Admin
+    /// How long each transaction stays open for records.
+    let length: Duration
+    /// The producer ID and epoch of the first transaction.
+    let first: ProducerIDAndEpoch
+
+    /// The margin that is added to `length` to form the transaction timeout.
+    private static let timeoutMargin = Duration.seconds(60)
+
+    init(_ id: Identifier, length: Duration, _ admin: Admin) async throws(ToolFailure) {
+        self.id = id
+        self.length = length
+        self.admin = admin
+        first = try await mapClientError { () async throws(ClientError) in
+            try await admin.initProducerID(of: id, timeout: length + Self.timeoutMargin)
+        }
+    }
+
+    /// Commits the open transaction and passes the producer ID and epoch for the next one to `then`.
+    func commit(
+        _ producer: ProducerIDAndEpoch, then: @escaping @Sendable (Result<ProducerIDAndEpoch, ClientError>) -> Void
+    ) {
+        Task {
+            do throws(ClientError) {
+                then(.success(try await admin.commitTransaction(of: id, by: producer)))
+            } catch {
+                then(.failure(error))
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+internal import Configuration
+internal import Networking
+internal import Platform
+
+/// The `kafka-server-start` tool. This type declares the flags and implements `--daemon`. The executable runs a
+/// foreground node itself (see `Tools.serverArguments`).
+enum ServerStartCommand: Tool {
+    static let name = "server-start"
+    static let summary = "Run a node in the foreground, until SIGTERM or Ctrl-C."
+    static let synopsis = "server.properties"
+    static let maxPositionals = 1
+    static let flags = [
+        Flag("override", .values("property=value"), "Override a property of the file."),
+        Flag(
+            "daemon",
+            "Run in the background. Output goes to kafkaServer.out in $LOG_DIR, or in the logs "
+            + "directory next to bin."),
+    ]
+
+    /// Returns true if the arguments start a node in the foreground, in this process.
+    static func isForeground(_ words: [String]) -> Bool {
+        !words.contains { word in
+            word.hasPrefix("-")
+                && ["daemon", "help", "version"].contains(word.drop { $0 == "-" })
+        }
+    }
+
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32 {
+        guard let file = arguments.positionals.first else {
+            throw .usage("Missing required argument \"[server.properties]\"")
+        }
+        let overrides = arguments.values("override")
+        // Validate before daemonizing, so that errors appear on the terminal and not only in the log file.
+        try check(file, overrides, host)
+        guard host.fileSystem.isRegularFile(file) else {
+            throw .failed("\(file) is not a regular file, which --daemon requires.")
+        }
+        do {
+            let program = try HostProcess.executablePath()
+            let directory = logDirectory(program)
+            try host.makeDirectory(directory)
+            // `setsid` starts a new session, so the node keeps running when the terminal closes.
+            _ = try ChildProcess(
+                path: "/bin/sh",
+                arguments: [
+                    "sh", "-c", "log=$1; shift; exec setsid \"$@\" >>\"$log\" 2>&1 </dev/null",
+                    "martlet", directory + "/kafkaServer.out", program, name, file,
+                ] + overrides.flatMap { ["--override", $0] })
+        } catch let failure as ToolFailure {
+            throw failure
+        } catch {
+            throw .failed("the node cannot be started: \(error)")
+        }
+        return ExitCode.success
+    }
+
+    private static func check(
+        _ file: String, _ overrides: [String], _ host: ToolContext
+    ) throws(ToolFailure) {
+        var properties = try host.properties(ofFile: file)
+        do {
+            for setting in overrides { try properties.override(setting) }
+            properties = try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties))
+            _ = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
+        } catch {
+            throw .failed("\(file): \(error)")
+        }
+    }
+
+    /// Returns the directory for the node's output: `LOG_DIR` if set, otherwise `logs` next to `bin`, as in Kafka's
+    /// scripts.
+    static func logDirectory(
+        _ program: String, environment: [String: String] = HostProcess.environment
+    ) -> String {
+        if let given = environment["LOG_DIR"], !given.isEmpty { return given }
+        return program.split(separator: "/").dropLast(2).map { "/" + $0 }.joined() + "/logs"
+    }
+}

@@ -1,0 +1,202 @@
+internal import Client
+internal import Model
+
+/// The `kafka-share-groups` tool, which lists, describes and deletes share groups and manages their offsets.
+enum ShareGroupCommand: Tool {
+    static let name = "share-groups"
+    static let summary = "List, describe or delete share groups; reset offsets."
+    static let flags =
+        [
+            Flag.bootstrapServer, Flag.commandConfig,
+            Flag("timeout", .value("ms"), "How long to wait for the cluster. Default: 30000."),
+            Flag("list", "List share groups."),
+            Flag("describe", "Describe groups, including offsets and lag."),
+            Flag("delete", "Delete groups that have no members."),
+            Flag(
+                "delete-offsets",
+                "Delete the start offsets of topics in a group that has no members."),
+            Flag("reset-offsets", "Reset the offsets of groups that have no members."),
+            Flag.json(with: "--list", "--describe"),
+            Flag("group", .values("id"), "A group id. Repeatable."),
+            Flag("all-groups", "Apply to all share groups."),
+            Flag("offsets", "With --describe: show offsets and lag. This is the default view."),
+            Flag("members", "With --describe: show the members and their assignments."),
+            Flag(
+                "state", .optional("states"),
+                "With --describe: show the group state. With --list: show states, or filter by them."
+            ),
+            Flag("verbose", "With --describe: show more columns."),
+        ] + ShareOffsetResetter.flags
+
+    private static let actions = [
+        "list", "describe", "delete", "reset-offsets", "delete-offsets",
+    ]
+
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let action = try arguments.exactlyOne(of: actions)
+        try check(arguments, action)
+        // Validate the arguments before connecting to the cluster.
+        let resetter =
+            action == "reset-offsets" ? try ShareOffsetResetter(arguments, host) : nil
+        let states = action == "list" ? try states(arguments) : []
+        let admin = try await host.admin(arguments, limit: try arguments.groupTimeout())
+        let code: Int32
+        switch action {
+        case "list": code = try await list(states, arguments, admin, host)
+        case "describe": code = try await describe(arguments, admin, host)
+        case "delete": code = try await delete(arguments, admin, host)
+        case "delete-offsets": code = try await deleteOffsets(arguments, admin, host)
+        default: code = try await resetter?.run(admin) ?? ExitCode.failure
+        }
+        await admin.close()
+        return code
+    }
+
+    private static func check(_ arguments: Arguments, _ action: String) throws(ToolFailure) {
+        try arguments.checkGroups()
+        let hasGroup = arguments.has("group")
+        switch action {
+        case "describe": try arguments.checkDescribeOptions()
+        case "delete":
+            guard hasGroup || arguments.has("all-groups") else {
+                throw .usage("Option [delete] takes the options [group] or [all-groups].")
+            }
+            guard !arguments.has("topic"), !arguments.has("all-topics") else {
+                throw .usage("Option [delete] does not take the options [topic] or [all-topics].")
+            }
+        case "delete-offsets":
+            guard hasGroup, arguments.has("topic") else {
+                throw .usage(
+                    "Option [delete-offsets] takes the following options: [group], [topic]")
+            }
+        default: break
+        }
+        if ["reset-offsets", "delete-offsets"].contains(action),
+            arguments.identifiers("group").count > 1
+        {
+            throw .usage("Option [\(action)] supports one share group at a time.")
+        }
+    }
+
+    // MARK: Listing
+
+    private static func states(_ arguments: Arguments) throws(ToolFailure) -> [String] {
+        try ConsumerGroupCommand.parseChoices("state", ["Stable", "Empty", "Dead"], arguments)
+    }
+
+    private static func listShareGroups(
+        _ admin: Admin, states: [String] = []
+    ) async throws(ToolFailure) -> [GroupListing] {
+        try await mapClientError { () async throws(ClientError) in
+            try await admin.listGroups(states: states, types: ["Share"])
+        }
+    }
+
+    private static func list(
+        _ states: [String], _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let groups = try await listShareGroups(admin, states: states)
+        if arguments.isJSON {
+            host.output.json(["groups": groups])
+            return ExitCode.success
+        }
+        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id.text)
+        for line in lines { host.output.line(line) }
+        return ExitCode.success
+    }
+
+    // MARK: Describing
+
+    private static func describe(
+        _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        var names = arguments.identifiers("group")
+        if arguments.has("all-groups") { names = try await listShareGroups(admin).map(\.id) }
+        let verbose = arguments.has("verbose")
+        var code = ExitCode.success
+        var groups: [JSONOutputValue] = []
+        for name in Set(names).sorted() {
+            let group: GroupDescription
+            do {
+                group = try await admin.describeShareGroup(name)
+            } catch .rejected(.groupIdNotFound, _) {
+                host.output.failure(
+                    "\nError: Share group '\(name)' does not exist.", isJSON: arguments.isJSON)
+                code = ExitCode.failure
+                continue
+            } catch {
+                throw .failed("Error: \(error.description)")
+            }
+            if arguments.isJSON {
+                groups.append(try await json(group, arguments, admin))
+                continue
+            }
+            let lines: [String]
+            if arguments.has("members") {
+                printNotice(group, host)
+                guard !group.members.isEmpty else { continue }
+                lines = ShareGroupReport.members(group, verbose: verbose)
+            } else if arguments.has("state") {
+                printNotice(group, host)
+                lines = ShareGroupReport.state(group, verbose: verbose)
+            } else {
+                let offsets = try await mapClientError("Error: ") { () async throws(ClientError) in
+                    try await admin.listShareGroupOffsets(name)
+                }
+                lines = ShareGroupReport.offsets(name, offsets, verbose: verbose)
+            }
+            host.output.line()
+            for line in lines { host.output.line(line) }
+        }
+        if arguments.isJSON { host.output.json(["groups": groups]) }
+        return code
+    }
+
+    /// The selected view of a group, as `--json` prints it.
+    private static func json(
+        _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONOutputValue {
+        let summary = GroupJSON.shareGroup(group)
+        if arguments.has("members") { return summary.merging(["members": group.members]) }
+        if arguments.has("state") { return summary }
+        let offsets = try await mapClientError("Error: ") { () async throws(ClientError) in
+            try await admin.listShareGroupOffsets(group.id)
+        }
+        return summary.merging(["offsets": GroupJSON.shareOffsets(offsets)])
+    }
+
+    private static func printNotice(_ group: GroupDescription, _ host: ToolContext) {
+        if let notice = ShareGroupReport.notice(of: group) { host.output.error(notice) }
+    }
+
+    // MARK: Deleting
+
+    private static func delete(
+        _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let known = try await listShareGroups(admin)
+        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
+        let deletion = GroupDeletion(kind: "share", host: host)
+        let (deletable, rejected) = deletion.classify(names, known: known)
+        return await deletion.run(deletable, rejected: rejected, admin).code
+    }
+
+    private static func deleteOffsets(
+        _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let group = try arguments.requiredIdentifier("group")
+        let topics = Set(arguments.identifiers("topic")).sorted()
+        let results: [(topic: Identifier, failure: ClientError?)]
+        do {
+            results = try await admin.deleteShareGroupOffsets(group, of: topics)
+        } catch {
+            host.output.line("\nError: \(error.description)")
+            results = topics.map { ($0, error) }
+        }
+        host.output.line()
+        for line in ShareGroupReport.deleted(results) { host.output.line(line) }
+        return results.allSatisfy { $0.failure == nil } ? ExitCode.success : ExitCode.failure
+    }
+}

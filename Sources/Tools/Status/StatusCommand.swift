@@ -1,0 +1,73 @@
+internal import Client
+internal import Model
+internal import Platform
+
+/// `martlet status`: the nodes, the quorum, under-replicated partitions and lagging groups on one screen.
+enum StatusCommand: Tool {
+    static let name = "status"
+    static let summary =
+        "Show nodes, quorum, under-replicated partitions and lagging groups on one screen."
+    static let scripts: [String] = []
+    static let helpExitCode = ExitCode.success
+    static let flags = [
+        Flag.bootstrapServer, Flag.commandConfig,
+        Flag("watch", .optional("seconds"), "Refresh until Ctrl-C, by default every 2 seconds."),
+        Flag("json", "Print one JSON object per refresh instead of text."),
+        Flag.timeout,
+    ]
+
+    private static let defaultIntervalSeconds: Int64 = 2
+    /// Moves the terminal's cursor home and clears the screen.
+    private static let clearScreen = "\u{1B}[H\u{1B}[2J"
+
+    /// Exits with 0 if the cluster is healthy, 2 if it is degraded, 3 if some of it is unavailable, and 1 if no
+    /// broker can be inspected. `doctor` uses the same codes.
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let seconds = try arguments.number("watch", in: 1...86_400) ?? defaultIntervalSeconds
+        let client = try host.clientConfiguration(arguments)
+        let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .all)
+        let isJSON = arguments.has("json")
+        guard arguments.has("watch") else {
+            async let outcome = probe.confirmedResult()
+            try await host.diagnosticAdmin(client, arguments).close()
+            let report = await report(on: try await outcome.get(), probe)
+            for line in isJSON ? [report.json.rendered] : report.lines { host.output.line(line) }
+            await probe.close()
+            return report.health.exitCode
+        }
+        repeat {
+            let lines = try await refresh(probe, isJSON: isJSON)
+            var text = lines.map { $0 + "\n" }.joined()
+            if !isJSON {
+                let screen = "\(TimestampFormat.render(SystemClock.wall()).dropLast(4)) UTC\n" + text
+                text = StandardStreams.isOutputTerminal ? clearScreen + screen : screen + "\n"
+            }
+            host.output.text(text)
+            host.output.flush()
+        } while await pause(for: .seconds(seconds))
+        return ExitCode.success
+    }
+
+    /// Returns one screen of `--watch`, which continues while no broker is reachable.
+    private static func refresh(
+        _ probe: ClusterProbe, isJSON: Bool
+    ) async throws(ToolFailure) -> [String] {
+        let outcome = await probe.confirmedResult()
+        if case .unreachable(let failures) = outcome {
+            let finding = ClusterChecks.noServer(failures)
+            let json = JSONOutputValue.object([
+                ("health", .text("unreachable")), ("problems", .list([finding.json])),
+            ])
+            return isJSON ? [json.rendered] : finding.lines
+        }
+        let report = await report(on: try outcome.get(), probe)
+        return isJSON ? [report.json.rendered] : report.lines
+    }
+
+    private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async -> StatusReport
+    {
+        StatusReport(snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe))
+    }
+}

@@ -1,0 +1,194 @@
+internal import Configuration
+internal import InternalRecords
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Networking
+internal import Platform
+internal import Ports
+
+/// The `kafka-storage` tool, which formats and describes the log directories in a node's `server.properties` (Kafka's
+/// `StorageTool`).
+enum StorageTool: Tool {
+    static let name = "storage"
+    static let summary = "Format or inspect the log directories of a node."
+    static let synopsis = "(info | format | version-mapping | feature-dependencies | random-uuid)"
+    static let maxPositionals = 1
+    static let lastValueWins = true
+    static let helpExitCode: Int32 = ExitCode.success
+    static let flags = [
+        Flag("config", .value("file"), "The node's server.properties.", letter: "c"),
+        Flag.json(with: "info", "version-mapping", "feature-dependencies"),
+        Flag(
+            "cluster-id", .value("id"), "The cluster id. The random-uuid subcommand generates one.",
+            letter: "t"),
+        Flag("standalone", "Make this controller the only initial voter.", letter: "s"),
+        Flag(
+            "initial-controllers", .value("id@host:port:dirid,..."),
+            "The initial voters of the quorum.", letter: "I"),
+        Flag(
+            "no-initial-controllers",
+            "Write no initial voters. The node joins an existing or static quorum.",
+            letter: "N"),
+        Flag("ignore-formatted", "Skip directories that are already formatted.", letter: "g"),
+        Flag(
+            "release-version", .value("version"), "Use the feature levels of this release.",
+            letter: "r"),
+        Flag("feature", .values("name=level"), "A feature and its level. Repeatable.", letter: "f"),
+        Flag(
+            "add-scram", .values("mechanism=[name=...,password=...]"),
+            "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
+    ]
+
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        switch arguments.positionals.first {
+        case "random-uuid":
+            let entropy = LinuxEntropy()
+            host.output.line(UUID.random { entropy.next() }.description)
+            return ExitCode.success
+        case "format":
+            for line in try format(arguments, host) { host.output.line(line) }
+            return ExitCode.success
+        case "info":
+            return try info(arguments, host)
+        case "version-mapping":
+            for line in try versionMapping(arguments) { host.output.line(line) }
+            return ExitCode.success
+        case "feature-dependencies":
+            for line in try dependencies(arguments) { host.output.line(line) }
+            return ExitCode.success
+        case let other: throw invalidSubcommand(other)
+        }
+    }
+
+    static func nodeConfiguration(
+        _ arguments: Arguments, _ host: ToolContext
+    ) throws(ToolFailure) -> NodeConfiguration {
+        guard let path = arguments.value("config") else {
+            throw .usage("argument --config/-c is required")
+        }
+        let properties = try host.nodeProperties(ofFile: path)
+        do {
+            return try NodeConfiguration.parse(
+                properties, hostName: LocalHost.canonicalName, isComplete: false)
+        } catch {
+            throw .failed("\(path): \(error.description)")
+        }
+    }
+
+    // MARK: format
+
+    private static func format(
+        _ arguments: Arguments, _ host: ToolContext
+    ) throws(ToolFailure) -> [String] {
+        let node = try nodeConfiguration(arguments, host)
+        guard let clusterID = arguments.value("cluster-id") else {
+            throw .usage("argument --cluster-id/-t is required")
+        }
+        guard isClusterID(clusterID) else {
+            throw .failed(
+                "Cluster ID string \(clusterID) does not appear to be a valid UUID: "
+                    + "generate one with `martlet storage random-uuid`")
+        }
+        let controllers = try initialControllers(arguments, node)
+        try checkQuorumLevel(arguments, hasStaticVoters: !node.staticVoters.isEmpty)
+        let entropy = LinuxEntropy()
+        var credentials: [UserScramCredentialRecord] = []
+        for text in arguments.values("add-scram") {
+            let salt = { ScramConfigs.salt(entropy) }
+            credentials.append(try BootstrapScramCredential(text, newSalt: salt).record)
+        }
+        let format = StorageFormatter(
+            clusterID: clusterID, nodeID: node.nodeID, directories: node.directories,
+            metadataDirectory: node.metadataDirectory,
+            controllerListener: node.controllerListenerNames.first ?? "CONTROLLER",
+            initialControllers: controllers, levels: try levels(arguments),
+            credentials: credentials, ignoresFormatted: arguments.has("ignore-formatted"))
+        return try format.run(
+            on: host.fileSystem, entropy: entropy, now: SystemClock.wall())
+    }
+
+    /// Accepts any non-empty string of up to 100 bytes without whitespace. Kafka also accepts IDs that are not UUIDs,
+    /// and older clusters use them.
+    private static func isClusterID(_ text: String) -> Bool {
+        !text.isEmpty && text.utf8.count <= 100 && text.allSatisfy { !$0.isWhitespace }
+    }
+
+    /// The flags that specify the initial voters of a dynamic quorum (KIP-853).
+    static let quorumFlags = ["standalone", "initial-controllers", "no-initial-controllers"]
+
+    private static func initialControllers(
+        _ arguments: Arguments, _ node: NodeConfiguration
+    ) throws(ToolFailure) -> [StorageFormatter.InitialController] {
+        let given = quorumFlags.filter(arguments.has)
+        guard given.count <= 1 else {
+            throw .usage("argument --\(given[1]): not allowed with argument --\(given[0])")
+        }
+        if let flag = given.first, !node.staticVoters.isEmpty, flag != "no-initial-controllers" {
+            throw .failed(
+                "You cannot specify --\(flag) together with controller.quorum.voters: "
+                    + "remove one of them.")
+        }
+        guard let flag = given.first else {
+            if node.isController, node.staticVoters.isEmpty {
+                throw .failed(
+                    "Because controller.quorum.voters is not set on this controller, you must "
+                        + "specify one of the following: --standalone, --initial-controllers, or "
+                        + "--no-initial-controllers.")
+            }
+            return []
+        }
+        switch flag {
+        case "standalone":
+            guard node.isController else {
+                throw .failed("You can only use --standalone on a controller.")
+            }
+            guard let own = node.advertisedControllerListeners.first else {
+                throw .failed("this controller has no listener: see controller.listener.names")
+            }
+            let entropy = LinuxEntropy()
+            return [
+                StorageFormatter.InitialController(
+                    id: node.nodeID, host: own.host, port: own.port,
+                    directoryID: DirectoryID(UUID.random { entropy.next() }))
+            ]
+        case "initial-controllers":
+            return try controllers(try arguments.required("initial-controllers"))
+        default:
+            return []
+        }
+    }
+
+    /// Parses the value of `--initial-controllers`, such as `0@host:port:dirid,1@…`.
+    static func controllers(
+        _ text: String
+    ) throws(ToolFailure) -> [StorageFormatter.InitialController] {
+        var controllers: [StorageFormatter.InitialController] = []
+        for entry in text.filter({ !$0.isWhitespace }).split(separator: ",") {
+            let bad = ToolFailure.failed(
+                "'\(entry)' in --initial-controllers must be id@host:port:directory-id")
+            let halves = entry.split(separator: "@", maxSplits: 1)
+            guard halves.count == 2, let id = Int32(halves[0]), id >= 0 else { throw bad }
+            guard let last = halves[1].lastIndex(of: ":") else { throw bad }
+            let address = halves[1][..<last]
+            guard let directory = UUID(String(halves[1][halves[1].index(after: last)...])),
+                !directory.isReserved, let colon = address.lastIndex(of: ":"),
+                let port = UInt16(address[address.index(after: colon)...]), port > 0
+            else { throw bad }
+            var host = address[..<colon]
+            if host.hasPrefix("["), host.hasSuffix("]") { host = host.dropFirst().dropLast() }
+            guard !host.isEmpty else { throw bad }
+            guard !controllers.contains(where: { $0.id == BrokerID(id) }) else {
+                throw .failed("Node id \(id) appears twice in --initial-controllers")
+            }
+            controllers.append(
+                StorageFormatter.InitialController(
+                    id: BrokerID(id), host: String(host), port: port,
+                    directoryID: DirectoryID(directory)))
+        }
+        guard !controllers.isEmpty else { throw .failed("No initial controllers specified.") }
+        return controllers.sorted { $0.id < $1.id }
+    }
+}

@@ -1,0 +1,191 @@
+internal import Client
+internal import Bytes
+internal import Configuration
+internal import Model
+internal import Networking
+internal import Platform
+internal import Ports
+
+/// The environment that the executable provides to a tool: output streams, file system and client runtime.
+public struct ToolContext: Sendable {
+    public let output: ToolOutput
+    let fileSystem: LinuxFileSystem
+    /// Reports cluster outages on standard error. `admin(_:servers:limit:)` starts it.
+    let health = HealthMonitor()
+    private let makeRuntime: @Sendable () throws(Errno) -> ClientRuntime
+
+    init(
+        output: ToolOutput, fileSystem: LinuxFileSystem,
+        runtime: @escaping @Sendable () throws(Errno) -> ClientRuntime
+    ) {
+        self.output = output
+        self.fileSystem = fileSystem
+        makeRuntime = runtime
+    }
+
+    /// Returns a host that uses the local file system and network, with one event loop per client.
+    public static func linux() -> ToolContext {
+        ToolContext(
+            output: .standard(), fileSystem: LinuxFileSystem(),
+            runtime: { () throws(Errno) in
+                let loop = try EpollLoop(name: "client")
+                try loop.start()
+                return ClientRuntime(
+                    loop: loop, transport: LinuxTransport(), entropy: LinuxEntropy())
+            })
+    }
+
+    func runtime() throws(ToolFailure) -> ClientRuntime {
+        do { return try makeRuntime() } catch {
+            throw .failed("the network cannot be used: \(error.reason)")
+        }
+    }
+
+    /// Reads a whole file as text.
+    func text(ofFile path: String) throws(ToolFailure) -> String {
+        do { return try fileSystem.text(of: path) } catch {
+            throw .failed("\(path): \(error.reason)")
+        }
+    }
+
+    /// Reads and parses a Java properties file.
+    func properties(ofFile path: String) throws(ToolFailure) -> Properties {
+        let text = try text(ofFile: path)
+        do { return try Properties(parsing: text) } catch { throw .failed("\(path): \(error)") }
+    }
+
+    /// Reads a node's properties file, resolves its config provider variables, and applies the JAAS file of
+    /// `KAFKA_OPTS`.
+    func nodeProperties(ofFile path: String) throws(ToolFailure) -> Properties {
+        let properties = try properties(ofFile: path)
+        do { return try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties)) } catch {
+            throw .failed("\(path): \(error)")
+        }
+    }
+
+    /// Creates a directory and its parents if they do not exist.
+    func makeDirectory(_ path: String) throws(ToolFailure) {
+        do { try fileSystem.createDirectory(path, withParents: true) } catch {
+            throw .failed("\(path) cannot be created: \(error.reason)")
+        }
+    }
+
+    /// Replaces a file's content and fsyncs it. Creates `directory` if it does not exist.
+    func write(
+        _ text: String, to path: String, in directory: String
+    ) throws(ToolFailure) {
+        do {
+            try fileSystem.createDirectory(directory, withParents: true)
+            let file = try fileSystem.open(path, .replace)
+            defer { file.close() }
+            try file.write([SharedBytes(utf8: text)], at: 0)
+            try file.sync()
+        } catch {
+            throw .failed("\(path) cannot be written: \(error.reason)")
+        }
+    }
+
+    // MARK: Clients
+
+    /// The timeout for the initial connection to a bootstrap server.
+    static let bootstrapTimeout = Duration.seconds(10)
+
+    /// Builds the client configuration from a tool's connection flags and client properties.
+    func clientConfiguration(
+        _ arguments: Arguments, servers flag: String = "bootstrap-server",
+        named clientID: String? = nil
+    ) throws(ToolFailure) -> ClientConfiguration {
+        try arguments.checkMutuallyExclusive("bootstrap-server", "bootstrap-controller")
+        let isController = arguments.has("bootstrap-controller")
+        let name = isController ? "bootstrap-controller" : flag
+        let properties = try clientProperties(arguments)
+        let servers = try BootstrapServers.resolve(
+            flag: arguments.value(name), properties: properties)
+        var configuration = ClientConfiguration(bootstrapServers: servers)
+        configuration.endpointType = isController ? .controllers : .brokers
+        if let clientID { configuration.clientID = Identifier(clientID) }
+        try configuration.apply(properties)
+        let security = try securityProtocol(properties)
+        configuration.tls = try tlsSettings(security, properties)
+        configuration.credentials = try credentials(security, properties)
+        if let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) {
+            configuration.operationTimeout = .milliseconds(limit)
+        }
+        return configuration
+    }
+
+    /// Returns the properties of `--command-config`, overridden by the `--command-property` flags.
+    func clientProperties(_ arguments: Arguments) throws(ToolFailure) -> Properties {
+        var properties = Properties()
+        do {
+            if let path = arguments.value("command-config") {
+                properties = try Properties(parsing: try text(ofFile: path))
+            }
+            for setting in arguments.values("command-property") {
+                try properties.override(setting)
+            }
+            properties = try ConfigVariableResolver.resolve(properties)
+        } catch let failure as ToolFailure {
+            throw failure
+        } catch {
+            throw .failed("\(error)")
+        }
+        return properties
+    }
+
+    /// Returns an admin client that is connected to the cluster.
+    func admin(
+        _ arguments: Arguments, servers flag: String = "bootstrap-server",
+        limit: Duration? = nil
+    ) async throws(ToolFailure) -> Admin {
+        var configuration = try clientConfiguration(arguments, servers: flag)
+        if let limit { configuration.operationTimeout = limit }
+        return try await monitoredAdmin(configuration, topics: WatchedTopics(arguments))
+    }
+}
+
+extension Admin {
+    /// Returns the topic's partitions, and triggers auto-creation if the brokers allow it. Otherwise a missing topic
+    /// fails immediately.
+    @discardableResult
+    func requireTopic(_ topic: Identifier) async throws(ToolFailure) -> [TopicPartition] {
+        do { return try await autoCreateTopic(topic) } catch {
+            guard case .rejected(let code, _) = error else { throw ToolFailure(error) }
+            throw .failed(
+                code == .unknownTopicOrPartition
+                    ? "Topic '\(topic)' does not exist. Create it with martlet topics --create"
+                    : "Topic '\(topic)': \(code.name)")
+        }
+    }
+}
+
+extension ClientConfiguration {
+    /// Applies the supported common client properties and ignores all others.
+    mutating func apply(_ properties: Properties) throws(ToolFailure) {
+        for key in properties.keys {
+            guard let value = properties[key] else { continue }
+            switch key {
+            case "client.id": clientID = Identifier(value)
+            case "request.timeout.ms": requestTimeout = try Self.milliseconds(key, value)
+            case "default.api.timeout.ms": operationTimeout = try Self.milliseconds(key, value)
+            case "retry.backoff.ms": retryBackoff = try Self.milliseconds(key, value)
+            case "retry.backoff.max.ms": retryBackoffMax = try Self.milliseconds(key, value)
+            case "reconnect.backoff.ms": reconnectBackoff = try Self.milliseconds(key, value)
+            case "reconnect.backoff.max.ms": reconnectBackoffMax = try Self.milliseconds(key, value)
+            case "metadata.max.age.ms": metadataMaxAge = try Self.milliseconds(key, value)
+            case "socket.connection.setup.timeout.ms":
+                connectTimeout = try Self.milliseconds(key, value)
+            default: break
+            }
+        }
+    }
+
+    private static func milliseconds(
+        _ key: String, _ value: String
+    ) throws(ToolFailure) -> Duration {
+        guard let number = Int64(value), number >= 0 else {
+            throw .failed("\(key)=\(value): must be a number of milliseconds")
+        }
+        return .milliseconds(number)
+    }
+}

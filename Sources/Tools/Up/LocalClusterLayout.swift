@@ -1,0 +1,175 @@
+internal import Bytes
+internal import Client
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Platform
+internal import Ports
+
+/// The layout of a `martlet up` cluster: the ports, directories and configuration of each node.
+struct LocalClusterLayout: Sendable {
+    /// The ports and directory of one node.
+    struct Node: Hashable, Sendable {
+        let id: Int32
+        let clientPort: UInt16
+        let controllerPort: UInt16
+        let httpPort: UInt16
+        /// The node's directory, `DIR/node-n`.
+        let directory: String
+
+        var data: String { directory + "/data" }
+        var configuration: String { directory + "/server.properties" }
+        var log: String { directory + "/server.log" }
+    }
+
+    let nodeCount: Int
+    let basePort: UInt16
+    let directory: String
+    let nodes: [Node]
+
+    static let controllerPortDistance: UInt16 = 1_000
+    /// The offset from the client port to the HTTP port, which maps the default 9092 to the default 9644.
+    static let httpPortDistance: UInt16 = 552
+
+    init(nodeCount: Int, basePort: UInt16, directory: String) {
+        self.nodeCount = nodeCount
+        self.basePort = basePort
+        self.directory = directory
+        nodes = (0..<nodeCount).map { index in
+            let port = basePort + UInt16(index)
+            return Node(
+                id: Int32(index + 1), clientPort: port,
+                controllerPort: port + Self.controllerPortDistance,
+                httpPort: port + Self.httpPortDistance,
+                directory: "\(directory)/node-\(index + 1)")
+        }
+    }
+
+    /// Makes a path absolute, so that a node can be started from any working directory.
+    static func absolutePath(
+        _ path: String, in workingDirectory: String
+    ) throws(ToolFailure) -> String {
+        let joined = path.hasPrefix("/") ? path : workingDirectory + "/" + path
+        let absolute =
+            "/" + joined.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
+        guard !absolute.contains(where: { ",\\\n".contains($0) }) else {
+            throw .failed(
+                "\(absolute) cannot be used in log.dirs because it contains a comma, a backslash "
+                    + "or a line break. Choose another --dir.")
+        }
+        return absolute
+    }
+
+    /// The bootstrap servers for clients.
+    var servers: [ServerAddress] {
+        nodes.map { ServerAddress(host: "localhost", port: $0.clientPort) }
+    }
+
+    // MARK: Marker file
+
+    private var markerPath: String { directory + "/up.properties" }
+
+    private var markerContent: String {
+        "nodes=\(nodeCount)\nbase.port=\(basePort)\ndirectory=\(directory)\n"
+    }
+
+    /// Throws if the directory was created with a different node count or different ports, because the stored voter set
+    /// refers to those.
+    func checkMarkerFile(_ host: ToolContext) throws(ToolFailure) {
+        guard host.fileSystem.exists(markerPath) else { return }
+        let properties = try host.properties(ofFile: markerPath)
+        let nodes = properties["nodes"] ?? "?"
+        let port = properties["base.port"] ?? "?"
+        guard nodes == String(nodeCount), port == String(basePort) else {
+            throw .failed(
+                "\(directory) holds a cluster created with --nodes \(nodes) --base-port \(port): pass "
+                    + "the same values, or choose another --dir")
+        }
+    }
+
+    /// Reads the plan of the cluster in `directory`. Returns nil if the marker file is missing or invalid.
+    static func stored(in directory: String, on host: ToolContext) -> LocalClusterLayout? {
+        let properties: Properties
+        do { properties = try host.properties(ofFile: directory + "/up.properties") } catch {
+            return nil
+        }
+        guard let count = Int(properties["nodes"] ?? ""), (1...9).contains(count),
+            let port = UInt16(properties["base.port"] ?? ""), port <= 64_000
+        else { return nil }
+        return LocalClusterLayout(nodeCount: count, basePort: port, directory: directory)
+    }
+
+    /// Returns the command that stops the running nodes, or nil if none is running. The nodes keep running after
+    /// their `martlet up` process receives SIGKILL.
+    func stopCommand(_ host: ToolContext) -> String? {
+        let ids = ServerStopCommand.processIDs(configurations: nodes.map(\.configuration), on: host)
+        return ids.isEmpty ? nil : "kill " + ids.map { String($0) }.joined(separator: " ")
+    }
+
+    // MARK: Files
+
+    /// Writes the missing configuration files and formats the unformatted directories.
+    func prepare(
+        _ host: ToolContext, entropy: any RandomSource, now: Timestamp
+    ) throws(ToolFailure) {
+        guard !host.fileSystem.exists(markerPath) else { return try relocate(host) }
+        let clusterID = UUID.random { entropy.next() }.description
+        let controllers = nodes.map { node in
+            StorageFormatter.InitialController(
+                id: BrokerID(node.id), host: "localhost", port: node.controllerPort,
+                directoryID: DirectoryID(UUID.random { entropy.next() }))
+        }
+        for node in nodes {
+            try host.write(configuration(of: node), to: node.configuration, in: node.directory)
+            let format = StorageFormatter(
+                clusterID: clusterID, nodeID: BrokerID(node.id), directories: [node.data],
+                metadataDirectory: node.data, controllerListener: "CONTROLLER",
+                initialControllers: controllers, levels: BootstrapRecords.levels,
+                ignoresFormatted: false)
+            _ = try format.run(on: host.fileSystem, entropy: entropy, now: now)
+        }
+        // Write the marker file last, so that its presence shows that the setup completed.
+        try host.write(markerContent, to: markerPath, in: directory)
+    }
+
+    /// Updates the paths in the configuration files after the directory was moved or copied. Without this, a
+    /// copy would use the original's data.
+    private func relocate(_ host: ToolContext) throws(ToolFailure) {
+        guard let previous = try host.properties(ofFile: markerPath)["directory"],
+            previous != directory
+        else { return }
+        for node in nodes {
+            let text = try host.text(ofFile: node.configuration)
+                .replacing("=\(previous)/node-", with: "=\(directory)/node-")
+                .replacing(",\(previous)/node-", with: ",\(directory)/node-")
+            try host.write(text, to: node.configuration, in: node.directory)
+        }
+        try host.write(markerContent, to: markerPath, in: directory)
+    }
+
+    func configuration(of node: Node) -> String {
+        let controllers = nodes.map { "localhost:\($0.controllerPort)" }.joined(separator: ",")
+        let replicas = min(nodeCount, 3)
+        return """
+            # Node \(node.id) of \(nodeCount), written by `martlet up`.
+            process.roles=broker,controller
+            node.id=\(node.id)
+            listeners=PLAINTEXT://localhost:\(node.clientPort),CONTROLLER://localhost:\(node.controllerPort)
+            advertised.listeners=PLAINTEXT://localhost:\(node.clientPort)
+            controller.listener.names=CONTROLLER
+            controller.quorum.bootstrap.servers=\(controllers)
+            log.dirs=\(node.data)
+            default.replication.factor=\(replicas)
+            min.insync.replicas=\(max(1, replicas - 1))
+            offsets.topic.replication.factor=\(replicas)
+            transaction.state.log.replication.factor=\(replicas)
+            transaction.state.log.min.isr=\(max(1, replicas - 1))
+            share.coordinator.state.topic.replication.factor=\(replicas)
+            share.coordinator.state.topic.min.isr=\(max(1, replicas - 1))
+            # Return leadership to a restarted node within seconds. The default is 300.
+            leader.imbalance.check.interval.seconds=3
+            http.listener=127.0.0.1:\(node.httpPort)
+
+            """
+    }
+}

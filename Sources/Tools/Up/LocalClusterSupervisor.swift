@@ -1,0 +1,299 @@
+internal import Client
+internal import Model
+internal import Platform
+
+/// The event loop of `martlet up`. It owns the node processes, and prints what happens in the cluster.
+struct LocalClusterSupervisor {
+    private enum Event: Sendable {
+        case interrupted
+        case key(UInt8)
+        case requested(NodeControlRequest, LocalClusterLayout.Node)
+        case exited(LocalClusterLayout.Node, code: Int32)
+        case probed(ClusterProbe.Outcome)
+        case stopTimedOut
+    }
+
+    /// Transitions: running → killing → exited, running → exited, exited → running.
+    private enum NodeState {
+        case running(ChildProcess)
+        /// SIGKILL was sent, and the process has not exited yet.
+        case killing
+        case exited(code: Int32)
+    }
+
+    /// The time after which a cluster that has not started is reported.
+    private static let startTimeout = Duration.seconds(60)
+    /// The time after which a node that has not finished its controlled shutdown is killed.
+    private static let stopTimeout = Duration.seconds(30)
+    /// The pause between probe rounds, before and after all nodes have started.
+    private static let startProbeInterval = Duration.milliseconds(20)
+    private static let probeInterval = Duration.milliseconds(200)
+    /// The exit code of a process that received SIGKILL.
+    private static let killedCode: Int32 = 137
+
+    private let plan: LocalClusterLayout
+    private let program: String
+    private let host: ToolContext
+    private let runtime: ClientRuntime
+    private let events = AsyncStream.makeStream(of: Event.self)
+    private let launched = SystemClock.monotonic()
+    private var nodes: [Int32: NodeState] = [:]
+    private var changes = ClusterChangeTracker()
+    private var keyboard: KeyPressReader?
+    private var hasStarted = false
+    private var hasReportedSlowStart = false
+    private var isStopping = false
+    private var exitCode = ExitCode.success
+
+    init(plan: LocalClusterLayout, program: String, host: ToolContext, runtime: ClientRuntime) {
+        self.plan = plan
+        self.program = program
+        self.host = host
+        self.runtime = runtime
+    }
+
+    /// Runs the cluster until the user stops it, or until all nodes have exited and none of them was killed.
+    mutating func run() async throws(ToolFailure) -> Int32 {
+        let feed = events.continuation
+        InterruptHandler.onSignal { feed.yield(.interrupted) }
+        do {
+            for node in plan.nodes {
+                for request in NodeControlRequest.allCases {
+                    try NodeControlRequest.delete(request.path(in: node.directory), on: host)
+                }
+                try start(node)
+            }
+        } catch {
+            signalAll { process throws(Errno) in try process.terminate() }
+            throw error
+        }
+        let count = plan.nodeCount
+        host.output.progress(["\(count) node\(count == 1 ? "" : "s") starting in \(plan.directory)"]
+        )
+        openKeyboard()
+        defer { keyboard?.restore() }
+        let tasks = [watchCluster(), watchRequests()]
+        defer { for task in tasks { task.cancel() } }
+        for await event in events.stream {
+            do { try handle(event) } catch {
+                if case .failed(let reason) = error { host.output.error(reason) }
+                exitCode = ExitCode.failure
+            }
+            if isFinished { break }
+        }
+        return exitCode
+    }
+
+    private var isFinished: Bool {
+        nodes.values.allSatisfy { state in
+            guard case .exited(let code) = state else { return false }
+            return isStopping || code != Self.killedCode
+        }
+    }
+
+    private mutating func handle(_ event: Event) throws(ToolFailure) {
+        switch event {
+        case .interrupted, .key(KeyPressReader.interrupt), .key(UInt8(ascii: "q")): stop()
+        case .key(UInt8(ascii: "s")): host.output.progress(table)
+        case .key(let key):
+            let id = Int32(key) - Int32(UInt8(ascii: "0"))
+            guard !isStopping, let node = plan.nodes.first(where: { $0.id == id }) else { return }
+            if case .exited = nodes[id] { try restart(node) } else { try kill(node) }
+        case .requested(let request, let node): try perform(request, on: node)
+        case .exited(let node, let code): exited(node, code: code)
+        case .probed(let outcome): if !isStopping { probed(outcome) }
+        case .stopTimedOut:
+            host.output.error("A node did not shut down in time and is killed.")
+            signalAll { process throws(Errno) in try process.kill() }
+        }
+    }
+
+    // MARK: Event sources
+
+    private mutating func openKeyboard() {
+        guard KeyPressReader.isAvailable else { return }
+        let feed = events.continuation
+        do { keyboard = try KeyPressReader { feed.yield(.key($0)) } } catch {
+            host.output.error("Keys are disabled because the terminal failed: \(error.reason)")
+        }
+    }
+
+    private func watchCluster() -> Task<Void, Never> {
+        let probe = ClusterProbe(
+            ClientConfiguration(bootstrapServers: plan.servers), runtime: runtime, topics: .all)
+        return Task { [feed = events.continuation, count = plan.nodeCount] in
+            var interval = Self.startProbeInterval
+            repeat {
+                let outcome = await probe.run()
+                feed.yield(.probed(outcome))
+                if case .snapshot(let snapshot) = outcome, snapshot.unfencedBrokers.count >= count {
+                    interval = Self.probeInterval + outcome.extraDelay
+                }
+            } while await pause(for: interval)
+            await probe.close()
+        }
+    }
+
+    private func watchRequests() -> Task<Void, Never> {
+        Task { [feed = events.continuation, plan, host] in
+            while await pause(for: NodeControlRequest.pollInterval) {
+                for node in plan.nodes {
+                    for request in NodeControlRequest.allCases
+                    where host.fileSystem.exists(request.path(in: node.directory)) {
+                        feed.yield(.requested(request, node))
+                    }
+                }
+            }
+        }
+    }
+
+    // MARK: Processes
+
+    /// Starts a node. A shell redirects the output to the node's log and then executes the server.
+    @discardableResult
+    private mutating func start(_ node: LocalClusterLayout.Node) throws(ToolFailure) -> ChildProcess {
+        let feed = events.continuation
+        do {
+            let process = try ChildProcess(
+                path: "/bin/sh",
+                arguments: [
+                    "sh", "-c", "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null", "martlet",
+                    node.log, program, "server-start", node.configuration,
+                ])
+            nodes[node.id] = .running(process)
+            try SystemThread(name: "node-\(node.id)") {
+                let code: Int32
+                do { code = try process.wait() } catch { code = ExitCode.failure }
+                feed.yield(.exited(node, code: code))
+            }.detach()
+            return process
+        } catch {
+            throw .failed("Node \(node.id) cannot be started: \(error.reason)")
+        }
+    }
+
+    private mutating func restart(_ node: LocalClusterLayout.Node) throws(ToolFailure) {
+        let process = try start(node)
+        log(["node \(node.id) is starting (pid \(process.id))"])
+    }
+
+    private mutating func kill(_ node: LocalClusterLayout.Node) throws(ToolFailure) {
+        guard case .running(let process) = nodes[node.id] else { return }
+        do { try process.kill() } catch {
+            throw .failed("Node \(node.id) cannot be killed: \(error.reason)")
+        }
+        nodes[node.id] = .killing
+    }
+
+    /// Advances a request. The request file remains, and is reported again, until the node is in the requested state.
+    private mutating func perform(
+        _ request: NodeControlRequest, on node: LocalClusterLayout.Node
+    ) throws(ToolFailure) {
+        let path = request.path(in: node.directory)
+        guard !isStopping, host.fileSystem.exists(path), let state = nodes[node.id] else { return }
+        switch (request, state) {
+        case (_, .killing): return
+        case (.kill, .running): return try kill(node)
+        case (.start, .exited): try restart(node)
+        case (.kill, .exited), (.start, .running): break
+        }
+        try NodeControlRequest.delete(path, on: host)
+    }
+
+    private mutating func exited(_ node: LocalClusterLayout.Node, code: Int32) {
+        let wasKilledHere = if case .killing = nodes[node.id] { true } else { false }
+        nodes[node.id] = .exited(code: code)
+        let isKilled = code == Self.killedCode && (!isStopping || wasKilledHere)
+        if code != 0, !isKilled {
+            exitCode = ExitCode.failure
+            host.output.error("node \(node.id) ended with code \(code), see \(node.log)")
+        }
+        guard !isStopping, !isFinished else { return }
+        let action =
+            keyboard == nil
+            ? "run: \(command(.start, node: String(node.id)))" : "press \(node.id)"
+        log(["node \(node.id) \(isKilled ? "was killed" : "has stopped"). To restart it, \(action)"]
+        )
+    }
+
+    /// Shuts the nodes down. A second call kills them.
+    private mutating func stop() {
+        guard !isStopping else { return signalAll { process throws(Errno) in try process.kill() } }
+        isStopping = true
+        host.output.error("stopping")
+        signalAll { process throws(Errno) in try process.terminate() }
+        Task { [feed = events.continuation] in
+            if await pause(for: Self.stopTimeout) { feed.yield(.stopTimedOut) }
+        }
+    }
+
+    private func signalAll(_ signal: (ChildProcess) throws(Errno) -> Void) {
+        for node in plan.nodes {
+            guard case .running(let process) = nodes[node.id] else { continue }
+            do { try signal(process) } catch {
+                host.output.error("node \(node.id) cannot be stopped: \(error.reason)")
+            }
+        }
+    }
+
+    // MARK: Output
+
+    private mutating func probed(_ outcome: ClusterProbe.Outcome) {
+        let lines: [String]
+        switch outcome {
+        case .snapshot(let snapshot): lines = changes.record(snapshot)
+        case .unreachable, .rejected: lines = changes.recordOutage()
+        }
+        guard !hasStarted else { return log(lines) }
+        let elapsed = SystemClock.monotonic() - launched
+        if changes.serving.count >= plan.nodeCount, changes.controller != nil {
+            hasStarted = true
+            let servers = plan.servers.map(\.description).joined(separator: ",")
+            let started = "started in \(elapsed.inMilliseconds) ms: --bootstrap-server \(servers)"
+            let export = "export \(BootstrapServers.variable)=\(servers)"
+            host.output.progress([started, "In other terminals, run: \(export)"] + table)
+        } else if elapsed > Self.startTimeout, !hasReportedSlowStart {
+            hasReportedSlowStart = true
+            host.output.error(
+                "Only \(changes.serving.count) of \(plan.nodeCount) nodes have started. See the "
+                    + "logs in \(plan.directory)/node-*/server.log.")
+        }
+    }
+
+    /// Prints events with the time of day in UTC, which the nodes' logs also use.
+    private func log(_ lines: [String]) {
+        let clock = TimestampFormat.render(SystemClock.wall()).suffix(12)
+        host.output.progress(lines.map { "\(clock.prefix(8)).\(clock.suffix(3))  \($0)" })
+    }
+
+    private func command(_ request: NodeControlRequest, node: String) -> String {
+        request.command(node: node, program: program, directory: plan.directory)
+    }
+
+    /// The table of nodes, followed by the keys or commands that control them.
+    private var table: [String] {
+        let rows = plan.nodes.map { node in
+            let id = BrokerID(node.id)
+            var pid = "-"
+            var state = "stopped"
+            if case .running(let process) = nodes[node.id] {
+                (pid, state) = (String(process.id), "not serving")
+            }
+            if changes.serving.contains(id) { state = "up" }
+            return [
+                String(node.id), "localhost:\(node.clientPort)", pid,
+                state + (changes.controller == id ? ", controller" : ""),
+                String(changes.leaderCount(of: id)), node.log,
+            ]
+        }
+        let keys = plan.nodeCount == 1 ? "1" : "1-\(plan.nodeCount)"
+        let help =
+            keyboard == nil
+            ? [
+                "Kill node N:     \(command(.kill, node: "N"))",
+                "Restart node N:  \(command(.start, node: "N"))",
+            ] : ["Keys: \(keys) kill or restart that node, s show the nodes, q or Ctrl-C stop"]
+        let header = ["NODE", "ADDRESS", "PID", "STATE", "LEADERS", "LOG"]
+        return [""] + TextFormatting.aligned([header] + rows) + [""] + help + [""]
+    }
+}

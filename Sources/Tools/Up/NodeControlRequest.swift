@@ -1,0 +1,91 @@
+internal import Model
+internal import Platform
+internal import Ports
+
+/// A request from `martlet up --kill` or `--start` to the `martlet up` process that supervises the cluster.
+///
+/// The request is an empty file in the node's directory. The supervisor deletes the file once it has carried
+/// out the request. File permissions therefore decide which users can control the cluster.
+enum NodeControlRequest: String, CaseIterable, Sendable {
+    case kill
+    case start
+
+    /// How often the supervisor looks for requests, and the requester for their completion.
+    static let pollInterval = Duration.milliseconds(50)
+    /// How long the requester waits for the supervisor.
+    static let timeout = Duration.seconds(5)
+
+    /// The path of the request file.
+    func path(in nodeDirectory: String) -> String { "\(nodeDirectory)/\(rawValue).request" }
+
+    /// The shell command that submits this request from any working directory.
+    func command(node: String, program: String, directory: String) -> String {
+        "\(Self.quoted(program)) up --dir \(Self.quoted(directory)) --\(rawValue) \(node)"
+    }
+
+    /// Submits the request and waits until the supervisor has carried it out.
+    func submit(node id: Int32, in directory: String, on host: ToolContext) async throws(ToolFailure) {
+        let nodeDirectory = "\(directory)/node-\(id)"
+        guard host.fileSystem.exists(nodeDirectory) else {
+            throw .failed(
+                "There is no node \(id) in \(directory). Pass the --dir of the running `martlet up`."
+            )
+        }
+        let path = path(in: nodeDirectory)
+        try host.write("", to: path, in: nodeDirectory)
+        let deadline = SystemClock.monotonic() + Self.timeout
+        while host.fileSystem.exists(path) {
+            guard SystemClock.monotonic() < deadline, !InterruptHandler.isInterrupted else {
+                try Self.delete(path, on: host)
+                throw .failed(Self.noSupervisorMessage(directory, on: host))
+            }
+            await pause(for: Self.pollInterval)
+        }
+        if self == .kill, Self.isLocked(nodeDirectory + "/data", on: host) {
+            throw .failed(
+                "Node \(id) is still running, because this `martlet up` did not start its process. "
+                    + "Stop the process that holds the lock on \(nodeDirectory)/data/.lock."
+            )
+        }
+        host.output.line(self == .kill ? "Node \(id) is stopped." : "Node \(id) is started.")
+    }
+
+    /// Returns true if another process holds the lock on a log directory.
+    private static func isLocked(_ logDirectory: String, on host: ToolContext) -> Bool {
+        do {
+            let lock = try host.fileSystem.lock(logDirectory)
+            lock.release()
+            return false
+        } catch {
+            return error.kind == .locked
+        }
+    }
+
+    /// Returns the error for a request that timed out, with the commands that restart the cluster.
+    private static func noSupervisorMessage(_ directory: String, on host: ToolContext) -> String {
+        var lines = ["No `martlet up` is running in \(directory)."]
+        var start = "martlet up --dir \(quoted(directory))"
+        if let plan = LocalClusterLayout.stored(in: directory, on: host) {
+            start += " --nodes \(plan.nodeCount) --base-port \(plan.basePort)"
+            if let stop = plan.stopCommand(host) {
+                lines.append("Its nodes are still running. Stop them with: \(stop)")
+            }
+        }
+        lines.append("Start the cluster with: \(start)")
+        return lines.joined(separator: "\n")
+    }
+
+    /// Deletes a request file, if it exists.
+    static func delete(_ path: String, on host: ToolContext) throws(ToolFailure) {
+        do { try host.fileSystem.remove(path) } catch {
+            guard error.kind == .notFound else {
+                throw .failed("\(path) cannot be deleted: \(error.reason)")
+            }
+        }
+    }
+
+    private static func quoted(_ word: String) -> String {
+        let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "/._-+".contains($0) }
+        return isPlain ? word : "'" + word.replacing("'", with: "'\\''") + "'"
+    }
+}

@@ -1,0 +1,84 @@
+internal import Client
+internal import Model
+
+/// The `martlet verify` tool, which checks that the replicas of each partition hold the same records. It replaces
+/// `kafka-replica-verification`, but makes a single pass and reports the result in its exit code.
+enum ReplicaVerificationTool: Tool {
+    static let name = "verify"
+    static let summary = "Check that the replicas of each partition hold the same records."
+    static let aliases = ["replica-verification"]
+    static let scripts = ["kafka-replica-verification.sh"]
+    static let helpExitCode = ExitCode.success
+    static let handlesInterrupts = true
+    static let flags = [
+        Flag.bootstrapServer, Flag.commandConfig,
+        Flag("topic", .values("name"), "A topic to verify. Repeatable."),
+        Flag(
+            "topics-include", .value("regex"), "The topics to verify. Default: all.",
+            aliases: ["topic-white-list"]),
+        Flag("max-wait-ms", .value("ms"), "Ignored. Accepted for compatibility."),
+        Flag("fetch-size", .value("bytes"), "The maximum bytes per fetch from a replica."),
+        Flag("report-interval-ms", .value("ms"), "The interval between progress reports."),
+        Flag.timeout,
+    ]
+
+    static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        try arguments.checkMutuallyExclusive("topic", "topics-include")
+        let pattern = try arguments.value("topics-include").map { text throws(ToolFailure) in
+            try TopicPattern(text)
+        }
+        let fetchSize = try arguments.number("fetch-size", in: 1...1 << 30) ?? 1 << 20
+        let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
+        let admin = try await host.admin(arguments)
+        let plans = try await plans(arguments.identifiers("topic"), pattern, admin)
+        let verification = ReplicaVerification(
+            admin: admin, output: host.output, fetchBytes: Int(fetchSize),
+            interval: interval.map { .milliseconds($0) })
+        let code = await verification.run(plans)
+        await admin.close()
+        return code
+    }
+
+    /// Returns the partitions to verify, sorted by topic and partition.
+    private static func plans(
+        _ names: [Identifier], _ pattern: TopicPattern?, _ admin: Admin
+    ) async throws(ToolFailure) -> [ReplicaVerification.PartitionTarget] {
+        let wanted: [Identifier]
+        if names.isEmpty {
+            let all = try await mapClientError { () async throws(ClientError) in
+                try await admin.listTopics()
+            }
+            wanted = all.map(\.name).filter { pattern?.matches($0.text) ?? true }
+        } else {
+            wanted = Set(names).sorted()
+        }
+        guard !wanted.isEmpty else { throw .failed("There are no topics to verify.") }
+        let described = try await mapClientError { () async throws(ClientError) in
+            try await admin.describeTopics(wanted)
+        }
+        var topics: [TopicDescription] = []
+        for (name, result) in described {
+            switch result {
+            case .success(let topic): topics.append(topic)
+            case .failure(.rejected(.unknownTopicOrPartition, _)):
+                throw .failed("Topic '\(name)' does not exist")
+            case .failure(let error): throw .failed("\(name): \(error.description)")
+            }
+        }
+        let configs = try await mapClientError { () async throws(ClientError) in
+            try await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) })
+        }
+        var plans: [ReplicaVerification.PartitionTarget] = []
+        for (topic, (_, entries)) in zip(topics, configs) {
+            let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""
+            plans += topic.partitions.map { partition in
+                ReplicaVerification.PartitionTarget(
+                    partition: TopicPartition(topic.name, partition.partition),
+                    replicas: partition.replicas, isCompacted: policy.contains("compact"))
+            }
+        }
+        return plans
+    }
+}

@@ -1,0 +1,176 @@
+internal import InternalRecords
+public import Model
+
+/// The state of a transactional ID: its producer and its current or most recent transaction. Kafka's class
+/// has the same name.
+///
+///     empty ──► ongoing ──► prepareCommit ──► completeCommit ──► ongoing …
+///                      └──► prepareAbort ───► completeAbort ───► ongoing …
+///
+/// In a `prepare…` state the outcome is final. The coordinator, or its successor after a failover, writes a marker to
+/// every partition of the transaction. The transaction is complete once all markers are written.
+public struct TransactionMetadata: Equatable, Sendable {
+    /// The transaction state. Raw values are those stored in `__transaction_state`.
+    public enum State: Int8, Sendable, CaseIterable {
+        case empty = 0
+        case ongoing = 1
+        case prepareCommit = 2
+        case prepareAbort = 3
+        case completeCommit = 4
+        case completeAbort = 5
+        /// Never stored. It exists because a state filter in a request may name it.
+        case dead = 6
+        /// Never stored, because this coordinator fences the old producer and aborts its transaction in one step.
+        case prepareEpochFence = 7
+
+        /// The states that a coordinator writes to the log.
+        public static let stored: [State] = [
+            .empty, .ongoing, .prepareCommit, .prepareAbort, .completeCommit, .completeAbort,
+        ]
+
+        /// Kafka's name of the state, as admin tools display it.
+        public var name: String {
+            switch self {
+            case .empty: "Empty"
+            case .ongoing: "Ongoing"
+            case .prepareCommit: "PrepareCommit"
+            case .prepareAbort: "PrepareAbort"
+            case .completeCommit: "CompleteCommit"
+            case .completeAbort: "CompleteAbort"
+            case .dead: "Dead"
+            case .prepareEpochFence: "PrepareEpochFence"
+            }
+        }
+
+        /// True if the outcome is decided but the transaction is not complete yet.
+        var isCompleting: Bool { self == .prepareCommit || self == .prepareAbort }
+    }
+
+    /// The highest epoch that a producer receives. `Int16.max` is reserved for fencing, so a producer that would reach
+    /// it gets a new producer ID.
+    static let epochMax = Int16.max - 1
+
+    public var producerID: ProducerID
+    public var epoch: Int16 = 0
+    /// The previous epoch if the producer requested the bump itself, which lets it retry (KIP-360). Not stored.
+    var lastEpoch: Int16 = -1
+    /// The producer ID that was in use before the last epoch overflow.
+    var previousProducerID = ProducerID.none
+    /// The producer ID that takes effect when this transaction completes, if the epoch is exhausted.
+    var nextProducerID = ProducerID.none
+    public var timeout: Duration
+    public var state = State.empty
+    public var partitions: Set<TopicPartition> = []
+    var updatedAt: Timestamp
+    /// The start time of the transaction, or `.none` before the producer's first transaction.
+    public var startedAt = Timestamp.none
+    /// The producer's transaction protocol version. Version 2 bumps the epoch after every transaction (KIP-890).
+    var clientVersion: Int16 = 0
+
+    var isEpochExhausted: Bool { epoch >= Self.epochMax }
+
+    /// Returns true if `id` is `nextProducerID`. The producer already knows it but must wait for the completion.
+    func isNextProducerID(_ id: ProducerID) -> Bool { nextProducerID != .none && id == nextProducerID }
+
+    /// True if no transaction is ongoing or completing.
+    var isInactive: Bool {
+        switch state {
+        case .empty, .completeCommit, .completeAbort: true
+        case .ongoing, .prepareCommit, .prepareAbort, .dead, .prepareEpochFence: false
+        }
+    }
+
+    /// The response with the producer ID and epoch that the producer must use from now on.
+    var identityReply: TransactionReply {
+        nextProducerID == .none
+            ? .producer(producerID, epoch: epoch) : .producer(nextProducerID, epoch: 0)
+    }
+
+    /// Returns the state after a coordinator-initiated abort. The markers carry a bumped epoch, so partitions reject
+    /// further writes from the producer.
+    func fenced(_ time: Timestamp) -> TransactionMetadata {
+        precondition(state == .ongoing, "only an ongoing transaction can be aborted")
+        var after = self
+        after.state = .prepareAbort
+        // In version 2, bump by two. After a bump by one, the fenced producer's EndTxn would look like a retry.
+        let step: Int16 = clientVersion >= 2 ? 2 : 1
+        after.epoch = epoch > .max - step ? .max : epoch + step
+        after.lastEpoch = -1
+        after.updatedAt = time
+        return after
+    }
+
+    /// Returns the state after all markers have been written.
+    func completed(_ time: Timestamp) -> TransactionMetadata {
+        precondition(state.isCompleting, "the state must be PrepareCommit or PrepareAbort")
+        var after = self
+        after.state = state == .prepareCommit ? .completeCommit : .completeAbort
+        after.partitions = []
+        after.updatedAt = time
+        if nextProducerID != .none {
+            after.previousProducerID = producerID
+            after.producerID = nextProducerID
+            after.nextProducerID = .none
+            after.epoch = 0
+        }
+        return after
+    }
+}
+
+extension TransactionMetadata {
+    /// Decodes a log value. Returns nil if its state is not one that coordinators store.
+    init?(_ value: TransactionLogValue) {
+        guard let state = State(rawValue: value.transactionStatus), State.stored.contains(state)
+        else { return nil }
+        self.state = state
+        producerID = ProducerID(value.producerID)
+        previousProducerID = ProducerID(value.previousProducerID)
+        nextProducerID = ProducerID(value.nextProducerID)
+        epoch = value.producerEpoch
+        timeout = .milliseconds(value.transactionTimeoutMs)
+        updatedAt = Timestamp(value.transactionLastUpdateTimestampMs)
+        startedAt = Timestamp(value.transactionStartTimestampMs)
+        clientVersion = value.clientTransactionVersion
+        for topic in value.transactionPartitions ?? [] {
+            for partition in topic.partitionIDs {
+                partitions.insert(TopicPartition(topic.topic, partition))
+            }
+        }
+    }
+
+    /// Encodes the state as a log value. Version 0 omits the tagged fields.
+    func stored(version: Int16) -> TransactionLogValue {
+        var value = TransactionLogValue()
+        value.producerID = producerID.rawValue
+        value.producerEpoch = epoch
+        value.transactionTimeoutMs = Int32(clamping: timeout.inMilliseconds)
+        value.transactionStatus = state.rawValue
+        value.transactionLastUpdateTimestampMs = updatedAt.rawValue
+        value.transactionStartTimestampMs = startedAt.rawValue
+        value.transactionPartitions = state == .empty ? nil : []
+        for (topic, partitions) in partitions.byTopic {
+            var stored = TransactionLogValue.PartitionsSchema()
+            stored.topic = topic
+            stored.partitionIDs = partitions
+            value.transactionPartitions?.append(stored)
+        }
+        if version >= 1 {
+            value.previousProducerID = previousProducerID.rawValue
+            value.nextProducerID = nextProducerID.rawValue
+            value.clientTransactionVersion = clientVersion
+        }
+        return value
+    }
+}
+
+extension Collection<TopicPartition> {
+    /// The partition numbers grouped by topic, sorted by topic name and partition.
+    public var byTopic: [(topic: Identifier, partitions: [Int32])] {
+        var found: [(topic: Identifier, partitions: [Int32])] = []
+        for topicPartition in sorted() {
+            if found.last?.topic != topicPartition.topic { found.append((topicPartition.topic, [])) }
+            found[found.count - 1].partitions.append(topicPartition.partition)
+        }
+        return found
+    }
+}

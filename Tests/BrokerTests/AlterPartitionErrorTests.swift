@@ -1,0 +1,33 @@
+import Model
+import Testing
+import WireMessages
+
+@testable import Broker
+
+@Suite("Handling of AlterPartition errors")
+struct AlterPartitionErrorTests {
+    private func verdict(_ error: ErrorCode) -> AlterPartitionOutcome {
+        var data = AlterPartitionResponse.PartitionData()
+        data.errorCode = error
+        return AlterPartitionOutcome(data)
+    }
+
+    @Test func `an ISR change is dropped only if the error proves that it was not applied`() {
+        #expect(verdict(.ineligibleReplica) == .rejected)
+        #expect(verdict(.operationNotAttempted) == .rejected)
+        #expect(verdict(.invalidRequest) == .rejected)
+    }
+
+    @Test func `the leader waits for metadata if the ISR change may have been applied`() {
+        // If the first response was lost, the retry finds a newer partition state.
+        #expect(verdict(.invalidUpdateVersion) == .superseded)
+        #expect(verdict(.fencedLeaderEpoch) == .superseded)
+        // The change was applied and moved the leadership.
+        #expect(verdict(.newLeaderElected) == .superseded)
+    }
+
+    @Test func `an ISR change is retried if the controller did not process it`() {
+        #expect(verdict(.notController) == .retriable)
+        #expect(verdict(.unknownServerError) == .retriable)
+    }
+}

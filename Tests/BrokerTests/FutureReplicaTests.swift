@@ -1,0 +1,186 @@
+import LogStorage
+import Model
+import Ports
+import Replication
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("Future replicas")
+struct FutureReplicaTests {
+    private let compacted = ["log.cleanup.policy=compact"]
+
+    @Test func `a replica resync does not start without enough free disk space`() throws {
+        let replica = try VirtualReplica(3, compacted)
+        replica.lead(by: 2, in: 1)
+        replica.disk.free = replica.partition.log.size
+        #expect(!replica.partition.beginResync())
+        #expect(replica.partition.future == nil)
+        replica.disk.free = 1 << 40
+        #expect(replica.partition.beginResync())
+    }
+
+    /// The other logs in the directory need the space.
+    @Test(arguments: [false, true])
+    func `a future replica is deleted when its log directory becomes full`(isMove: Bool) throws {
+        let replica = try VirtualReplica(
+            3, compacted + ["replica.alter.log.dirs.io.max.bytes.per.second=1"])
+        replica.lead(by: 2, in: 1)
+        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
+        if isMove {
+            replica.partition.move(to: replica.directories[1])
+        } else {
+            #expect(replica.partition.beginResync())
+        }
+        replica.loop.run(.milliseconds(10))
+        #expect(try replica.leftoverDirectories().count == 1)
+        let target = replica.directories[isMove ? 1 : 0]
+        target.markFull()
+        replica.loop.run(.minutes(5)) { replica.partition.future == nil }
+        replica.loop.run(.seconds(1))
+        #expect(replica.partition.future == nil)
+        #expect(try replica.leftoverDirectories() == [])
+        #expect(try target.recheckFreeSpace(on: replica.disk))
+        #expect(isMove || replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
+    }
+
+    /// The kernel reports a sync error only once. The next sync would succeed although the copy has lost data.
+    @Test func `a future replica does not replace the log after a sync fails with ENOSPC`() throws {
+        let replica = try VirtualReplica(3)
+        var isFirst = true
+        replica.disk.fault = { operation, path in
+            guard isFirst, operation == "sync", path.hasPrefix("/other/orders-0.") else {
+                return nil
+            }
+            isFirst = false
+            return .noSpace
+        }
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(!isFirst)
+        #expect(replica.partition.directory === replica.directories[0])
+        #expect(replica.directories[1].isOffline)
+        #expect(!replica.partition.isOffline)
+    }
+
+    /// The log must stay usable and exist in only one directory, because startup would reject duplicates.
+    @Test(arguments: ["rename", "syncDirectory"])
+    func `the log stays in its directory if renaming the future replica fails`(operation: String)
+        throws
+    {
+        let replica = try VirtualReplica(3)
+        replica.disk.fault = { tried, path in
+            let isName = path == "/other" || path.hasPrefix("/other/orders-0.")
+            let isLast = replica.partition.isSwappingLog && !replica.disk.exists("/data/orders-0")
+            return tried == operation && isName && isLast ? .failed : nil
+        }
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.directories.map(\.isOffline) == [false, true])
+        #expect(replica.disk.exists("/data/orders-0"))
+        #expect(!replica.disk.exists("/other/orders-0"))
+        #expect(!replica.partition.isOffline)
+        try replica.append()
+        replica.loop.run(.seconds(1))
+        #expect(replica.partition.highWatermark == 4)
+    }
+
+    @Test func `a log directory move waits until the source log can be renamed`() throws {
+        let replica = try VirtualReplica(3)
+        replica.disk.fault = { operation, path in
+            operation == "rename" && path == "/data/orders-0" ? .noSpace : nil
+        }
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.disk.exists("/data/orders-0"))
+        #expect(!replica.disk.exists("/other/orders-0"))
+        #expect(replica.partition.directory === replica.directories[0])
+        replica.disk.fault = { _, _ in nil }
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(!replica.disk.exists("/data/orders-0"))
+    }
+
+    @Test func `a moved log does not wait for pending syncs on its old disk`() throws {
+        let replica = try VirtualReplica(3)
+        replica.flushers[0].latency = .hours(1)
+        for _ in 0..<2 {
+            // The first append is being synced and the second is queued behind it.
+            try replica.append()
+            replica.loop.run(.milliseconds(10))
+        }
+        #expect(replica.partition.highWatermark == 3)
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        try replica.append()
+        replica.loop.run(.seconds(1))
+        #expect(replica.partition.highWatermark == 6)
+    }
+
+    @Test func `a log directory move completes across a resync and a leader change`() throws {
+        let replica = try VirtualReplica(3, compacted)
+        replica.lead(by: 2, in: 1)
+        replica.partition.move(to: replica.directories[1])
+        #expect(replica.partition.beginResync())
+        replica.loop.run(.seconds(2))
+        replica.lead(by: 3, in: 2)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+    }
+}
+
+@Suite("Corrupt ranges that could not be repaired")
+struct UnrepairedCorruptRangeTests {
+    /// Creates a follower with a recorded corrupt range. The log is actually intact, so any recheck clears the range.
+    private func replica() throws -> VirtualReplica {
+        let replica = try VirtualReplica(3, ["log.cleanup.policy=compact"])
+        replica.lead(by: 2, in: 1)
+        replica.shard.startCleaning()
+        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
+        return replica
+    }
+
+    @Test(arguments: [1, 3] as [BrokerID])
+    func `an unrepaired corrupt range is rechecked when the leader changes`(leader: BrokerID) throws
+    {
+        let replica = try replica()
+        replica.partition.markUnrepaired(at: 1)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
+        replica.lead(by: leader, in: 2)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.corruptRanges == [])
+    }
+
+    @Test func `a corrupt range is rechecked when a leader change interrupts the resync`() throws {
+        let replica = try replica()
+        #expect(replica.partition.beginResync())
+        replica.lead(by: 3, in: 2)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.future == nil)
+        #expect(replica.partition.corruptRanges == [])
+    }
+}
+
+@Suite("Follower on a full disk")
+struct FollowerDiskFullTests {
+    /// DeleteRecords moved the log start offset into the middle of a batch, and the follower fetches the whole batch.
+    @Test func `a follower can start its log inside a batch once disk space is available`() throws {
+        let replica = try VirtualReplica(0)
+        replica.lead(by: 2, in: 1)
+        let batch = try VirtualReplica.batch(of: 10, from: 0)
+        try replica.partition.restart(at: 5)
+        replica.disk.writesUntilFull = 0
+        #expect(throws: LogError.self) { try replica.partition.appendFetched(batch) }
+        #expect(replica.partition.follower?.logEnd == replica.partition.log.logEndOffset)
+        // The leader can change before space becomes available.
+        replica.lead(by: 3, in: 2)
+        replica.disk.writesUntilFull = .max
+        try replica.partition.restart(at: 5)
+        try replica.partition.appendFetched(batch)
+        #expect(replica.partition.log.logStartOffset == 5)
+        #expect(replica.partition.follower?.logEnd == 10)
+    }
+}

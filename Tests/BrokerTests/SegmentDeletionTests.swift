@@ -1,0 +1,71 @@
+import LogStorage
+import Model
+import Ports
+import Records
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("Segment deletion")
+struct SegmentDeletionTests {
+    /// The kernel reports a sync error only once, so a retry cannot prove that the data is durable.
+    @Test func `a failed sync before segment deletion takes the log directory offline`() throws {
+        let loop = VirtualLoop()
+        let node = try Node(on: loop)
+        let disk = try #require(node.world.fileSystem as? MemoryFileSystem)
+        try disk.createDirectory("/data", withParents: true)
+        let flusher = VirtualFlusher(loop, disk)
+        let directory = LogDirectoryHandle(
+            id: DirectoryID(UUID(high: 1, low: 2)), path: "/data", flusher: flusher,
+            background: flusher)
+        let shard = Shard(
+            index: 0, loop: loop, node: node, storage: BrokerStorage(directories: [directory]))
+        let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), 0)
+        let log = try PartitionLog.open(
+            TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0", on: disk,
+            now: 0)
+        for _ in 0..<2 {
+            var builder = RecordBatchBuilder(RecordBatchBuilder.Options())
+            builder.append(timestamp: 0, key: nil, value: nil)
+            var batch = try RecordBatchView(builder.finish())
+            try log.roll(now: 0)
+            _ = try log.append(&batch, epoch: 0, now: 0)
+        }
+        shard.adopt(LoadedLog(key: key, log: log, directory: directory, highWatermark: 2))
+        try log.advanceLogStart(to: 1)
+        shard.removeSegmentsBelowStart(of: try #require(shard.partitions[key]))
+        disk.stepsUntilCrash = 0
+        loop.run(.seconds(1))
+        #expect(directory.isOffline)
+        disk.stepsUntilCrash = .max
+        loop.run(.hours(1))
+        #expect(disk.exists("/data/orders-0/00000000000000000000.log"))
+    }
+}
+
+@Suite("Recovery point after truncation")
+struct RecoveryPointTests {
+    /// Two checkpoint writes are in flight when the log is truncated.
+    @Test func `a truncated log waits for a checkpoint that starts after the truncation`() throws {
+        let replica = try VirtualReplica(1)
+        let (shard, log) = (replica.shard, replica.partition.log)
+        let id = replica.directories[0].id
+        func gather(_ round: Int) throws -> [TopicPartition: Offset] {
+            shard.recoveryRound = round
+            return try #require(shard.offsets(.recoveryPoint)[id])
+        }
+        let first = try gather(1)
+        for _ in 0..<3 { try replica.append() }
+        try log.flush()
+        let second = try gather(2)
+        #expect([first, second].map { $0[replica.partition.name] } == [1, 4])
+        shard.recoveryPointsWritten(first, in: id, of: 1)
+        try log.truncate(to: 2, now: 0)
+        #expect(log.isRecoveryPointLowered)
+        shard.recoveryPointsWritten(second, in: id, of: 2)
+        #expect(log.isRecoveryPointLowered)
+        shard.recoveryPointsWritten(try gather(3), in: id, of: 3)
+        #expect(!log.isRecoveryPointLowered)
+    }
+}

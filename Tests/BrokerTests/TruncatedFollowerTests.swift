@@ -1,0 +1,67 @@
+import LogStorage
+import Model
+import TestSupport
+import Testing
+import WireMessages
+
+@testable import Broker
+
+@Suite("Follower fetches after truncation")
+struct TruncatedFollowerTests {
+    /// Regression test for simulation seed 465. The leader responded immediately for as long as the partition was in
+    /// the fetch session, and the fetcher was not notified when the pause ended.
+    @Test func `a partition paused after truncation leaves the fetch session and then rejoins`()
+        throws
+    {
+        let replica = try VirtualReplica(3)
+        replica.lead(by: 2, in: 1)
+        let fetcher = try #require(replica.shard.fetchers.values.first)
+        fetcher.sessionID = 7
+        #expect(fetcher.nextRequest().topics.count == 1)
+        try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 2)
+        #expect(replica.partition.areAppendsBlocked)
+        let held = fetcher.nextRequest()
+        #expect(held.topics.isEmpty && held.forgottenTopicsData.count == 1)
+        replica.partition.log.recoveryPointWritten(2)
+        replica.loop.run(.milliseconds(100))
+        #expect(fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) == [2])
+    }
+
+    /// Regression test for simulation seed 6003. The leader kept redirecting a consumer to this follower for offsets
+    /// that the follower had deleted.
+    @Test func `an idle follower reports its new log start offset to the leader after retention`()
+        throws
+    {
+        let replica = try VirtualReplica(3, ["log.retention.bytes=0"])
+        try replica.partition.log.roll(now: 0)
+        try replica.append()
+        replica.loop.run(.milliseconds(1))
+        replica.lead(by: 2, in: 1)
+        let fetcher = try #require(replica.shard.fetchers.values.first)
+        fetcher.sessionID = 7
+        let reported = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.logStartOffset) }
+        #expect(reported() == [0])
+        replica.shard.begin(.retention)
+        replica.loop.run(.milliseconds(1))
+        let start = replica.partition.log.logStartOffset
+        #expect(start > 0 && reported() == [start.rawValue])
+    }
+
+    /// Regression test for simulation seed 423.
+    @Test(arguments: [true, false])
+    func `with log.flush.before.ack, a follower fetches only after its truncation is synced`(
+        isDurable: Bool
+    ) throws {
+        let replica = try VirtualReplica(3, ["log.flush.before.ack=\(isDurable)"])
+        try replica.append()
+        replica.lead(by: 2, in: 1)
+        replica.loop.run(.milliseconds(1))
+        let fetcher = try #require(replica.shard.fetchers.values.first)
+        let fetchOffsets = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) }
+        #expect(fetchOffsets() == [4])
+        try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 3)
+        #expect(fetchOffsets() == (isDurable ? [] : [3]))
+        replica.loop.run(.milliseconds(1))
+        #expect(fetchOffsets() == [3])
+    }
+}

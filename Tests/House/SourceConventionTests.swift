@@ -1,0 +1,137 @@
+import Testing
+
+@Suite("Source conventions")
+struct SourceConventionTests {
+    private let tree = SourceTree.shared
+
+    /// Reports every line of `files` whose code contains one of `words`.
+    private func expectNone(
+        of words: [String], in files: [SourceTree.File], _ reason: String,
+        except allowed: (SourceTree.File) -> Bool = { _ in false }
+    ) {
+        for file in files where !allowed(file) {
+            for word in words {
+                for (number, line) in file.lines(with: word) where line.code.contains(word) {
+                    Issue.record("\(file.path):\(number): \(word): \(reason)")
+                }
+            }
+        }
+    }
+
+    @Test func `no file or directory has a generic name such as Utils or Helpers`() {
+        let banned = ["Utils", "Util", "Helpers", "Helper", "Common", "Misc", "New", "Stuff"]
+        for file in tree.swift {
+            let parts = file.folders + [String(file.name.dropLast(".swift".count))]
+            for part in parts where banned.contains(part) {
+                Issue.record("\(file.path): \(part) is too generic a name")
+            }
+            let stem = file.name.split(separator: "+")[0]
+            #expect(
+                !["Utils", "Helpers", "Util.swift", "Utils.swift", "Helpers.swift"].contains {
+                    stem.hasSuffix($0)
+                }, "\(file.path) is too generic a name")
+        }
+    }
+
+    @Test func `sources do not force-try, force-cast, call fatalError or swallow errors`() {
+        expectNone(
+            of: ["try!", " as! ", " try? ", "(try? ", "fatalError("], in: tree.sources,
+            "handle the error, or use preconditionFailure to state why it cannot occur",
+            except: { ["WireGeneratorPlugin", "wire-generator"].contains($0.module) })
+        expectNone(of: ["catch {}", "catch { }"], in: tree.sources, "errors must be handled")
+    }
+
+    @Test func `server modules do not use Swift concurrency or Dispatch`() {
+        let servers = ModuleLayers.stateMachines.union([
+            "Bytes", "Model", "Ports", "Wire", "Records", "Compression", "Configuration",
+            "Telemetry",
+            "LogStorage", "Platform", "Networking", "Broker",
+        ])
+        expectNone(
+            of: ["Task {", "Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],
+            in: tree.sources.filter { servers.contains($0.module) },
+            "server modules must use event loops")
+    }
+
+    @Test func `tests do not sleep`() {
+        expectNone(
+            of: [" sleep(", "\tsleep(", "usleep(", "Task.sleep", ".sleep(for"], in: tree.tests,
+            "wait for a condition instead of sleeping")
+    }
+
+    @Test func `unsafe code appears only in approved modules`() {
+        expectNone(
+            of: ["unsafe "], in: tree.sources, "this module must not use unsafe code",
+            except: { ModuleLayers.unsafeModules.contains($0.module) || $0.module == "wire-generator" })
+        expectNone(
+            of: ["@unchecked Sendable", "nonisolated(unsafe)"], in: tree.sources,
+            "this module must not bypass Sendable checks", except: { ModuleLayers.uncheckedSendableModules.contains($0.module) })
+        for file in tree.sources {
+            let isUnchecked =
+                file.text.contains("@unchecked Sendable")
+                || file.text.contains("nonisolated(unsafe)")
+            let isExplained = !isUnchecked || file.text.contains("SAFETY:")
+            #expect(isExplained, "\(file.path): add a SAFETY: comment")
+        }
+    }
+
+    @Test func `every TODO comment references an issue number`() {
+        for file in tree.files where file.module != "House" {
+            for word in ["TODO", "FIXME", "XXX", "HACK"] {
+                for (number, line) in file.lines(with: word) {
+                    guard let range = line.range(of: word) else { continue }
+                    let rest = line[range.upperBound...]
+                    let isWord = rest.first.map { !$0.isLetter } ?? true
+                    let isAllowed = !isWord || rest.hasPrefix("(#")
+                    #expect(isAllowed, "\(file.path):\(number): \(word)")
+                }
+            }
+        }
+    }
+
+    @Test func `no file contains a machine-specific absolute path`() {
+        let places = ["/" + "work/", "/" + "home/", "/" + "root/", "/" + "Users/"]
+        for file in tree.files where file.module != "House" {
+            for place in places {
+                for (number, _) in file.lines(with: place) {
+                    Issue.record("\(file.path):\(number): \(place)")
+                }
+            }
+        }
+    }
+
+    @Test func `no script kills processes by name`() {
+        for file in tree.files where !file.isSwift && !file.path.hasSuffix(".md") {
+            for word in ["pkill", "killall"] {
+                for (number, _) in file.lines(with: word) {
+                    Issue.record("\(file.path):\(number): \(word) can kill unrelated processes")
+                }
+            }
+        }
+    }
+
+    @Test func `every test name is a sentence in backticks`() {
+        for file in tree.tests {
+            for (number, line) in file.lines(with: "@Test") {
+                let next = number < file.lines.count ? file.lines[number] : ""
+                guard line.contains("func ") || next.contains("func ") else { continue }
+                let name = line.contains("func ") ? line : next
+                #expect(name.contains("func `"), "\(file.path):\(number): a test name must be a sentence in backticks")
+            }
+        }
+    }
+}
+
+extension Substring {
+    /// Returns the range of the first occurrence of `word`.
+    fileprivate func range(of word: String) -> Range<Substring.Index>? {
+        var start = startIndex
+        while start < endIndex {
+            if self[start...].hasPrefix(word) {
+                return start..<index(start, offsetBy: word.count)
+            }
+            start = index(after: start)
+        }
+        return nil
+    }
+}

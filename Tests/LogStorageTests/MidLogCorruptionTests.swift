@@ -1,0 +1,113 @@
+import Bytes
+import LogStorage
+import Model
+import TestSupport
+import Testing
+
+@Suite("Recovery of a log that has no other copy")
+struct MidLogCorruptionTests {
+    private let log = TestLog.directory + "/00000000000000000000.log"
+
+    /// Builds a log of ten batches that are `apart` milliseconds apart. With `isRolled`, the last five are in a second
+    /// segment.
+    private func makeTest(isRolled: Bool = false, apart: Int64 = 1000) throws -> TestLog {
+        var configuration = LogConfiguration()
+        configuration.isOnlyCopy = true
+        var test = try TestLog(configuration)
+        for value in 0..<10 {
+            if value == 5, isRolled { try test.log.roll(now: 0) }
+            try test.append([value], size: 200, time: Int64(value) * apart)
+        }
+        return test
+    }
+
+    private func midLogCorruption(in test: TestLog) -> MidLogCorruption? {
+        do throws(LogError) {
+            _ = try PartitionLog.open(
+                TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory,
+                configuration: test.configuration, on: test.system, now: 0)
+            return nil
+        } catch .midLogCorruption(let midLogCorruption) {
+            return midLogCorruption
+        } catch {
+            Issue.record(error)
+            return nil
+        }
+    }
+
+    /// Corrupts each byte of a batch, including fields outside the CRC. A leader epoch that is too high is detected at
+    /// the next batch.
+    @Test(arguments: [false, true])
+    func `a log with no other copy fails to open if it is corrupt in the middle`(isRolled: Bool)
+        throws
+    {
+        let test = try makeTest(isRolled: isRolled)
+        let whole = test.system.contents(log)!
+        let size = whole.count / (isRolled ? 5 : 10)
+        for place in 0..<size {
+            var bytes = whole
+            bytes[size * 2 + place] ^= 1
+            test.system.write(bytes, to: log)
+            let found = try #require(midLogCorruption(in: test), "byte \(place)")
+            #expect(found.path == log)
+            #expect([size * 2, size * 3].contains(found.position), "byte \(place)")
+            #expect(found.newerSegments == (isRolled ? 1 : 0))
+            #expect(test.system.contents(log) == bytes, "the file must not be truncated")
+        }
+    }
+
+    @Test func `a log with no other copy fails to open if a sealed segment is too short`() throws {
+        let test = try makeTest(isRolled: true, apart: 3_600_000)
+        let bytes = test.system.contents(log)!
+        test.system.write(Array(bytes[..<(bytes.count / 5 * 4)]), to: log)
+        #expect(midLogCorruption(in: test)?.position == bytes.count / 5 * 4)
+    }
+
+    /// Zeros can be a lost write, but only if all the following batches were written within a short time.
+    @Test(arguments: [1000, 3_600_000] as [Int64])
+    func `zeroed sectors are truncated as a torn write only if the later batches are recent`(
+        apart: Int64
+    ) throws {
+        var test = try makeTest(apart: apart)
+        var bytes = test.system.contents(log)!
+        let size = bytes.count / 10
+        for place in (size * 3)..<(size * 6) { bytes[place] = 0 }
+        test.system.write(bytes, to: log)
+        guard apart == 1000 else {
+            #expect(midLogCorruption(in: test)?.position == size * 3)
+            return
+        }
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.logEndOffset == 3)
+        #expect(test.log.recoveryReport.truncatedBytes == size * 7)
+    }
+
+    @Test func `a log with no other copy is truncated if only its last batch is corrupt`() throws {
+        var test = try makeTest()
+        var bytes = test.system.contents(log)!
+        bytes[bytes.count - 1] ^= 1
+        test.system.write(bytes, to: log)
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.logEndOffset == 9)
+    }
+
+    /// A power failure can lose any subset of the unsynced sectors.
+    @Test func `a log with no other copy opens after losing any subset of its unsynced sectors`()
+        throws
+    {
+        for seed in 1...200 as ClosedRange<UInt64> {
+            var test = try makeTest()
+            var bytes = test.system.contents(log)!
+            let synced = bytes.count / 2
+            var random = PRNG(seed: seed)
+            for place in synced..<bytes.count where place % 512 == 0 || place == synced {
+                guard random.below(2) == 0 else { continue }
+                let end = min(bytes.count, (place / 512 + 1) * 512)
+                for lost in place..<end { bytes[lost] = 0 }
+            }
+            test.system.write(bytes, to: log)
+            try test.crashAndStart(keepEverything: true)
+            #expect(test.log.logEndOffset >= 5)
+        }
+    }
+}

@@ -1,0 +1,62 @@
+import LogStorage
+import Model
+import Ports
+import TestSupport
+import Testing
+
+/// Recovery of logs that were intentionally truncated before the crash.
+extension PartitionLogRecoveryTests {
+    /// Crashes at each step of the truncation, before the lower recovery point is checkpointed.
+    @Test(arguments: 0..<24, [true, false])
+    func `a crash during a truncation is not reported as data loss`(steps: Int, isPowerLost: Bool)
+        throws
+    {
+        var test = try makeTest()
+        try test.checkpoint()
+        test.log.recoveryPointWritten(10)
+        test.system.stepsUntilCrash = steps
+        do throws(LogError) {
+            try test.log.truncate(to: 3, now: 0)
+            try test.log.removeTruncationMarker()
+        } catch {
+            #expect(steps < 23)
+        }
+        try test.crashAndStart(keepEverything: !isPowerLost)
+        #expect(!test.log.recoveryReport.hasLostSyncedData)
+    }
+
+    @Test func `a full truncation to a lower offset is not reported as data loss`() throws {
+        var test = try makeTest()
+        try test.log.truncateFully(andStartAt: 20, now: 0)
+        try test.checkpoint()
+        test.log.recoveryPointWritten(20)
+        try test.log.truncateFully(andStartAt: 5, now: 0)
+        try test.crashAndStart(keepEverything: false)
+        #expect(!test.log.recoveryReport.hasLostSyncedData)
+    }
+
+    @Test func `a truncation stays unsynced until a sync that started after it completes`() throws {
+        var test = try makeTest()
+        let earlier = try #require(test.log.prepareFlush())
+        try test.log.truncate(to: 8, now: 0)
+        test.log.flushCompleted(earlier)
+        #expect(test.log.isTruncationUnsynced)
+        try test.checkpoint()
+        #expect(!test.log.isTruncationUnsynced)
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.isTruncationUnsynced, "the process may have been killed after a truncation")
+    }
+
+    @Test func `data loss is detected again once a truncation has been checkpointed`() throws {
+        var test = try makeTest()
+        try test.checkpoint()
+        test.log.recoveryPointWritten(10)
+        try test.log.truncate(to: 3, now: 0)
+        try test.checkpoint()
+        test.log.recoveryPointWritten(3)
+        try test.log.removeTruncationMarker()
+        test.system.write([], to: path(Self.log))
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.recoveryReport.hasLostSyncedData)
+    }
+}

@@ -1,0 +1,29 @@
+import Testing
+
+@testable import Model
+
+@Suite("Balanced quotas and range assignment")
+struct AssignmentQuotaTests {
+    @Test func `even quotas account for the items that members already have`() {
+        #expect(taken([3, 1, 2], of: BalancedQuota(of: 7, having: [3, 0, 0])) == [1])
+        // Five items among three members: only the first two may receive a second item.
+        #expect(taken([1, 1, 1], of: BalancedQuota(of: 5, having: [0, 0, 0])) == [1, 1])
+        #expect(taken([4, 2, 1], of: BalancedQuota(of: 4, having: [4, 0])) == [1])
+    }
+
+    /// Returns the entries of `counts` for which `share` allows another item.
+    private func taken(_ counts: [Int], of share: BalancedQuota) -> [Int] {
+        var share = share
+        return counts.filter { share.tryAssign(having: $0) }
+    }
+
+    @Test func `range assignment is contiguous and prefers partitions in a member's rack`() {
+        let plain = RangeAssignment.split(5, among: 2) { _, _ in false }
+        #expect(plain == [[0, 1, 2], [3, 4]])
+        #expect(RangeAssignment.split(5, among: 2) { _, _ in true } == plain)
+        #expect(RangeAssignment.split(4, among: 2) { $0 == Int($1) % 2 } == [[0, 2], [1, 3]])
+        // The second member's rack has every partition, but it gets no more than its quota.
+        #expect(RangeAssignment.split(4, among: 2) { taker, _ in taker == 1 } == [[2, 3], [0, 1]])
+        #expect(RangeAssignment.split(1, among: 3) { _, _ in false } == [[0], [], []])
+    }
+}

@@ -1,0 +1,78 @@
+import Model
+import TestSupport
+import Testing
+
+@testable import Replication
+
+@Suite("Leader isolation")
+struct LeaderIsolationTests {
+    /// A detector with a timeout of one second and followers 2 and 3, which is evaluated every 100 ms.
+    private struct Leader {
+        var detector = LeaderIsolationDetector(timeout: .seconds(1), timeoutMax: .seconds(3))
+        var now = Instant.zero + .seconds(100)
+        var successors: Set<BrokerID> = [2, 3]
+
+        mutating func run(milliseconds: Int, hasLease: Bool, fetching: [BrokerID] = []) {
+            for _ in 0..<milliseconds / 100 {
+                now = now + .milliseconds(100)
+                for follower in fetching { detector.followerFetched(follower, now: now) }
+                detector.evaluate(hasLease: hasLease, now: now) { [successors] in successors }
+            }
+        }
+    }
+
+    @Test func `a leader with a lease is not isolated even if no follower fetches`() {
+        var leader = Leader()
+        leader.run(milliseconds: 10_000, hasLease: true)
+        #expect(leader.detector.status.isEmpty)
+    }
+
+    @Test func `a leader without a lease is not isolated while its followers fetch`() {
+        var leader = Leader()
+        leader.run(milliseconds: 60_000, hasLease: false, fetching: [2, 3])
+        #expect(leader.detector.status.isEmpty)
+    }
+
+    @Test func `a follower is unreachable after one timeout without a lease and without a fetch`() {
+        var leader = Leader()
+        leader.run(milliseconds: 1_000, hasLease: false, fetching: [3])
+        #expect(leader.detector.status.isEmpty)
+        leader.run(milliseconds: 100, hasLease: false, fetching: [3])
+        #expect(leader.detector.status.unreachable == [2])
+        leader.run(milliseconds: 100, hasLease: true)
+        #expect(leader.detector.status.isEmpty)
+    }
+
+    @Test func `only a recent disconnect explains why a follower stopped fetching`() {
+        var leader = Leader()
+        leader.detector.followerDisconnected(2, now: leader.now)
+        leader.run(milliseconds: 10_000, hasLease: true)
+        leader.detector.followerDisconnected(3, now: leader.now)
+        leader.run(milliseconds: 60_000, hasLease: false)
+        #expect(leader.detector.status.unreachable == [2])
+        #expect(leader.detector.status.disconnected == [3])
+    }
+
+    @Test func `the timeout doubles after each false alarm and resets after a stable minute`() {
+        var leader = Leader()
+        for expected in [2, 3, 3] {
+            leader.run(milliseconds: 4_000, hasLease: false)
+            #expect(leader.detector.status.unreachable == [2, 3])
+            leader.run(milliseconds: 100, hasLease: false, fetching: [2, 3])
+            #expect(leader.detector.timeout == .seconds(expected))
+        }
+        leader.run(milliseconds: 59_000, hasLease: true)
+        #expect(leader.detector.timeout == .seconds(3))
+        leader.run(milliseconds: 2_000, hasLease: true)
+        #expect(leader.detector.timeout == .seconds(1))
+    }
+
+    @Test func `the timeout does not back off if the leader was really replaced`() {
+        var leader = Leader()
+        leader.run(milliseconds: 4_000, hasLease: false)
+        leader.successors = []
+        leader.run(milliseconds: 100, hasLease: true)
+        #expect(leader.detector.status.isEmpty)
+        #expect(leader.detector.timeout == .seconds(1))
+    }
+}

@@ -1,0 +1,170 @@
+import Model
+import TestSupport
+import Testing
+
+@testable import Shares
+
+@Suite("Share record acquisition")
+struct ShareAcquisitionTests {
+    @Test func `a fetch acquires whole batches even if the last one exceeds the record limit`() {
+        let fixture = SharePartitionFixture(log: [10, 25, 40])
+        #expect(fixture.fetch("a", 15) == ["0-24×1"])
+        #expect(fixture.fetch("b", 15) == ["25-39×1"])
+        #expect(fixture.fetch("a", 15) == [])
+        #expect(fixture.runs == ["0-24:a×1", "25-39:b×1"])
+        #expect(fixture.inFlightRange == 0...40)
+    }
+
+    @Test
+    func `a strict fetch stops at the record limit, and the next fetch continues in that batch`() {
+        let fixture = SharePartitionFixture(log: [10, 25])
+        #expect(fixture.fetch("a", 4, strict: true) == ["0-3×1"])
+        #expect(fixture.fetch("b", 8, strict: true) == ["4-11×1"])
+        #expect(fixture.inFlightRange == 0...12)
+        #expect(fixture.fetch("a", 0, strict: true) == [])
+    }
+
+    @Test func `acquired records are split into ranges of about the requested batch size`() {
+        let fixture = SharePartitionFixture(log: [10, 20, 30, 40, 50])
+        #expect(fixture.fetch("a", batchSize: 20) == ["0-19×1", "20-39×1", "40-49×1"])
+    }
+
+    @Test func `released records are redelivered before new ones, with a higher delivery count`() {
+        let fixture = SharePartitionFixture(log: [10, 20, 30])
+        fixture.fetch("a", 10)
+        fixture.fetch("b", 10)
+        #expect(fixture.acknowledge("a", 0, 9, .release) == "stored")
+        #expect(fixture.next == 0)
+        #expect(fixture.fetch("c", 500) == ["0-9×2", "20-29×1"])
+        #expect(fixture.next == 30)
+    }
+
+    @Test func `a fetch acquires only the available records of a partly acknowledged batch`() {
+        let fixture = SharePartitionFixture(log: [10])
+        fixture.fetch("a")
+        fixture.acknowledge(
+            "a", 0, 9, .accept, .release, .accept, .accept, .release, .release, .accept, .accept,
+            .accept, .reject)
+        #expect(fixture.inFlightRange == 1...10)
+        #expect(fixture.fetch("b") == ["1-1×2", "4-5×2"])
+    }
+
+    @Test func `no new records are acquired while the in-flight limit is reached`() {
+        let fixture = SharePartitionFixture(log: [60, 120, 180]) { $0.inFlightMax = 100 }
+        #expect(fixture.fetch("a") == ["0-119×1"])
+        #expect(!fixture.hasRecords)
+        fixture.acknowledge("a", 100, 109, .release)
+        #expect(fixture.hasRecords, "released records can be acquired again")
+        #expect(fixture.fetch("b") == ["100-109×2"])
+        fixture.acknowledge("a", 0, 99, .accept)
+        #expect(fixture.fetch("b") == ["120-179×1"])
+    }
+
+    @Test func `a strict fetch does not exceed the in-flight limit`() {
+        let fixture = SharePartitionFixture(log: [60, 120]) { $0.inFlightMax = 100 }
+        #expect(fixture.fetch("a", strict: true) == ["0-99×1"])
+    }
+
+    @Test func `an undone acquisition frees its records and does not count as a delivery`() {
+        let fixture = SharePartitionFixture(log: [10, 20])
+        fixture.fetch("a", 10)
+        fixture.acknowledge("a", 0, 9, .release)
+        var claim = fixture.partition.beginAcquisition(
+            ShareAcquireParams(member: "b", recordsMax: 500, isStrict: false, batchSize: 500), now: fixture.now)
+        for batch in fixture.log { _ = fixture.partition.acquire(batch, for: &claim) }
+        #expect(fixture.runs == ["0-9:b×2", "10-19:b×1"])
+        fixture.partition.undoAcquisition(claim)
+        #expect(fixture.runs == ["0-9:free×1", "10-19:free×0"])
+        #expect(fixture.fetch("c") == ["0-9×2", "10-19×1"])
+    }
+
+    @Test func `transaction markers and aborted records are never acquired`() {
+        let fixture = SharePartitionFixture(log: [5])
+        fixture.append(5, isUndeliverable: true)
+        fixture.append(1, isUndeliverable: true)
+        #expect(fixture.fetch("a") == ["0-4×1"])
+        #expect(fixture.inFlightRange == 0...11)
+        fixture.append(4)
+        #expect(fixture.fetch("a") == ["11-14×1"])
+        fixture.acknowledge("a", 0, 4, .accept)
+        #expect(fixture.inFlightRange == 11...15)
+    }
+
+    @Test func `records removed by compaction are skipped and the start offset moves past them`() {
+        let fixture = SharePartitionFixture(log: [10, 20, 30])
+        fixture.fetch("a")
+        fixture.acknowledge("a", 0, 29, .release)
+        fixture.log.remove(at: 1)
+        #expect(fixture.fetch("b") == ["0-9×2", "20-29×2"])
+        fixture.acknowledge("b", 0, 9, .accept)
+        #expect(fixture.inFlightRange == 20...30)
+        fixture.acknowledge("b", 20, 29, .release)
+        fixture.log.removeLast()
+        fixture.append(5)
+        fixture.log[1] = LogBatchRange(30..<35)
+        #expect(fixture.fetch("c") == ["30-34×1"])
+        #expect(fixture.inFlightRange == 30...35)
+    }
+
+    @Test
+    func `repeatedly failing records are delivered in halves, then singly on the last attempt`() {
+        let fixture = SharePartitionFixture(log: [8]) { $0.deliveryCountLimit = 5 }
+        for delivery in 1...3 {
+            #expect(fixture.fetch("a") == ["0-7×\(delivery)"])
+            fixture.advanceTime(.seconds(30))
+        }
+        #expect(fixture.fetch("a") == ["0-3×4"])
+        #expect(fixture.fetch("b") == ["4-7×4"])
+        fixture.advanceTime(.seconds(30))
+        #expect(fixture.fetch("a") == ["0-0×5"])
+        #expect(fixture.fetch("b") == ["1-1×5"])
+        fixture.advanceTime(.seconds(30))
+        #expect(fixture.inFlightRange == 2...8, "the delivery count limit is reached")
+    }
+
+    @Test func `repeatedly failing records are not delivered together with other records`() {
+        let fixture = SharePartitionFixture(log: [4, 8]) { $0.deliveryCountLimit = 4 }
+        fixture.fetch("a", 4)
+        fixture.acknowledge("a", 0, 3, .release)
+        fixture.fetch("a", 4)
+        fixture.acknowledge("a", 0, 0, .accept)
+        fixture.acknowledge("a", 1, 3, .release)
+        #expect(fixture.fetch("a") == ["1-2×3"], "half of the batch")
+        #expect(fixture.fetch("a") == ["3-3×3"])
+    }
+
+    @Test func `scattered failing records of one batch are redelivered in one fetch`() {
+        let fixture = SharePartitionFixture(log: [16, 20])
+        for _ in 1...3 {
+            fixture.fetch("a", 16)
+            for offset in 0..<16 as Range<Int64> {
+                fixture.acknowledge("a", offset, offset, offset % 2 == 0 ? .release : .accept)
+            }
+        }
+        #expect(fixture.fetch("a") == stride(from: 0, to: 16, by: 2).map { "\($0)-\($0)×4" })
+        fixture.advanceTime(.seconds(30))
+        #expect(fixture.fetch("a") == ["0-0×5"], "a record is delivered alone on its last attempt")
+        #expect(fixture.fetch("a") == ["2-2×5"])
+    }
+
+    @Test
+    func `a fetch from a huge batch is capped at the number of records that can be persisted`() {
+        let fixture = SharePartitionFixture(log: [100_000])
+        #expect(fixture.fetch("a", batchSize: 100_000) == ["0-39999×1"])
+        #expect(!fixture.hasRecords)
+        fixture.acknowledge("a", 0, 39_999, .accept)
+        #expect(fixture.fetch("a", batchSize: 100_000) == ["40000-79999×1"])
+    }
+
+    @Test func `the persisted start offset moves past markers and aborted records`() {
+        let fixture = SharePartitionFixture(log: [5])
+        fixture.fetch("a")
+        fixture.acknowledge("a", 0, 4, .accept)
+        fixture.append(5, isUndeliverable: true)
+        fixture.append(1, isUndeliverable: true)
+        #expect(fixture.fetch("a") == [])
+        #expect(fixture.stored.startOffset == 11)
+        #expect(fixture.fetch("a") == [])
+        #expect(fixture.writes.count == 2)
+    }
+}

@@ -1,0 +1,25 @@
+import Simulation
+import Testing
+
+@Suite("Fault run seeds")
+struct FaultRunSeedTests {
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    func `a fault run violates no invariant`(seed: UInt64) {
+        let run = FaultRun(seed: seed)
+        run.execute()
+        #expect(run.workloads[0].history.acknowledgedCount > 100)
+        run.cluster.expectNoViolation()
+    }
+
+    @Test
+    func `a fault run produces the same trace for the same seed and a different one for another`() {
+        let first = FaultRun(seed: 21)
+        first.execute()
+        let again = FaultRun(seed: 21)
+        again.execute()
+        #expect(first.cluster.time.trace == again.cluster.time.trace)
+        let other = FaultRun(seed: 22)
+        other.execute()
+        #expect(first.cluster.time.trace != other.cluster.time.trace)
+    }
+}

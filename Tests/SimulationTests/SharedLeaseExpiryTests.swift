@@ -1,0 +1,92 @@
+import Model
+import Simulation
+import Testing
+
+/// The tests use five nodes, so a majority remains when the controller dies and another node is isolated.
+@Suite("Leases of fenced leaders")
+struct LeaseTests {
+    private func begin(_ seed: UInt64) -> (SimulatedCluster, Workload) {
+        let cluster = SimulatedCluster(seed: seed, nodeCount: 5)
+        cluster.start()
+        #expect(cluster.waitUntilAllServing(within: .seconds(5)))
+        let workload = Workload(on: cluster, partitionCount: 10)
+        #expect(workload.createTopic())
+        workload.start(2)
+        cluster.time.advance(.seconds(1))
+        return (cluster, workload)
+    }
+
+    /// Returns a random node other than the active controller.
+    private func victim(_ cluster: SimulatedCluster) -> SimulatedNode {
+        let others = cluster.nodes.filter { $0 !== cluster.controller }
+        return others[cluster.randomInt(0...others.count - 1)]
+    }
+
+    private func isolate(_ victim: SimulatedNode, in cluster: SimulatedCluster) {
+        for node in cluster.nodes where node !== victim {
+            cluster.cut(from: victim, to: node)
+            cluster.cut(from: node, to: victim)
+        }
+    }
+
+    private func end(_ cluster: SimulatedCluster, _ workload: Workload) {
+        cluster.time.advance(.seconds(4))
+        cluster.heal()
+        for node in cluster.nodes { node.start() }
+        #expect(cluster.waitUntilAllServing(within: .seconds(20)))
+        #expect(workload.stop())
+        workload.check()
+        cluster.expectNoViolation()
+    }
+
+    @Test(arguments: 200...203 as ClosedRange<UInt64>)
+    func `a leader isolated when the controller is killed has no lease once it is fenced`(
+        seed: UInt64
+    ) {
+        let (cluster, workload) = begin(seed)
+        isolate(victim(cluster), in: cluster)
+        cluster.controller?.kill()
+        end(cluster, workload)
+    }
+
+    @Test(arguments: 210...213 as ClosedRange<UInt64>)
+    func `a leader isolated when the controller loses power has no lease once it is fenced`(
+        seed: UInt64
+    ) {
+        let (cluster, workload) = begin(seed)
+        isolate(victim(cluster), in: cluster)
+        cluster.controller?.losePower()
+        end(cluster, workload)
+    }
+
+    @Test(arguments: 220...225 as ClosedRange<UInt64>)
+    func `a leader isolated together with the old controller has no lease once it is fenced`(
+        seed: UInt64
+    ) {
+        let (cluster, workload) = begin(seed)
+        guard let old = cluster.controller else {
+            Issue.record("the cluster has no active controller")
+            return
+        }
+        let victim = victim(cluster)
+        for node in cluster.nodes where node !== victim && node !== old {
+            for lost in [victim, old] {
+                cluster.cut(from: lost, to: node)
+                cluster.cut(from: node, to: lost)
+            }
+        }
+        end(cluster, workload)
+    }
+
+    @Test(arguments: 230...235 as ClosedRange<UInt64>)
+    func `an isolated leader that is fenced after a connection reset has no lease`(seed: UInt64) {
+        let (cluster, workload) = begin(seed)
+        let victim = victim(cluster)
+        isolate(victim, in: cluster)
+        cluster.time.advance(.milliseconds(50))
+        // Healing resets some connections at random. Isolating the node again drops everything after the reset.
+        cluster.heal()
+        isolate(victim, in: cluster)
+        end(cluster, workload)
+    }
+}
