@@ -155,7 +155,8 @@ public struct ByteWriter: ~Copyable {
     @inlinable
     public mutating func overwrite<T: FixedWidthInteger>(_ value: T, at index: Int) {
         precondition(
-            index >= 0 && index + MemoryLayout<T>.size <= written, "out of bounds of the written bytes")
+            index >= 0 && index + MemoryLayout<T>.size <= written,
+            "out of bounds of the written bytes")
         unsafe base.storeBytes(of: value.bigEndian, toByteOffset: index, as: T.self)
     }
 

@@ -15,7 +15,9 @@ public enum CRC32C {
     public static func checksum(
         _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, implementation: Int
     ) -> UInt32 {
-        precondition(implementations.contains(implementation), "the CPU does not support this implementation")
+        precondition(
+            implementations.contains(implementation), "the CPU does not support this implementation"
+        )
         guard let base = bytes.baseAddress else { return from }
         return unsafe martlet_crc32c_by(Int32(implementation), from, base, bytes.count)
     }

@@ -55,7 +55,8 @@ extension ClientError {
         case .rejected(let code, _): code.retryPolicy != .fail
         case .invalidServer, .timedOut, .unsupportedVersion, .malformedResponse, .corruptBatch,
             .unknownPartition, .bufferExhausted, .recordTooLarge, .offsetOutOfRange, .limitExceeded,
-            .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired, .authenticationFailed,
+            .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired,
+            .authenticationFailed,
             .closed:
             false
         }
@@ -105,7 +106,8 @@ extension ClientError: CustomStringConvertible {
             "the client connected to \(servers.joined(separator: ",")) but received no response "
                 + "within \(limit.inMilliseconds) ms"
         case .disconnected(let peer, let cause): "connection to \(peer) closed: \(cause)"
-        case .authenticationFailed(let peer, let reason): "authentication with \(peer) failed: \(reason)"
+        case .authenticationFailed(let peer, let reason):
+            "authentication with \(peer) failed: \(reason)"
         case .unsupportedVersion(let api, let peer):
             "\(peer) supports no version of \(api) that this client can use"
         case .malformedResponse(let api, let error): "the \(api) response is malformed: \(error)"
@@ -120,7 +122,8 @@ extension ClientError: CustomStringConvertible {
             "the record of \(size) bytes exceeds max.request.size (\(limit))"
         case .offsetOutOfRange(let partition, let offset):
             "partition \(partition) has no offset \(offset.rawValue) and auto.offset.reset is none"
-        case .limitExceeded(let limit, let what): "too many concurrent \(what): the limit is \(limit)"
+        case .limitExceeded(let limit, let what):
+            "too many concurrent \(what): the limit is \(limit)"
         case .encodingFailed(let api, let reason): "the \(api) request cannot be encoded: \(reason)"
         case .invalidPattern(let text): "'\(text)' is not a valid regular expression"
         case .missingGroupID: "This operation requires a consumer group. Set group.id."

@@ -42,7 +42,9 @@ public final class Consumer: Sendable {
     ///
     /// - Throws: `invalidPattern`, `closed`.
     public func subscribeWithoutGroup(_ subscription: Subscription) async throws(ClientError) {
-        try await withDriver { driver throws(ClientError) in try driver.subscribeWithoutGroup(subscription) }
+        try await withDriver { driver throws(ClientError) in
+            try driver.subscribeWithoutGroup(subscription)
+        }
     }
 
     /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
@@ -120,7 +122,9 @@ public final class Consumer: Sendable {
         let result = await withCheckedContinuation { continuation in
             consumerRuntime.post { consumerRuntime in
                 if !unread.isEmpty { consumerRuntime.driver.rewind(from: unread) }
-                consumerRuntime.poll(atMost: limit, timeout: timeout) { continuation.resume(returning: $0) }
+                consumerRuntime.poll(atMost: limit, timeout: timeout) {
+                    continuation.resume(returning: $0)
+                }
             }
         }
         return try result.get()
@@ -199,7 +203,8 @@ extension Consumer {
     ///
     /// - Throws: `refused` if the group has rebalanced without this member, `timedOut`.
     public func commit(
-        _ offsets: [TopicPartition: CommittedOffset]? = nil, within limit: Duration = defaultOperationTimeout
+        _ offsets: [TopicPartition: CommittedOffset]? = nil,
+        within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) {
         let unread = unread.firstOffsets
         let failure = await withCheckedContinuation { continuation in
@@ -217,7 +222,8 @@ extension Consumer {
     public func commitAsync(_ offsets: [TopicPartition: CommittedOffset]? = nil) {
         let unread = unread.firstOffsets
         consumerRuntime.post { consumerRuntime in
-            consumerRuntime.driver.commit(offsets, before: unread, within: Self.defaultOperationTimeout, then: nil)
+            consumerRuntime.driver.commit(
+                offsets, before: unread, within: Self.defaultOperationTimeout, then: nil)
         }
     }
 

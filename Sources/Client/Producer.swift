@@ -60,7 +60,8 @@ public final class Producer: Sendable {
             pending.reserveCapacity(records.count)
             for (index, record) in records.enumerated() {
                 pending.append(
-                    PendingSend(record: record, onAppended: nil, completion: { onDelivery(index, $0) }))
+                    PendingSend(
+                        record: record, onAppended: nil, completion: { onDelivery(index, $0) }))
             }
             pending[pending.count - 1].onAppended = { continuation.resume() }
             submit(pending)

@@ -19,7 +19,8 @@ public final class ShareConsumer: Sendable {
     public init(
         _ configuration: ClientConfiguration, share: ShareConfiguration, runtime: ClientRuntime
     ) {
-        shareRuntime = LoopBound(ShareConsumerRuntime(configuration, share, runtime: runtime), on: runtime.loop)
+        shareRuntime = LoopBound(
+            ShareConsumerRuntime(configuration, share, runtime: runtime), on: runtime.loop)
     }
 
     /// Joins the group with a subscription to these topics, or replaces the current subscription. `poll` throws the
@@ -27,7 +28,8 @@ public final class ShareConsumer: Sendable {
     ///
     /// - Throws: `closed`.
     public func subscribe(_ topics: [Identifier]) async throws(ClientError) {
-        try await withDriver { driver throws(ClientError) in try driver.subscribeShareGroup(topics) }
+        try await withDriver { driver throws(ClientError) in try driver.subscribeShareGroup(topics)
+        }
     }
 
     /// Returns up to `max.poll.records` records, or an empty array if none arrive within `timeout`.
@@ -71,14 +73,18 @@ public final class ShareConsumer: Sendable {
     ) async -> [AcknowledgementOutcome] {
         await withCheckedContinuation { continuation in
             shareRuntime.post { shareRuntime in
-                shareRuntime.driver.commitAcknowledgements(within: limit) { continuation.resume(returning: $0) }
+                shareRuntime.driver.commitAcknowledgements(within: limit) {
+                    continuation.resume(returning: $0)
+                }
             }
         }
     }
 
     /// Like `commit`, but does not wait. `takeOutcomes` returns the results.
     public func commitAsync() {
-        shareRuntime.post { $0.driver.commitAcknowledgements(within: Consumer.defaultOperationTimeout) { _ in } }
+        shareRuntime.post {
+            $0.driver.commitAcknowledgements(within: Consumer.defaultOperationTimeout) { _ in }
+        }
     }
 
     /// Returns the acknowledgement results since the previous call. The consumer starts collecting results at the first

@@ -41,7 +41,8 @@ enum Zstandard {
                 guard ZSTD_isError(hint) == 0 else { throw .corrupt(.zstd) }
                 let produced = unsafe target.pos
                 output.wrote(produced)
-                let isStuck = unsafe source.pos == source.size && produced < writableBytes && hint != 0
+                let isStuck =
+                    unsafe source.pos == source.size && produced < writableBytes && hint != 0
                 if isStuck { throw .truncated(.zstd) }
                 let hasMoved = unsafe produced > 0 || source.pos > before
                 guard hasMoved else { throw .corrupt(.zstd) }

@@ -60,7 +60,8 @@ extension Properties {
                 let path = parts.count > 2 ? parts[1] : ""
                 if let value = try lookUp(provider, path, parts[parts.count - 1]) { return value }
                 throw ConfigError(
-                    setting, value: text, allowed: "a variable that its config provider can resolve")
+                    setting, value: text, allowed: "a variable that its config provider can resolve"
+                )
             }
         }
         return resolvingVariables

@@ -15,7 +15,8 @@ public struct ConnectionLimits: Sendable {
         total = settings.int("max.connections")
         perAddress = settings.int("max.connections.per.ip")
         let byHost =
-            SettingValidator.connectionCounts(settings.text("max.connections.per.ip.overrides") ?? "")
+            SettingValidator.connectionCounts(
+                settings.text("max.connections.per.ip.overrides") ?? "")
             ?? [:]
         let pairs = byHost.sorted { $0.key < $1.key }.flatMap { host, limit in
             (addresses[host] ?? [host]).map { ($0, limit) }

@@ -21,7 +21,9 @@ public struct DescribedConfigEntry: Sendable {
 
     /// The entries of a client metrics subscription with `overrides`.
     public static func clientMetrics(_ overrides: [String: String]) -> [DescribedConfigEntry] {
-        ResolvedSetting.clientMetrics(overrides).map { DescribedConfigEntry($0, brokerSynonyms: []) }
+        ResolvedSetting.clientMetrics(overrides).map {
+            DescribedConfigEntry($0, brokerSynonyms: [])
+        }
     }
 
     /// An entry of a topic, group or subscription: its own override, if any, followed by `brokerSynonyms`.

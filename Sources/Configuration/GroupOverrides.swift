@@ -29,7 +29,8 @@ public enum GroupOverrides {
         // records are preserved.
         if name.hasPrefix("errors.deadletterqueue."), value != setting.defaultText {
             throw ConfigError(
-                name, value: value, allowed: "unset, because dead-letter queues are not supported yet")
+                name, value: value,
+                allowed: "unset, because dead-letter queues are not supported yet")
         }
         guard let number = Int(value) else { return value }
         if let bound = bound("min", of: name), number < broker.int(bound) {

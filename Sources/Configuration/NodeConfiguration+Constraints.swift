@@ -32,7 +32,8 @@ extension NodeConfiguration.ParseState {
         {
             warn(
                 "min.insync.replicas",
-                "exceeds default.replication.factor. Topics with the default factor will reject acks=all writes.")
+                "exceeds default.replication.factor. Topics with the default factor will reject acks=all writes."
+            )
         }
         let address = settings.text("http.listener") ?? ""
         if !address.isEmpty, HostAndPort(address, mayBeBlank: true) == nil {
@@ -95,7 +96,8 @@ extension NodeConfiguration.ParseState {
         for (listener, principal) in nodePrincipals where !superUsers.contains(principal) {
             reject(
                 "super.users",
-                allowed: "a list that includes \(principal), the principal that nodes use on the listener "
+                allowed:
+                    "a list that includes \(principal), the principal that nodes use on the listener "
                     + "\(listener); or set allow.everyone.if.no.acl.found=true")
             return
         }
@@ -123,7 +125,9 @@ extension NodeConfiguration.ParseState {
     mutating func checkUnsupportedFeatures() {
         checkAuthorizer()
         if settings.flag("remote.log.storage.system.enable") {
-            reject("remote.log.storage.system.enable", allowed: "false, because tiered storage is not supported yet")
+            reject(
+                "remote.log.storage.system.enable",
+                allowed: "false, because tiered storage is not supported yet")
         }
         for name in ["create.topic.policy.class.name", "alter.config.policy.class.name"]
         where settings.text(name) != nil {

@@ -78,7 +78,8 @@ extension NodeConfiguration.ParseState {
                 reject(
                     "listeners",
                     allowed:
-                        "a list in which \(clash.name) and \(address.name) do not share port \(address.port)")
+                        "a list in which \(clash.name) and \(address.name) do not share port \(address.port)"
+                )
             }
         }
     }
@@ -99,7 +100,8 @@ extension NodeConfiguration.ParseState {
             reject(
                 "listeners",
                 allowed:
-                    "a list without \(name) from controller.listener.names, because this node is not a controller")
+                    "a list without \(name) from controller.listener.names, because this node is not a controller"
+            )
         }
         if isController, !isBroker, let other = names.first(where: { !isControllerListener($0) }) {
             reject(
@@ -111,7 +113,8 @@ extension NodeConfiguration.ParseState {
         if isBroker, controllers.count == names.count {
             reject(
                 "listeners",
-                allowed: "a list with a listener that is not in controller.listener.names, because this "
+                allowed:
+                    "a list with a listener that is not in controller.listener.names, because this "
                     + "node is a broker")
         }
     }
@@ -145,7 +148,9 @@ extension NodeConfiguration.ParseState {
         let names = addresses.map(\.name) + controllerListenerNames
         for name in settings.list(setting) where !names.contains(name.uppercased()) {
             reject(
-                setting, allowed: "names from listeners or controller.listener.names (\(name) is in neither)")
+                setting,
+                allowed: "names from listeners or controller.listener.names (\(name) is in neither)"
+            )
         }
     }
 

@@ -10,7 +10,8 @@ extension NodeConfiguration.ParseState {
                 continue
             }
             if voters.contains(where: { $0.id == voter.id }) {
-                reject(votersName, allowed: "a list that contains id \(voter.id.rawValue) only once")
+                reject(
+                    votersName, allowed: "a list that contains id \(voter.id.rawValue) only once")
                 continue
             }
             voters.append(voter)
@@ -34,17 +35,22 @@ extension NodeConfiguration.ParseState {
     }
 
     private mutating func checkMembership(_ votersName: String) {
-        guard !voters.isEmpty, !wasRejected("node.id"), !wasRejected("process.roles") else { return }
+        guard !voters.isEmpty, !wasRejected("node.id"), !wasRejected("process.roles") else {
+            return
+        }
         let ownVoter = voters.first { $0.id == nodeID }
         if isController, ownVoter == nil {
             reject(
                 votersName,
-                allowed: "a list that includes node \(nodeID.rawValue), because this node is a controller")
+                allowed:
+                    "a list that includes node \(nodeID.rawValue), because this node is a controller"
+            )
         }
         if !isController, ownVoter != nil {
             reject(
                 votersName,
-                allowed: "a list without node \(nodeID.rawValue), because this node is not a controller")
+                allowed:
+                    "a list without node \(nodeID.rawValue), because this node is not a controller")
         }
         guard isController, let ownVoter, let name = controllerListenerNames.first,
             let listener = listeners.first(where: { $0.listener == name }), listener.port != 0

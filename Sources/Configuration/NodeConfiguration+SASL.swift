@@ -59,7 +59,8 @@ extension NodeConfiguration.ParseState {
         let setting = "sasl.enabled.mechanisms"
         let names = settings.mechanismNames(of: listener)
         guard !names.isEmpty else {
-            reject(setting, allowed: "one or more of \(Self.mechanisms) for the listener \(listener)")
+            reject(
+                setting, allowed: "one or more of \(Self.mechanisms) for the listener \(listener)")
             return
         }
         let unsupported = names.filter { SASLMechanism(name: $0) == nil }
@@ -143,7 +144,9 @@ extension NodeConfiguration.ParseState {
         if !keys.hasPrefix("file:///") {
             reject(
                 "sasl.oauthbearer.jwks.endpoint.url",
-                allowed: "a file:///… URL. Download the JWKS to a file, which is reloaded when it changes")
+                allowed:
+                    "a file:///… URL. Download the JWKS to a file, which is reloaded when it changes"
+            )
         }
         if value("expected.issuer").isEmpty, value("allow.unverified.issuer") != "true" {
             reject(
@@ -190,12 +193,15 @@ extension NodeConfiguration.ParseState {
         where options[Identifier(option), default: ""].isEmpty {
             reject(
                 jaasName(listener, mechanism),
-                allowed: "an entry with \(option)=\"…\", which this node uses to authenticate to other nodes")
+                allowed:
+                    "an entry with \(option)=\"…\", which this node uses to authenticate to other nodes"
+            )
             return
         }
     }
 
-    private mutating func checkInterNodeToken(on listener: String, _ options: [Identifier: String]) {
+    private mutating func checkInterNodeToken(on listener: String, _ options: [Identifier: String])
+    {
         let setting = "sasl.oauthbearer.token.endpoint.url"
         let source = settings.text(setting, of: listener, by: .oauthBearer) ?? ""
         guard !source.hasPrefix("file:///") else { return }

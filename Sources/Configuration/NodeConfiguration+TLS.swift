@@ -14,7 +14,8 @@ extension NodeConfiguration {
         if isBound, tls.keyStore == nil {
             throw ConfigError(
                 "ssl.keystore.location", value: nil,
-                allowed: "set, with or without the prefix listener.name.\(listener.lowercased())., because the "
+                allowed:
+                    "set, with or without the prefix listener.name.\(listener.lowercased())., because the "
                     + "listener uses TLS")
         }
         let isInterNode =

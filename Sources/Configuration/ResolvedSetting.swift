@@ -41,11 +41,13 @@ public struct ResolvedSetting: Sendable {
                 synonyms.append(Synonym(name: setting.name, value: own, source: .clientMetrics))
             }
             if let standard = setting.defaultText {
-                synonyms.append(Synonym(name: setting.name, value: standard, source: .defaultConfig))
+                synonyms.append(
+                    Synonym(name: setting.name, value: standard, source: .defaultConfig))
             }
             return ResolvedSetting(
                 setting: setting, value: synonyms.first?.value,
-                source: synonyms.first?.source ?? .defaultConfig, synonyms: synonyms, isReadOnly: false)
+                source: synonyms.first?.source ?? .defaultConfig, synonyms: synonyms,
+                isReadOnly: false)
         }
     }
 }

@@ -87,7 +87,8 @@ extension Setting {
     }
 
     static func boolean(
-        _ name: String, _ defaultValue: Bool?, valid rule: SettingValidator = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Bool?, valid rule: SettingValidator = .any,
+        synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
@@ -100,7 +101,8 @@ extension Setting {
     }
 
     static func int(
-        _ name: String, _ defaultValue: Int32?, valid rule: SettingValidator = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Int32?, valid rule: SettingValidator = .any,
+        synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
@@ -113,7 +115,8 @@ extension Setting {
     }
 
     static func short(
-        _ name: String, _ defaultValue: Int16?, valid rule: SettingValidator = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Int16?, valid rule: SettingValidator = .any,
+        synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
@@ -126,7 +129,8 @@ extension Setting {
     }
 
     static func long(
-        _ name: String, _ defaultValue: Int64?, valid rule: SettingValidator = .any, synonyms: [String] = [],
+        _ name: String, _ defaultValue: Int64?, valid rule: SettingValidator = .any,
+        synonyms: [String] = [],
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {

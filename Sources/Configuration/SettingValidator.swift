@@ -33,7 +33,8 @@ public enum SettingValidator: Sendable {
         case .oneOf(let values), .oneOfAnyCase(let values):
             "one of \(values.joined(separator: ", "))"
         case .listOf(let values, let mayBeEmpty):
-            "containing only \(values.joined(separator: ", "))" + (mayBeEmpty ? ", or empty" : ", not empty")
+            "containing only \(values.joined(separator: ", "))"
+                + (mayBeEmpty ? ", or empty" : ", not empty")
         case .listOfNonEmpty: "without blank entries"
         case .notBlank: "not blank"
         case .throttledReplicas: "partition:broker,partition:broker,… or *"
@@ -92,7 +93,9 @@ public enum SettingValidator: Sendable {
     private static func isOffsetReset(_ text: String) -> Bool {
         if text == "latest" || text == "earliest" { return true }
         guard text.hasPrefix("by_duration:") else { return false }
-        return ISO8601Duration.parse(String(text.dropFirst("by_duration:".count))).map { $0 >= .zero }
+        return ISO8601Duration.parse(String(text.dropFirst("by_duration:".count))).map {
+            $0 >= .zero
+        }
             ?? false
     }
 }

@@ -33,7 +33,9 @@ extension Settings {
         if name.hasPrefix("zookeeper.") {
             return .unknown(hint: "ZooKeeper is no longer used")
         }
-        if let advice = removedSettings[name] { return .unknown(hint: "removed in Kafka 4, \(advice)") }
+        if let advice = removedSettings[name] {
+            return .unknown(hint: "removed in Kafka 4, \(advice)")
+        }
         return .unknown(hint: nearest(to: name, in: broker).map { "did you mean \($0)?" })
     }
 

@@ -37,7 +37,8 @@ public enum Settings {
     private static func byName(_ rows: [Setting]) -> [String: Setting] {
         var table: [String: Setting] = [:]
         for row in rows {
-            precondition(table.updateValue(row, forKey: row.name) == nil, "setting names must be unique")
+            precondition(
+                table.updateValue(row, forKey: row.name) == nil, "setting names must be unique")
         }
         return table
     }

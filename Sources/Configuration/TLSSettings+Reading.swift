@@ -75,7 +75,9 @@ private struct TLSSettingsReader {
             guard path == nil else {
                 throw reject("ssl.keystore.location", "unset when ssl.keystore.key is set")
             }
-            guard let key else { throw reject("ssl.keystore.key", "set with the certificate chain") }
+            guard let key else {
+                throw reject("ssl.keystore.key", "set with the certificate chain")
+            }
             guard let chain else {
                 throw reject("ssl.keystore.certificate.chain", "set with ssl.keystore.key")
             }
@@ -155,7 +157,8 @@ private struct TLSSettingsReader {
         case "": return false
         case "https": return true
         case let other:
-            throw ConfigError(name, value: other, allowed: "https, or empty to disable host name verification")
+            throw ConfigError(
+                name, value: other, allowed: "https, or empty to disable host name verification")
         }
     }
 
@@ -166,7 +169,8 @@ private struct TLSSettingsReader {
         ]
         for name in ["ssl.engine.factory.class", "ssl.provider"] {
             if let found = value(name), !defaults.contains(found) {
-                throw ConfigError(name, value: found, allowed: "unset, because Martlet uses OpenSSL")
+                throw ConfigError(
+                    name, value: found, allowed: "unset, because Martlet uses OpenSSL")
             }
         }
     }

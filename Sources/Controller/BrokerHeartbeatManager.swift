@@ -88,15 +88,19 @@ struct BrokerHeartbeatManager: Sendable {
         heartbeatStates[broker] = heartbeatState
     }
 
-    mutating func responseDelayed(to broker: BrokerID) { heartbeatStates[broker]?.delayedResponses += 1 }
+    mutating func responseDelayed(to broker: BrokerID) {
+        heartbeatStates[broker]?.delayedResponses += 1
+    }
 
     /// Restarts the session, because the broker could not send a heartbeat before it had the response.
     mutating func delayedResponseSent(to broker: BrokerID, at now: Instant) {
-        guard var heartbeatState = heartbeatStates[broker], heartbeatState.delayedResponses > 0 else { return }
+        guard var heartbeatState = heartbeatStates[broker], heartbeatState.delayedResponses > 0
+        else { return }
         heartbeatState.delayedResponses -= 1
         if !heartbeatState.isConnectionLost {
             heartbeatState.silentSince = now
-            heartbeatState.deadline = max(heartbeatState.deadline, now + heartbeatState.effectiveSession)
+            heartbeatState.deadline = max(
+                heartbeatState.deadline, now + heartbeatState.effectiveSession)
         }
         heartbeatStates[broker] = heartbeatState
     }
@@ -131,8 +135,11 @@ struct BrokerHeartbeatManager: Sendable {
 
     /// Returns whether the broker process with that epoch has a live session.
     func hasSession(_ broker: BrokerID, epoch: BrokerEpoch, at now: Instant) -> Bool {
-        guard let heartbeatState = heartbeatStates[broker], heartbeatState.epoch == epoch else { return false }
-        guard let lastHeartbeat = heartbeatState.lastHeartbeat, !heartbeatState.isConnectionLost else { return false }
+        guard let heartbeatState = heartbeatStates[broker], heartbeatState.epoch == epoch else {
+            return false
+        }
+        guard let lastHeartbeat = heartbeatState.lastHeartbeat, !heartbeatState.isConnectionLost
+        else { return false }
         return now < lastHeartbeat + heartbeatState.session
     }
 

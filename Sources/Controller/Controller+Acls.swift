@@ -12,7 +12,9 @@ extension Controller {
         var known: Set<AclBinding> = []
         image.forEachAcl { known.insert($1) }
         let errors = rules.map { rule -> ControllerError? in
-            if let validationError = Self.validationError(in: rule) { return ControllerError(.invalidRequest, validationError) }
+            if let validationError = Self.validationError(in: rule) {
+                return ControllerError(.invalidRequest, validationError)
+            }
             guard known.insert(rule).inserted else { return nil }
             let id = UUID.random { random.next() }
             records.append(.accessControlEntry(AccessControlEntryRecord(id, rule)))

@@ -117,7 +117,8 @@ extension Controller {
             }
         }
         if !isr.contains(leader), isr.isEmpty || !isr.allSatisfy(partition.isr.contains) {
-            return invalid("An ISR without the leader must be a non-empty subset of the current ISR")
+            return invalid(
+                "An ISR without the leader must be a non-empty subset of the current ISR")
         }
         guard let state = LeaderRecoveryState(rawValue: alteration.recoveryState) else {
             return invalid("Unknown leader recovery state")
@@ -139,7 +140,8 @@ extension Controller {
         where !draft.image.isEligible(member.broker, epoch: member.epoch) {
             return ControllerError(
                 .ineligibleReplica,
-                "Broker \(member.broker.rawValue) is fenced, is shutting down, or has another broker epoch")
+                "Broker \(member.broker.rawValue) is fenced, is shutting down, or has another broker epoch"
+            )
         }
         let isr = alteration.isr.map(\.broker)
         if !isr.contains(leader), !isr.contains(where: { draft.isAcceptable($0, for: partition) }) {

@@ -92,7 +92,8 @@ extension Controller {
     private static func check(
         _ key: String, _ value: Double?, ofAddress isAddress: Bool
     ) throws(ControllerError) {
-        guard let limit = ClientQuotaType(rawValue: key), limit.appliesToIPAddresses == isAddress else {
+        guard let limit = ClientQuotaType(rawValue: key), limit.appliesToIPAddresses == isAddress
+        else {
             throw ControllerError(.invalidRequest, "Invalid configuration key \(key)")
         }
         guard let value else { return }

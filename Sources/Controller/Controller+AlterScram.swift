@@ -83,7 +83,7 @@ extension Controller {
                 throw ControllerError(
                     .unacceptableCredential,
                     "Too \(amount) iterations: \(record.iterations). The allowed range is "
-                    + "\(allowed.lowerBound) to \(allowed.upperBound).")
+                        + "\(allowed.lowerBound) to \(allowed.upperBound).")
             }
             guard record.salt.count <= Self.saltCountMax else {
                 throw ControllerError(

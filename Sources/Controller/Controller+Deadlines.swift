@@ -23,7 +23,9 @@ extension Controller {
     /// When the driver must next call `deadlineReached`, or nil on a standby controller.
     public var nextDeadline: Instant? {
         guard let active else { return nil }
-        guard let heartbeatDeadline = active.liveness.nextDeadline else { return active.timers.next }
+        guard let heartbeatDeadline = active.liveness.nextDeadline else {
+            return active.timers.next
+        }
         return min(heartbeatDeadline, active.timers.next)
     }
 
@@ -36,7 +38,9 @@ extension Controller {
     ) -> ControllerResult<TimerTaskOutcome> {
         guard active != nil else { return ControllerResult([], .nothing) }
         extendDeadlinesAfterStall(now: now)
-        if let expiredBroker = active?.liveness.expired(at: now) { return fenceExpiredBroker(expiredBroker) }
+        if let expiredBroker = active?.liveness.expired(at: now) {
+            return fenceExpiredBroker(expiredBroker)
+        }
         if let due = active?.timers.unclean, due <= now { return electUncleanly(now: now) }
         if let due = active?.timers.balance, due <= now { return balance(now: now) }
         if let due = active?.timers.tokens, due <= now {

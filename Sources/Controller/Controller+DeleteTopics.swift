@@ -83,13 +83,15 @@ extension Controller {
                 return TopicDeletionResult(
                     name: name, id: .zero, error: ControllerError(.unknownTopicOrPartition))
             case .id(let id):
-                return TopicDeletionResult(name: nil, id: id, error: ControllerError(.unknownTopicId))
+                return TopicDeletionResult(
+                    name: nil, id: id, error: ControllerError(.unknownTopicId))
             }
         }
         guard !duplicates.isRepeated(found.id) else {
             return TopicDeletionResult(
                 name: found.name, id: found.id,
-                error: ControllerError(.invalidRequest, "The request lists the topic more than once."))
+                error: ControllerError(
+                    .invalidRequest, "The request lists the topic more than once."))
         }
         guard isWithinQuota(found.partitionCount) else {
             return TopicDeletionResult(name: found.name, id: found.id, error: Self.quotaExceeded)

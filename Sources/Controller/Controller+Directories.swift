@@ -61,7 +61,9 @@ extension Controller {
     }
 
     /// Removes the broker from the ISR of partitions whose replicas were assigned to an offline directory.
-    private func removeOfflineReplicasFromISR(_ keys: [PartitionKey], _ broker: BrokerID, in draft: inout MetadataDraft) {
+    private func removeOfflineReplicasFromISR(
+        _ keys: [PartitionKey], _ broker: BrokerID, in draft: inout MetadataDraft
+    ) {
         for key in keys {
             guard let topic = draft.image.topic(key.topicID) else { continue }
             guard let partition = topic.partition(key.partition) else { continue }

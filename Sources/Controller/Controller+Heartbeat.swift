@@ -63,7 +63,8 @@ extension Controller {
     ) throws(ControllerError) -> ControllerResult<BrokerHeartbeatReply> {
         let broker = try checkedBroker(request.broker, request.epoch)
         guard active != nil else { throw notControllerError }
-        active?.liveness.recordHeartbeat(request.broker, at: now, metadataOffset: request.metadataOffset)
+        active?.liveness.recordHeartbeat(
+            request.broker, at: now, metadataOffset: request.metadataOffset)
 
         var draft = draft
         updateDirectories(request, of: broker, in: &draft)
@@ -82,7 +83,9 @@ extension Controller {
     ///   leader until its lease expires.
     public mutating func connectionLost(by broker: BrokerID, wasClosed: Bool, now: Instant) {
         var deadline = now + settings.connectionGrace
-        if !wasClosed, let lastHeartbeatTime = active?.liveness.heartbeatState(of: broker)?.lastHeartbeat {
+        if !wasClosed,
+            let lastHeartbeatTime = active?.liveness.heartbeatState(of: broker)?.lastHeartbeat
+        {
             deadline = max(deadline, lastHeartbeatTime + settings.brokerLease)
         }
         active?.liveness.connectionLost(by: broker, deadline: deadline)
@@ -94,7 +97,9 @@ extension Controller {
     /// The grace period runs from the connection loss, but the broker also gets time to discover the new controller.
     ///
     /// - Parameter since: When the connection was lost.
-    public mutating func previousControllerLost(_ predecessor: BrokerID, since: Instant, now: Instant) {
+    public mutating func previousControllerLost(
+        _ predecessor: BrokerID, since: Instant, now: Instant
+    ) {
         let deadline = max(
             since + settings.connectionGrace, now + settings.controllerDiscoveryGrace)
         active?.liveness.connectionLost(by: predecessor, deadline: deadline)
@@ -123,7 +128,8 @@ extension Controller {
     ///
     /// - Parameter duration: The time from the election of this controller to its first commit.
     public mutating func recordActivationLatency(_ duration: Duration, now: Instant) {
-        active?.liveness.extendDeadlines(until: now + min(duration * 3, BrokerHeartbeatManager.sessionMax))
+        active?.liveness.extendDeadlines(
+            until: now + min(duration * 3, BrokerHeartbeatManager.sessionMax))
         active?.liveness.expectGap(duration)
     }
 
@@ -135,11 +141,14 @@ extension Controller {
     /// that its fencing caused.
     private func canUnfence(_ broker: BrokerRegistration, _ request: BrokerHeartbeat) -> Bool {
         guard isCaughtUp(broker, request) else { return false }
-        guard let heartbeatState = active?.liveness.heartbeatState(of: broker.id) else { return false }
+        guard let heartbeatState = active?.liveness.heartbeatState(of: broker.id) else {
+            return false
+        }
         return request.metadataOffset >= heartbeatState.fenceOffset
     }
 
-    private func nextState(of broker: BrokerRegistration, _ request: BrokerHeartbeat) -> BrokerState {
+    private func nextState(of broker: BrokerRegistration, _ request: BrokerHeartbeat) -> BrokerState
+    {
         // A broker that has lost all log directories stays fenced until it registers again.
         let mustBeFenced = request.wantsFence || hasLostAllDirectories(broker, request)
         if broker.isFenced {
@@ -156,7 +165,9 @@ extension Controller {
     private func canShutDown(_ broker: BrokerRegistration) -> Bool {
         guard !leadsAnyPartition(broker.id) else { return false }
         guard let liveness = active?.liveness else { return false }
-        guard let needed = liveness.heartbeatState(of: broker.id)?.shutdownOffset else { return true }
+        guard let needed = liveness.heartbeatState(of: broker.id)?.shutdownOffset else {
+            return true
+        }
         let others = image.allBrokers.filter { $0.isActive && $0.id != broker.id }.map(\.id)
         guard let lowest = liveness.lowestOffset(among: others) else { return true }
         return lowest >= needed
@@ -186,7 +197,9 @@ extension Controller {
     }
 
     /// Whether all directories that were online have failed.
-    private func hasLostAllDirectories(_ broker: BrokerRegistration, _ request: BrokerHeartbeat) -> Bool {
+    private func hasLostAllDirectories(_ broker: BrokerRegistration, _ request: BrokerHeartbeat)
+        -> Bool
+    {
         let online = broker.directories
         return !online.isEmpty && online.allSatisfy(request.offlineDirectories.contains)
     }
@@ -198,7 +211,9 @@ extension Controller {
         guard image.metadataVersion.hasDirectories else { return }
         let lost = broker.directories.filter(request.offlineDirectories.contains)
         // An empty list in the record would mean "unchanged", so a broker that lost all directories is fenced instead.
-        if !lost.isEmpty, !hasLostAllDirectories(broker, request) { draft.handleFailedDirectories(lost, of: broker) }
+        if !lost.isEmpty, !hasLostAllDirectories(broker, request) {
+            draft.handleFailedDirectories(lost, of: broker)
+        }
         guard image.metadataVersion.hasCordonedDirectories else { return }
         guard let requested = request.cordonedDirectories?.sorted(by: isOrdered) else { return }
         guard requested != broker.cordonedDirectories else { return }

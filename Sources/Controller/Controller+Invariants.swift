@@ -14,7 +14,9 @@ public struct ValidatedMetadataRecords: Sendable {
 extension Controller {
     /// Validates records before they are appended. A violation is a bug, but this method throws instead of trapping:
     /// the next controller would receive the same request, or replay the same records, and crash too.
-    public func check(_ records: [MetadataRecord]) throws(ControllerError) -> ValidatedMetadataRecords {
+    public func check(_ records: [MetadataRecord]) throws(ControllerError)
+        -> ValidatedMetadataRecords
+    {
         var next = image
         var changes: [MetadataChange] = []
         for record in records {

@@ -76,7 +76,8 @@ extension Controller {
     /// A broker withdraws its stored registration before it requests a controlled shutdown, so it then reports a
     /// previous epoch only if the shutdown completed.
     private func handlePreviousIncarnation(
-        _ known: BrokerRegistration, _ request: BrokerRegistrationParams, in draft: inout MetadataDraft
+        _ known: BrokerRegistration, _ request: BrokerRegistrationParams,
+        in draft: inout MetadataDraft
     ) {
         guard request.previousEpoch == known.epoch else {
             draft.handleUncleanShutdown(known.id)

@@ -20,7 +20,8 @@ struct MetadataDraft {
         do throws(MetadataReplayError) {
             try image.apply(record)
         } catch {
-            preconditionFailure("the controller generated a record that cannot be replayed: \(error)")
+            preconditionFailure(
+                "the controller generated a record that cannot be replayed: \(error)")
         }
         records.append(record)
     }

@@ -64,7 +64,9 @@ struct ReplicaPlacer {
 
     /// Returns the replicas of the next partition, with the preferred leader first.
     mutating func place(replicationFactor: Int) -> [BrokerID] {
-        precondition(validationError(replicationFactor: replicationFactor) == nil, "placement needs enough brokers")
+        precondition(
+            validationError(replicationFactor: replicationFactor) == nil,
+            "placement needs enough brokers")
         precondition(replicationFactor > 0, "the replication factor must be positive")
         var lead = start
         while racks[lead].unfenced.isEmpty { lead = (lead + 1) % racks.count }

@@ -30,9 +30,11 @@ struct EffectiveGroupTimings {
                 min(max(.milliseconds($0), bounds.lowerBound), bounds.upperBound)
             }
         }
-        sessionTimeout = own("session.timeout.ms", within: settings.sessionBounds) ?? settings.sessionTimeout
+        sessionTimeout =
+            own("session.timeout.ms", within: settings.sessionBounds) ?? settings.sessionTimeout
         heartbeatInterval =
-            own("heartbeat.interval.ms", within: settings.heartbeatBounds) ?? settings.heartbeatInterval
+            own("heartbeat.interval.ms", within: settings.heartbeatBounds)
+            ?? settings.heartbeatInterval
         assignmentInterval =
             own("assignment.interval.ms", within: settings.assignmentBounds)
             ?? settings.assignmentInterval

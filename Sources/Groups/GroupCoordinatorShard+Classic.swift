@@ -39,7 +39,8 @@ extension GroupCoordinatorShard {
 
     private func validationError(of request: JoinRequest) -> ErrorCode? {
         if request.groupID.isEmpty { return .invalidGroupId }
-        guard request.sessionTimeout >= settings.minSessionTimeout, request.sessionTimeout <= settings.maxSessionTimeout
+        guard request.sessionTimeout >= settings.minSessionTimeout,
+            request.sessionTimeout <= settings.maxSessionTimeout
         else { return .invalidSessionTimeout }
         guard classic[request.groupID] == nil, !consumers.has(request.groupID),
             !streams.has(request.groupID)
@@ -67,7 +68,8 @@ extension GroupCoordinatorShard {
 
     /// Handles a Heartbeat request of the classic protocol.
     public mutating func heartbeat(
-        _ groupID: Identifier, _ identity: MemberIdentity, _ ticket: RequestTicket, now: Instant, time: Timestamp
+        _ groupID: Identifier, _ identity: MemberIdentity, _ ticket: RequestTicket, now: Instant,
+        time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
             let error: ErrorCode

@@ -10,7 +10,9 @@ extension GroupCoordinatorShard {
         _ request: ConsumerHeartbeat, _ ticket: RequestTicket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
-            if let validationError = request.validationError(assignors: context.settings.consumer.assignors) {
+            if let validationError = request.validationError(
+                assignors: context.settings.consumer.assignors)
+            {
                 context.reply(ticket, .heartbeat(validationError))
                 return
             }
@@ -31,7 +33,9 @@ extension GroupCoordinatorShard {
     private mutating func joinOrHeartbeat(
         _ request: ConsumerHeartbeat, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) throws(GroupRequestError) {
-        guard !consumers.canUseFastPath(request) else { return handleKeepAlive(request, ticket, &context) }
+        guard !consumers.canUseFastPath(request) else {
+            return handleKeepAlive(request, ticket, &context)
+        }
         var draft = try draft(for: request, context)
         let id =
             request.memberID.isEmpty
@@ -78,14 +82,18 @@ extension GroupCoordinatorShard {
     ) -> Duration {
         let heartbeat = timings(of: group.id).heartbeatInterval
         if group.epoch > group.targetEpoch {
-            return min(heartbeat, group.timeUntilNextAssignment(image, context) + Self.assignmentDelayMargin)
+            return min(
+                heartbeat,
+                group.timeUntilNextAssignment(image, context) + Self.assignmentDelayMargin)
         }
         guard member.state == .unreleased else { return heartbeat }
         return min(heartbeat, Self.shortenedInterval(memberCount: group.members.count))
     }
 
     /// Returns the shortened heartbeat interval for a waiting member in a group of the given size.
-    static func shortenedInterval(memberCount members: Int) -> Duration { max(shortenedIntervalMin, shortenedIntervalPerMember * members) }
+    static func shortenedInterval(memberCount members: Int) -> Duration {
+        max(shortenedIntervalMin, shortenedIntervalPerMember * members)
+    }
 
     /// The minimum heartbeat interval for a member that waits for other members to revoke partitions.
     static let shortenedIntervalMin = Duration.milliseconds(250)
@@ -126,7 +134,9 @@ extension GroupCoordinatorShard {
             if isReplaced { consumers.rebalanceStarted(id, .memberReplaced, member.id, context) }
         }
         let next = draft.group.reconcile(member, owned: owned, image)
-        if next != member || before == nil { draft.add(ConsumerGroupRecordFactory.current(id, next)) }
+        if next != member || before == nil {
+            draft.add(ConsumerGroupRecordFactory.current(id, next))
+        }
         finishRebalanceIfStable(draft.group, member.id, &context)
         return next
     }
@@ -145,7 +155,8 @@ extension GroupCoordinatorShard {
         }
         if let old = classic[id] { return try upgrade(old, context) }
         guard groupCount < groupsMax else {
-            throw GroupRequestError(.groupMaxSizeReached, "The coordinator has reached its group limit.")
+            throw GroupRequestError(
+                .groupMaxSizeReached, "The coordinator has reached its group limit.")
         }
         return ConsumerGroupDraft(ConsumerGroup(id: id))
     }
@@ -154,13 +165,15 @@ extension GroupCoordinatorShard {
     /// `draft` then transfers. The replaced member must have left temporarily or use the classic protocol, in which
     /// static members do not announce that they leave.
     private func validateMember(
-        _ id: Identifier, _ request: ConsumerHeartbeat, _ draft: inout ConsumerGroupDraft, _ context: GroupEventContext
+        _ id: Identifier, _ request: ConsumerHeartbeat, _ draft: inout ConsumerGroupDraft,
+        _ context: GroupEventContext
     ) throws(GroupRequestError) -> Bool {
         if let instance = request.instanceID,
             let known = draft.group.staticMembers[instance], known != id
         {
             guard request.isJoining else {
-                throw GroupRequestError(.fencedInstanceId, "The instance id belongs to another member.")
+                throw GroupRequestError(
+                    .fencedInstanceId, "The instance id belongs to another member.")
             }
             guard let old = draft.group.members[known], old.hasLeftTemporarily || old.classic != nil
             else {
@@ -207,9 +220,11 @@ extension GroupCoordinatorShard {
             away.state = .stable
             away.revoking = PartitionSet()
             away.assignmentEpochs = away.assignmentEpochs.mapValues { _ in 0 }
-            consumers.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group.id, member: member.id))
+            consumers.sessions.cancelRebalanceTimeout(
+                GroupMemberKey(group: group.id, member: member.id))
             context.write(
-                [ConsumerGroupRecordFactory.current(group.id, away)], then: .reply(ticket, .heartbeat(reply)))
+                [ConsumerGroupRecordFactory.current(group.id, away)],
+                then: .reply(ticket, .heartbeat(reply)))
             return
         }
         remove(

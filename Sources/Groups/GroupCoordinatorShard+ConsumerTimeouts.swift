@@ -20,7 +20,8 @@ extension GroupCoordinatorShard {
         if member.state == .unrevoked {
             startRebalanceTimeout(member, in: group, &context)
         } else {
-            consumers.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group, member: member.id))
+            consumers.sessions.cancelRebalanceTimeout(
+                GroupMemberKey(group: group, member: member.id))
         }
     }
 
@@ -28,11 +29,13 @@ extension GroupCoordinatorShard {
     mutating func renewSession(
         of member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext
     ) {
-        beginSession(of: member.id, in: group, lasting: sessionTimeout(of: member, in: group), &context)
+        beginSession(
+            of: member.id, in: group, lasting: sessionTimeout(of: member, in: group), &context)
     }
 
     mutating func beginSession(
-        of member: Identifier, in group: Identifier, lasting length: Duration, _ context: inout GroupEventContext
+        of member: Identifier, in group: Identifier, lasting length: Duration,
+        _ context: inout GroupEventContext
     ) {
         let key = GroupMemberKey(group: group, member: member)
         if let due = consumers.sessions.renewSession(key, at: context.now, timeout: length) {
@@ -41,7 +44,9 @@ extension GroupCoordinatorShard {
     }
 
     /// Starts the rebalance timeout within which the member must revoke partitions, sync or rejoin.
-    mutating func startRebalanceTimeout(_ member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext) {
+    mutating func startRebalanceTimeout(
+        _ member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext
+    ) {
         let key = GroupMemberKey(group: group, member: member.id)
         if let due = consumers.sessions.startRebalanceTimeout(
             key, epoch: member.epoch, by: context.now + member.rebalanceTimeout)
@@ -51,7 +56,8 @@ extension GroupCoordinatorShard {
     }
 
     mutating func consumerSessionTimedOut(
-        _ group: Identifier, _ memberID: Identifier, at due: Instant, _ context: inout GroupEventContext
+        _ group: Identifier, _ memberID: Identifier, at due: Instant,
+        _ context: inout GroupEventContext
     ) {
         guard let found = consumers.groups[group], let member = found.members[memberID] else {
             return

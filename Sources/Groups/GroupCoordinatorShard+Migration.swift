@@ -16,7 +16,9 @@ extension GroupCoordinatorShard {
         guard context.settings.consumer.migration.allowsUpgrade,
             old.protocolType == ClassicGroup.consumerType,
             old.members.count <= context.settings.consumer.maxSize
-        else { throw GroupRequestError(.groupIdNotFound, "Group \(old.id) is not a consumer group.") }
+        else {
+            throw GroupRequestError(.groupIdNotFound, "Group \(old.id) is not a consumer group.")
+        }
         try draft.add(old, image)
         return draft
     }
@@ -63,8 +65,9 @@ extension ConsumerGroupDraft {
                 let assigned = ConsumerMember.partitions(in: classic.assignment, image)
             else {
                 throw GroupRequestError(
-                    .groupIdNotFound, "The classic group cannot be upgraded. The subscription or assignment "
-                    + "of member \(classic.id) cannot be decoded.")
+                    .groupIdNotFound,
+                    "The classic group cannot be upgraded. The subscription or assignment "
+                        + "of member \(classic.id) cannot be decoded.")
             }
             var member = ConsumerMember(id: classic.id)
             member.instanceID = classic.instanceID
@@ -72,7 +75,8 @@ extension ConsumerGroupDraft {
             member.client = classic.client
             member.rebalanceTimeout = classic.rebalanceTimeout
             member.topics = Set(subscription.topics).sorted()
-            member.classic = ClassicProtocolMetadata(sessionTimeout: classic.sessionTimeout, protocols: classic.protocols)
+            member.classic = ClassicProtocolMetadata(
+                sessionTimeout: classic.sessionTimeout, protocols: classic.protocols)
             member.epoch = old.generation
             member.previousEpoch = old.generation
             // The classic leader may have assigned a partition to two members. The first member keeps it.
@@ -163,7 +167,8 @@ extension ClassicGroup {
             guard let side = one.classic else { return nil }
             var member = ClassicMember(
                 id: one.id, instanceID: one.instanceID, client: one.client,
-                joinOrder: UInt64(place), sessionTimeout: side.sessionTimeout, rebalanceTimeout: one.rebalanceTimeout,
+                joinOrder: UInt64(place), sessionTimeout: side.sessionTimeout,
+                rebalanceTimeout: one.rebalanceTimeout,
                 protocols: side.protocols, deadline: .zero)
             member.assignment = one.classicAssignment(in: image)
             updateProtocolSupport(member.protocols, by: 1)

@@ -11,7 +11,8 @@ extension GroupCoordinatorShard {
     // MARK: Joining
 
     mutating func joinConsumerGroup(
-        _ group: ConsumerGroup, _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
+        _ group: ConsumerGroup, _ request: JoinRequest, _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) {
         do throws(GroupRequestError) {
             try join(group, request, ticket, &context)
@@ -21,7 +22,8 @@ extension GroupCoordinatorShard {
     }
 
     private mutating func join(
-        _ group: ConsumerGroup, _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
+        _ group: ConsumerGroup, _ request: JoinRequest, _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) throws(GroupRequestError) {
         try group.checkCapacity(for: request.memberID, limit: context.settings.consumer.maxSize)
         guard group.supports(request.protocolType, request.protocols),
@@ -29,7 +31,9 @@ extension GroupCoordinatorShard {
                 ClassicGroup.subscription(in: $0.metadata)
             })
         else {
-            throw GroupRequestError(.inconsistentGroupProtocol, "The member's protocols are incompatible with the group.")
+            throw GroupRequestError(
+                .inconsistentGroupProtocol,
+                "The member's protocols are incompatible with the group.")
         }
         var draft = ConsumerGroupDraft(group)
         let isReplaced: Bool
@@ -50,7 +54,8 @@ extension GroupCoordinatorShard {
         var member = draft.group.members[id] ?? ConsumerMember(id: id)
         member.update(request, subscription)
         let owned = PartitionSet(subscription, in: image)
-        let next = updateAndReconcile(member, owned: owned, isReplaced: isReplaced, &draft, &context)
+        let next = updateAndReconcile(
+            member, owned: owned, isReplaced: isReplaced, &draft, &context)
         renewSession(of: next, in: group.id, &context)
         consumers.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group.id, member: id))
         // The member must send SyncGroup within the rebalance timeout, and rejoin if it must revoke partitions.
@@ -83,7 +88,8 @@ extension GroupCoordinatorShard {
     // MARK: Syncing and heartbeating
 
     mutating func syncConsumerGroup(
-        _ group: ConsumerGroup, _ request: SyncRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
+        _ group: ConsumerGroup, _ request: SyncRequest, _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) {
         var reply = SyncReply()
         do throws(GroupRequestError) {
@@ -130,7 +136,8 @@ extension GroupCoordinatorShard {
     // MARK: Leaving
 
     mutating func leaveConsumerGroup(
-        _ group: ConsumerGroup, _ members: [LeaveRequest], _ ticket: RequestTicket, _ context: inout GroupEventContext
+        _ group: ConsumerGroup, _ members: [LeaveRequest], _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) {
         var removed: [Identifier] = []
         var reason: String?
@@ -143,7 +150,8 @@ extension GroupCoordinatorShard {
                 // An admin client removes members of either protocol.
                 let member = try group.member(MemberIdentity(id, instanceID: request.instanceID))
                 guard !removed.contains(member.id) else {
-                    throw GroupRequestError(.unknownMemberId, "The member has already left the group.")
+                    throw GroupRequestError(
+                        .unknownMemberId, "The member has already left the group.")
                 }
                 removed.append(member.id)
                 reason = request.reason
@@ -174,7 +182,8 @@ extension ConsumerMember {
         topics = Set(subscription.topics).sorted()
         pattern = nil
         assignor = nil
-        classic = ClassicProtocolMetadata(sessionTimeout: request.sessionTimeout, protocols: request.protocols)
+        classic = ClassicProtocolMetadata(
+            sessionTimeout: request.sessionTimeout, protocols: request.protocols)
     }
 
     /// Returns true if a classic member must rejoin to make progress toward its target assignment.

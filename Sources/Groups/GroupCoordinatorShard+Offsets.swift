@@ -31,7 +31,9 @@ extension GroupCoordinatorShard {
         var records: [GroupRecord] = []
         for entry in request.entries {
             var code = entry.error
-            if code == .none, (entry.metadata?.utf16.count ?? 0) > context.settings.maxOffsetMetadataSize {
+            if code == .none,
+                (entry.metadata?.utf16.count ?? 0) > context.settings.maxOffsetMetadataSize
+            {
                 code = .offsetMetadataTooLarge
             }
             codes.append(code)
@@ -61,7 +63,9 @@ extension GroupCoordinatorShard {
     /// commit to a group that does not exist, which then only stores offsets. The empty group ID is allowed because old
     /// consumers without a group commit to it.
     private func validationError(of request: OffsetCommit) -> ErrorCode? {
-        if let group = classic[request.groupID] { return group.validationError(ofCommit: request.memberIdentity) }
+        if let group = classic[request.groupID] {
+            return group.validationError(ofCommit: request.memberIdentity)
+        }
         if consumers.has(request.groupID) { return consumers.validationError(of: request) }
         if streams.has(request.groupID) { return streams.validationError(of: request) }
         if shares.has(request.groupID) { return .groupIdNotFound }
@@ -76,7 +80,9 @@ extension GroupCoordinatorShard {
     ) {
         guard !member.isEmpty, let phase = classic[group]?.phase else { return }
         // A commit renews the session, except in CompletingRebalance (where commits fail) or without a member ID.
-        if phase == .stable || phase.isPreparing { classic[group]?.renewSession(of: member, &context) }
+        if phase == .stable || phase.isPreparing {
+            classic[group]?.renewSession(of: member, &context)
+        }
     }
 
     /// Returns the group's committed offset for OffsetFetch. Returns nil if the group has none, or if the offset
@@ -97,7 +103,9 @@ extension GroupCoordinatorShard {
     }
 
     /// Validates the member ID and epoch of an OffsetFetch request (KIP-848). Returns the error, or nil if valid.
-    public func validationError(ofFetch identity: MemberIdentity, in group: Identifier) -> ErrorCode? {
+    public func validationError(ofFetch identity: MemberIdentity, in group: Identifier)
+        -> ErrorCode?
+    {
         guard identity.generation >= 0 || !identity.memberID.isEmpty else { return nil }
         return consumers.validationError(ofFetch: identity, in: group)
             ?? streams.validationError(ofFetch: identity, in: group)
@@ -199,7 +207,9 @@ extension GroupCoordinatorShard {
         guard let found = classic[group], let type = found.protocolType else {
             return value.commitTime
         }
-        if found.phase == .empty { return max(found.stateTime ?? value.commitTime, value.commitTime) }
+        if found.phase == .empty {
+            return max(found.stateTime ?? value.commitTime, value.commitTime)
+        }
         guard type == ClassicGroup.consumerType, found.phase == .stable,
             let topics = found.subscribedTopics, !topics.contains(topic)
         else { return nil }

@@ -60,7 +60,8 @@ extension GroupCoordinatorShard {
                 draft.add(
                     ConsumerGroupRecordFactory.pattern(
                         id, pattern,
-                        ResolvedRegularExpression(topics: topics, version: version, timestamp: context.time)))
+                        ResolvedRegularExpression(
+                            topics: topics, version: version, timestamp: context.time)))
             }
             guard !draft.records.isEmpty else { return }
             if hasChanged {

@@ -101,7 +101,8 @@ extension GroupCoordinatorShard {
             throw GroupRequestError(.groupIdNotFound, "Share group \(id) not found.")
         }
         guard groupCount < groupsMax else {
-            throw GroupRequestError(.groupMaxSizeReached, "The coordinator has reached its group limit.")
+            throw GroupRequestError(
+                .groupMaxSizeReached, "The coordinator has reached its group limit.")
         }
         return shares.makeGroup(id, at: time)
     }
@@ -111,7 +112,9 @@ extension GroupCoordinatorShard {
     private func interval(of group: ShareGroup, _ context: GroupEventContext) -> Duration {
         let heartbeat = shareTimings(of: group.id).heartbeatInterval
         if group.epoch > group.targetEpoch {
-            return min(heartbeat, group.timeUntilNextAssignment(image, context) + Self.assignmentDelayMargin)
+            return min(
+                heartbeat,
+                group.timeUntilNextAssignment(image, context) + Self.assignmentDelayMargin)
         }
         guard shares.expectsShareState(for: group.id, since: context.now - heartbeat) else {
             return heartbeat
@@ -152,7 +155,8 @@ extension GroupCoordinatorShard {
 
     /// Tracks the group's rebalance, and reports it as complete if `draft` has the target for its current epoch.
     mutating func reportRebalance(
-        _ draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: inout GroupEventContext
+        _ draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier,
+        _ context: inout GroupEventContext
     ) {
         guard let done = shares.rebalanced(to: draft, cause, member, context) else { return }
         context.report(draft.id, done)
@@ -184,7 +188,8 @@ extension GroupCoordinatorShard {
             length: shareTimings(of: id).sessionTimeout)
         switch result {
         case .staleTimer: break
-        case .checkAgain(let next): context.setTimer(.shareSession(group: id, member: member), at: next)
+        case .checkAgain(let next):
+            context.setTimer(.shareSession(group: id, member: member), at: next)
         case .expired(let next):
             context.setTimer(.shareSession(group: id, member: member), at: next)
             remove(member, from: group, .sessionExpired, &context)

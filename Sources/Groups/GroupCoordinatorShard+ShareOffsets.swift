@@ -23,10 +23,13 @@ extension GroupCoordinatorShard {
 
     /// Handles AlterShareGroupOffsets. Sets the start offsets of an empty group, creating the group if necessary.
     public mutating func alter(
-        _ id: Identifier, to offsets: [ShareStartOffset], _ ticket: RequestTicket, now: Instant, time: Timestamp
+        _ id: Identifier, to offsets: [ShareStartOffset], _ ticket: RequestTicket, now: Instant,
+        time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
-            guard let group = shard.emptyShareGroup(id, mayCreate: true, ticket, &context) else { return }
+            guard let group = shard.emptyShareGroup(id, mayCreate: true, ticket, &context) else {
+                return
+            }
             var parts: [ShareStateTask.RequestItem] = []
             var starts: [PartitionKey: Offset] = [:]
             for wanted in offsets {
@@ -59,7 +62,9 @@ extension GroupCoordinatorShard {
         time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
-            guard let group = shard.emptyShareGroup(id, mayCreate: false, ticket, &context) else { return }
+            guard let group = shard.emptyShareGroup(id, mayCreate: false, ticket, &context) else {
+                return
+            }
             var parts: [ShareStateTask.RequestItem] = []
             var partitions = PartitionSet()
             for name in topics {
@@ -82,7 +87,8 @@ extension GroupCoordinatorShard {
     /// Returns the group if its offsets may be changed; otherwise sends an error response and returns nil. While a
     /// share coordinator request for the group is in flight, the error is the retriable COORDINATOR_LOAD_IN_PROGRESS.
     private func emptyShareGroup(
-        _ id: Identifier, mayCreate: Bool, _ ticket: RequestTicket, _ context: inout GroupEventContext
+        _ id: Identifier, mayCreate: Bool, _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) -> ShareGroup? {
         guard !id.isEmpty else {
             context.reply(ticket, .error(.invalidGroupId))

@@ -50,7 +50,8 @@ extension GroupCoordinatorShard {
     }
 
     private mutating func shareStateChanged(
-        _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ context: inout GroupEventContext
+        _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode],
+        _ context: inout GroupEventContext
     ) {
         shares.taskEnded(task)
         var failures = failures
@@ -121,7 +122,9 @@ extension GroupCoordinatorShard {
     // MARK: Group deletion
 
     /// Deletes an empty share group. Its share state is deleted first, then its records.
-    mutating func deleteShareGroup(_ group: ShareGroup, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
+    mutating func deleteShareGroup(
+        _ group: ShareGroup, _ ticket: RequestTicket, _ context: inout GroupEventContext
+    ) {
         guard !shares.hasRequestInFlight(group.id) else {
             return context.reply(ticket, .error(.coordinatorLoadInProgress))
         }
@@ -130,17 +133,22 @@ extension GroupCoordinatorShard {
         for topic in group.states.deleting {
             partitions.replace(topic, by: Array(0..<Int32(image.topic(topic)?.partitionCount ?? 0)))
         }
-        guard !partitions.isEmpty else { return writeShareGroupTombstones(group.id, ticket, &context) }
+        guard !partitions.isEmpty else {
+            return writeShareGroupTombstones(group.id, ticket, &context)
+        }
         var states = group.states
         states.beginDeleting(Set(partitions.topics))
         let task = ShareStateTask(
             group: group.id, partitions: partitions, change: .delete,
             purpose: .groupDeletion(ticket), number: shares.nextTaskNumber())
         shares.taskStarted(task, context)
-        context.write([.share(ShareGroupRecordFactory.states(group.id, states))], then: .shareStates(task))
+        context.write(
+            [.share(ShareGroupRecordFactory.states(group.id, states))], then: .shareStates(task))
     }
 
-    private mutating func writeShareGroupTombstones(_ group: Identifier, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
+    private mutating func writeShareGroupTombstones(
+        _ group: Identifier, _ ticket: RequestTicket, _ context: inout GroupEventContext
+    ) {
         let records = shares.tombstones(of: group)
         if records.isEmpty {
             context.reply(ticket, .error(.groupIdNotFound))
@@ -150,7 +158,9 @@ extension GroupCoordinatorShard {
     }
 
     /// Removes deleted topics from the state partition metadata of every share group.
-    mutating func removeShareStateMetadata(of topics: Set<TopicID>, _ context: inout GroupEventContext) {
+    mutating func removeShareStateMetadata(
+        of topics: Set<TopicID>, _ context: inout GroupEventContext
+    ) {
         for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
             var states = group.states
             states.remove(topics)

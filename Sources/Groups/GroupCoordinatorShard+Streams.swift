@@ -39,7 +39,8 @@ extension GroupCoordinatorShard {
             ? draft.group.topology.map { ConfiguredTopology($0, image) }
             : streams.plan(of: id, image, at: context.now)
         guard let plan = known else {
-            throw GroupRequestError(.invalidRequest, "The group has no topology. The member must rejoin.")
+            throw GroupRequestError(
+                .invalidRequest, "The group has no topology. The member must rejoin.")
         }
         let before = draft.group.members[request.memberID]
         // Do not validate tasks that the coordinator assigned. Their partitions may no longer exist, in which case the
@@ -50,7 +51,8 @@ extension GroupCoordinatorShard {
         member.update(request)
         if isFirst { delayFirstTarget(of: id, &context) }
         let next = updateAndReconcile(
-            member, request, plan, isReplaced: isReplaced, hasTopology: hasTopology, &draft, &context)
+            member, request, plan, isReplaced: isReplaced, hasTopology: hasTopology, &draft,
+            &context)
         updateTimeouts(of: next, inStreams: id, &context)
         if request.requestsShutdown { streams.requestShutdown(id, by: next.id) }
         let reply = reply(to: request, before, next, draft.group, plan, context)
@@ -65,7 +67,8 @@ extension GroupCoordinatorShard {
     /// reconciles the member one step toward its target. Returns the reconciled member.
     private mutating func updateAndReconcile(
         _ member: StreamsMember, _ request: StreamsHeartbeat, _ plan: ConfiguredTopology,
-        isReplaced: Bool, hasTopology: Bool, _ draft: inout StreamsGroupDraft, _ context: inout GroupEventContext
+        isReplaced: Bool, hasTopology: Bool, _ draft: inout StreamsGroupDraft,
+        _ context: inout GroupEventContext
     ) -> StreamsMember {
         let id = draft.group.id
         let before = draft.group.members[member.id]
@@ -74,7 +77,9 @@ extension GroupCoordinatorShard {
         let hasOtherTopics =
             hasTopology || streams.isMarkedStale(id)
             || plan.validatedEpoch != draft.group.validatedEpoch
-        if member != before || hasOtherTopics || assignmentConfig.stored != draft.group.assignmentConfig {
+        if member != before || hasOtherTopics
+            || assignmentConfig.stored != draft.group.assignmentConfig
+        {
             draft.bumpEpoch(plan, image, assignmentConfig)
             let cause: RebalanceSummary.Cause =
                 before == nil
@@ -87,7 +92,9 @@ extension GroupCoordinatorShard {
         // A joining member owns no tasks.
         let owned = request.isJoining ? StreamsTasks() : request.owned
         let next = draft.group.reconcile(member, owned: owned)
-        if next != member || before == nil { draft.add(StreamsGroupRecordFactory.current(id, next)) }
+        if next != member || before == nil {
+            draft.add(StreamsGroupRecordFactory.current(id, next))
+        }
         finishRebalanceIfStable(draft.group, next.id, &context)
         return next
     }
@@ -108,7 +115,8 @@ extension GroupCoordinatorShard {
         }
         if let old { return StreamsGroupDraft(StreamsGroup(id: id), after: [old.tombstone]) }
         guard groupCount < groupsMax else {
-            throw GroupRequestError(.groupMaxSizeReached, "The coordinator has reached its group limit.")
+            throw GroupRequestError(
+                .groupMaxSizeReached, "The coordinator has reached its group limit.")
         }
         return StreamsGroupDraft(StreamsGroup(id: id))
     }
@@ -123,7 +131,8 @@ extension GroupCoordinatorShard {
             let known = draft.group.staticMembers[instance], known != id
         {
             guard request.isJoining else {
-                throw GroupRequestError(.fencedInstanceId, "The instance id belongs to another member.")
+                throw GroupRequestError(
+                    .fencedInstanceId, "The instance id belongs to another member.")
             }
             guard let old = draft.group.members[known], old.hasLeftTemporarily else {
                 throw GroupRequestError(
@@ -156,7 +165,10 @@ extension GroupCoordinatorShard {
     /// Computes the target assignment for the current epoch if it is missing and due; otherwise sets a timer
     /// (KIP-1263). It is due once the initial delay and the assignment interval have elapsed. The interval does not
     /// apply if the previous target assigned no tasks.
-    func updateTargetAssignmentIfDue(_ draft: inout StreamsGroupDraft, _ plan: ConfiguredTopology, _ context: inout GroupEventContext) {
+    func updateTargetAssignmentIfDue(
+        _ draft: inout StreamsGroupDraft, _ plan: ConfiguredTopology,
+        _ context: inout GroupEventContext
+    ) {
         let group = draft.group
         guard group.epoch > group.targetEpoch else { return }
         let wait = timeUntilNextAssignment(of: group, context)
@@ -167,7 +179,8 @@ extension GroupCoordinatorShard {
         if group.isOffloaded(plan, image, context.settings.streams) {
             context.computeTarget(group.id)
         } else {
-            let assignmentConfig = StreamsAssignmentConfig(of: group.id, image, context.settings.streams)
+            let assignmentConfig = StreamsAssignmentConfig(
+                of: group.id, image, context.settings.streams)
             draft.apply(group.target(plan, assignmentConfig), context)
         }
     }
@@ -175,10 +188,13 @@ extension GroupCoordinatorShard {
     func timeUntilNextAssignment(of group: StreamsGroup, _ context: GroupEventContext) -> Duration {
         let delay = streams.remainingInitialDelay(of: group.id, at: context.now)
         guard delay == .zero, !group.hasEmptyTarget else { return delay }
-        return streamsTimings(of: group.id).timeUntilNextAssignment(after: group.targetTime, at: context.time)
+        return streamsTimings(of: group.id).timeUntilNextAssignment(
+            after: group.targetTime, at: context.time)
     }
 
-    mutating func finishRebalanceIfStable(_ group: StreamsGroup, _ last: Identifier, _ context: inout GroupEventContext) {
+    mutating func finishRebalanceIfStable(
+        _ group: StreamsGroup, _ last: Identifier, _ context: inout GroupEventContext
+    ) {
         guard streams.open.isOpen(group.id), group.targetEpoch == group.epoch,
             ["Stable", "Empty", "NotReady"].contains(group.state),
             let done = streams.open.completeRebalance(
@@ -200,7 +216,8 @@ extension GroupCoordinatorShard {
                 throw GroupRequestError(.unknownMemberId, "Instance id \(instance) is unknown.")
             }
             guard known == request.memberID else {
-                throw GroupRequestError(.fencedInstanceId, "The instance id belongs to another member.")
+                throw GroupRequestError(
+                    .fencedInstanceId, "The instance id belongs to another member.")
             }
         }
         guard let member = group.members[request.memberID] else {
@@ -238,7 +255,8 @@ extension GroupCoordinatorShard {
         var draft = StreamsGroupDraft(group)
         for record in StreamsGroupRecordFactory.removal(group.id, member.id) { draft.add(record) }
         if let plan = streams.plan(of: group.id, image, at: context.now) {
-            draft.bumpEpoch(plan, image, StreamsAssignmentConfig(of: group.id, image, context.settings.streams))
+            draft.bumpEpoch(
+                plan, image, StreamsAssignmentConfig(of: group.id, image, context.settings.streams))
             streams.open.rebalanceStarted(group.id, cause, member.id, context)
             updateTargetAssignmentIfDue(&draft, plan, &context)
             finishRebalanceIfStable(draft.group, member.id, &context)

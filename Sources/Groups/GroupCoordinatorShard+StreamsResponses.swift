@@ -28,7 +28,8 @@ extension GroupCoordinatorShard {
     }
 
     private func statuses(
-        of group: StreamsGroup, _ member: StreamsMember, _ plan: ConfiguredTopology, _ context: GroupEventContext
+        of group: StreamsGroup, _ member: StreamsMember, _ plan: ConfiguredTopology,
+        _ context: GroupEventContext
     ) -> [StreamsStatus] {
         var statuses: [StreamsStatus] = []
         if member.topologyEpoch < plan.topologyEpoch {
@@ -60,13 +61,15 @@ extension GroupCoordinatorShard {
     /// Returns the heartbeat interval for the response. The interval is shortened while the member waits for a new
     /// target assignment, for tasks that others must revoke, or for internal topics to be created.
     private func interval(
-        of group: StreamsGroup, _ member: StreamsMember, _ plan: ConfiguredTopology, _ context: GroupEventContext
+        of group: StreamsGroup, _ member: StreamsMember, _ plan: ConfiguredTopology,
+        _ context: GroupEventContext
     ) -> Duration {
         let heartbeat = streamsTimings(of: group.id).heartbeatInterval
         // Keep the full interval: the application fails if two consecutive responses report missing source topics.
         if plan.problem?.kind == .missingSourceTopics { return heartbeat }
         if group.epoch > group.targetEpoch {
-            return min(heartbeat, timeUntilNextAssignment(of: group, context) + Self.assignmentDelayMargin)
+            return min(
+                heartbeat, timeUntilNextAssignment(of: group, context) + Self.assignmentDelayMargin)
         }
         let isExpecting =
             !plan.missing.isEmpty

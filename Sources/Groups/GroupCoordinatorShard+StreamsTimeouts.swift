@@ -16,7 +16,9 @@ extension GroupCoordinatorShard {
         let delay =
             own.flatMap { Int64($0) }.map { .milliseconds($0) }
             ?? context.settings.streams.initialDelay
-        guard delay > .zero, streams.startInitialDelay(group, until: context.now + delay) else { return }
+        guard delay > .zero, streams.startInitialDelay(group, until: context.now + delay) else {
+            return
+        }
         context.setTimer(.streamsTarget(group: group), at: context.now + delay)
     }
 
@@ -41,7 +43,8 @@ extension GroupCoordinatorShard {
     }
 
     mutating func streamsSessionTimedOut(
-        _ id: Identifier, _ memberID: Identifier, at due: Instant, _ context: inout GroupEventContext
+        _ id: Identifier, _ memberID: Identifier, at due: Instant,
+        _ context: inout GroupEventContext
     ) {
         guard let group = streams.groups[id], let member = group.members[memberID] else { return }
         let result = streams.sessions.checkSession(
@@ -57,8 +60,9 @@ extension GroupCoordinatorShard {
         }
     }
 
-    mutating func streamsRebalanceTimedOut(_ id: Identifier, _ memberID: Identifier, _ context: inout GroupEventContext)
-    {
+    mutating func streamsRebalanceTimedOut(
+        _ id: Identifier, _ memberID: Identifier, _ context: inout GroupEventContext
+    ) {
         let key = GroupMemberKey(group: id, member: memberID)
         guard let group = streams.groups[id], let member = group.members[memberID],
             streams.sessions.expireRebalanceTimeout(key, now: context.now)
@@ -70,7 +74,8 @@ extension GroupCoordinatorShard {
     /// Computes a pending target assignment once the initial delay or the assignment interval has elapsed.
     mutating func streamsTargetDue(_ id: Identifier, _ context: inout GroupEventContext) {
         streams.endDelay(of: id, at: context.now)
-        guard let group = streams.groups[id], let plan = streams.plan(of: id, image, at: context.now)
+        guard let group = streams.groups[id],
+            let plan = streams.plan(of: id, image, at: context.now)
         else { return }
         var draft = StreamsGroupDraft(group)
         updateTargetAssignmentIfDue(&draft, plan, &context)
@@ -105,7 +110,8 @@ extension GroupCoordinatorShard {
             streams.markStale(id)
             // The group is marked stale so that the next heartbeat retries if this write fails.
             var draft = StreamsGroupDraft(group)
-            draft.bumpEpoch(plan, image, StreamsAssignmentConfig(of: id, image, context.settings.streams))
+            draft.bumpEpoch(
+                plan, image, StreamsAssignmentConfig(of: id, image, context.settings.streams))
             streams.open.rebalanceStarted(id, .topicsChanged, "", context)
             updateTargetAssignmentIfDue(&draft, plan, &context)
             finishRebalanceIfStable(draft.group, "", &context)

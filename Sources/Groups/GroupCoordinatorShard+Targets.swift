@@ -32,7 +32,9 @@ extension GroupCoordinatorShard {
         }
     }
 
-    private mutating func applyTarget(_ target: TargetAssignment<PartitionSet>, _ context: inout GroupEventContext) {
+    private mutating func applyTarget(
+        _ target: TargetAssignment<PartitionSet>, _ context: inout GroupEventContext
+    ) {
         guard consumers.inFlightTargets.end(target.group, target.number),
             let group = consumers.groups[target.group], target.epoch > group.targetEpoch
         else { return }
@@ -48,7 +50,9 @@ extension GroupCoordinatorShard {
         write(draft.records, &context)
     }
 
-    private mutating func applyTarget(_ target: TargetAssignment<StreamsTasks>, _ context: inout GroupEventContext) {
+    private mutating func applyTarget(
+        _ target: TargetAssignment<StreamsTasks>, _ context: inout GroupEventContext
+    ) {
         guard streams.inFlightTargets.end(target.group, target.number),
             let group = streams.groups[target.group], target.epoch > group.targetEpoch,
             let plan = streams.plan(of: target.group, image, at: context.now)

@@ -18,7 +18,8 @@ public struct TransactionalOffsetProducer: Equatable, Sendable {
 extension GroupCoordinatorShard {
     /// Handles a TxnOffsetCommit request.
     public mutating func commit(
-        _ request: OffsetCommit, by producer: TransactionalOffsetProducer, _ ticket: RequestTicket, now: Instant,
+        _ request: OffsetCommit, by producer: TransactionalOffsetProducer, _ ticket: RequestTicket,
+        now: Instant,
         time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in

@@ -57,7 +57,9 @@ public struct GroupCoordinatorShard: Sendable {
     }
 
     /// Returns the most recent rebalances of a group, oldest first.
-    public func history(of group: Identifier) -> [RebalanceSummary] { histories[group]?.rebalances ?? [] }
+    public func history(of group: Identifier) -> [RebalanceSummary] {
+        histories[group]?.rebalances ?? []
+    }
 
     private mutating func replay(_ record: GroupRecord, in transaction: ProducerID?) {
         switch record {
@@ -87,7 +89,8 @@ public struct GroupCoordinatorShard: Sendable {
             shard.sharesLoaded(&context)
             shard.streamsLoaded(&context)
             context.setTimer(.expiry, at: context.now + context.settings.expiryInterval)
-            context.setTimer(.patterns, at: context.now + context.settings.consumer.regexRefreshInterval)
+            context.setTimer(
+                .patterns, at: context.now + context.settings.consumer.regexRefreshInterval)
         }
     }
 
@@ -147,7 +150,9 @@ public struct GroupCoordinatorShard: Sendable {
         }
     }
 
-    private mutating func handleTimer(_ subject: GroupTimer, at due: Instant, _ context: inout GroupEventContext) {
+    private mutating func handleTimer(
+        _ subject: GroupTimer, at due: Instant, _ context: inout GroupEventContext
+    ) {
         switch subject {
         case .join(let group): classic[group]?.joinTimedOut(&context)
         case .sync(let group): classic[group]?.syncTimedOut(&context)
@@ -166,11 +171,13 @@ public struct GroupCoordinatorShard: Sendable {
         case .shareTarget(let group): shareTargetDue(group, &context)
         case .streamsSession(let group, let member):
             streamsSessionTimedOut(group, member, at: due, &context)
-        case .streamsRebalanceTimeout(let group, let member): streamsRebalanceTimedOut(group, member, &context)
+        case .streamsRebalanceTimeout(let group, let member):
+            streamsRebalanceTimedOut(group, member, &context)
         case .streamsTarget(let group): streamsTargetDue(group, &context)
         case .patterns:
             resolveAll(&context)
-            context.setTimer(.patterns, at: context.now + context.settings.consumer.regexRefreshInterval)
+            context.setTimer(
+                .patterns, at: context.now + context.settings.consumer.regexRefreshInterval)
         case .expiry:
             expireOffsets(&context)
             context.setTimer(.expiry, at: context.now + context.settings.expiryInterval)
@@ -179,7 +186,8 @@ public struct GroupCoordinatorShard: Sendable {
 
     /// Runs `body` with a new `GroupEventContext`, stores its timers and completed rebalances, and returns its effects.
     mutating func handle(
-        _ now: Instant, _ time: Timestamp, _ body: (inout GroupCoordinatorShard, inout GroupEventContext) -> Void
+        _ now: Instant, _ time: Timestamp,
+        _ body: (inout GroupCoordinatorShard, inout GroupEventContext) -> Void
     ) -> [GroupEffect] {
         var context = GroupEventContext(now: now, time: time, settings: settings, random: random)
         body(&self, &context)

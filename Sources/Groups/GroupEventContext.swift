@@ -27,15 +27,20 @@ struct GroupEventContext {
     private(set) var hasWritten = false
 
     mutating func write(
-        _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil, then: GroupWriteCompletion = .nothing
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil,
+        then: GroupWriteCompletion = .nothing
     ) {
         hasWritten = true
         effects.append(.write(records, by: producer, then: then))
     }
 
-    mutating func computeTarget(_ group: Identifier) { effects.append(.computeTarget(group: group)) }
+    mutating func computeTarget(_ group: Identifier) {
+        effects.append(.computeTarget(group: group))
+    }
 
-    mutating func changeShareState(_ task: ShareStateTask) { effects.append(.changeShareState(task)) }
+    mutating func changeShareState(_ task: ShareStateTask) {
+        effects.append(.changeShareState(task))
+    }
 
     mutating func resolve(_ group: Identifier) { effects.append(.resolve(group: group)) }
 

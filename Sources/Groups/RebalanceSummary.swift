@@ -72,7 +72,8 @@ struct OngoingRebalance: Equatable, Sendable {
 
     func ended(at now: Instant, generation: Int32, members: Int) -> RebalanceSummary {
         RebalanceSummary(
-            cause: cause, member: member, startTime: startTime, duration: now - startInstant, waitedFor: waitedFor,
+            cause: cause, member: member, startTime: startTime, duration: now - startInstant,
+            waitedFor: waitedFor,
             hasTimedOut: hasTimedOut, generation: generation, members: members)
     }
 }
@@ -87,7 +88,8 @@ struct OngoingRebalances: Sendable {
     /// Starts tracking a rebalance. If one is already in progress and the cause is a timeout, records `member` as the
     /// member that the group waited for.
     mutating func rebalanceStarted(
-        _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: GroupEventContext
+        _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier,
+        _ context: GroupEventContext
     ) {
         guard open[group] != nil else {
             open[group] = OngoingRebalance(cause, member, context)
@@ -100,7 +102,8 @@ struct OngoingRebalances: Sendable {
 
     /// Ends a group's rebalance and returns its summary. `last` is the last member to reach its target assignment.
     mutating func completeRebalance(
-        _ group: Identifier, generation: Int32, members: Int, _ last: Identifier, _ context: GroupEventContext
+        _ group: Identifier, generation: Int32, members: Int, _ last: Identifier,
+        _ context: GroupEventContext
     ) -> RebalanceSummary? {
         guard var rebalance = open.removeValue(forKey: group) else { return nil }
         if !rebalance.hasTimedOut { rebalance.waitedFor = last }

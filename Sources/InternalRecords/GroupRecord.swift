@@ -29,19 +29,33 @@ extension GroupRecord {
         let type = try reader.int16()
         switch type {
         // Brokers before 0.9 wrote type 0, which has the same fields as type 1.
-        case 0, 1: self = .offset(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 2: self = .classicGroup(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 3: self = .consumerGroup(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 4: self = .consumerTopics(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 5: self = .consumerMember(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 6: self = .consumerTarget(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 0, 1:
+            self = .offset(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 2:
+            self = .classicGroup(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 3:
+            self = .consumerGroup(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 4:
+            self = .consumerTopics(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 5:
+            self = .consumerMember(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 6:
+            self = .consumerTarget(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         case 7:
             self = .consumerTargetMember(
                 try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         case 8:
-            self = .consumerCurrent(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+            self = .consumerCurrent(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         case 16:
-            self = .consumerPattern(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+            self = .consumerPattern(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         default:
             if let record = try ShareGroupRecord(type: type, key: &reader, value: value) {
                 self = .share(record)
@@ -59,8 +73,11 @@ extension GroupRecord {
         case .offset(let key, let value):
             // Only version 1 has a per-offset expiry timestamp. Version 4 adds the topic ID.
             let version: Int16 = value.map { $0.expireTimestamp >= 0 ? 1 : 4 } ?? 4
-            return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, version))
-        case .classicGroup(let key, let value): return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 3))
+            return try (
+                CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, version)
+            )
+        case .classicGroup(let key, let value):
+            return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 3))
         case .consumerGroup(let key, let value):
             return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
         case .consumerTopics(let key, let value):

@@ -20,12 +20,24 @@ extension ShareGroupRecord {
         type: Int16, key reader: inout ByteReader, value: SharedBytes?
     ) throws(DecodeError) {
         switch type {
-        case 10: self = .member(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 11: self = .group(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 12: self = .target(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 13: self = .targetMember(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 14: self = .current(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 15: self = .states(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 10:
+            self = .member(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 11:
+            self = .group(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 12:
+            self = .target(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 13:
+            self = .targetMember(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 14:
+            self = .current(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 15:
+            self = .states(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         default: return nil
         }
     }
@@ -33,12 +45,18 @@ extension ShareGroupRecord {
     /// Encodes the key and value as they are stored in the log.
     func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         switch self {
-        case .member(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .group(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .target(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .targetMember(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .current(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .states(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .member(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .group(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .target(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .targetMember(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .current(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .states(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
         }
     }
 

@@ -40,7 +40,9 @@ public struct ShareStateRecord: Equatable, Sendable {
             (group, partition) = (
                 known.groupID, PartitionKey(TopicID(known.topicID), known.partition)
             )
-            guard let value: ShareUpdateValue = try CoordinatorRecordFraming.read(value) else { return nil }
+            guard let value: ShareUpdateValue = try CoordinatorRecordFraming.read(value) else {
+                return nil
+            }
             content = .update(value)
         default: return nil
         }
@@ -54,7 +56,9 @@ public struct ShareStateRecord: Equatable, Sendable {
             return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
         }
         let key = ShareSnapshotKey(groupID: group, topicID: topic, partition: number)
-        guard case .snapshot(let value) = content else { return try (CoordinatorRecordFraming.key(key), nil) }
+        guard case .snapshot(let value) = content else {
+            return try (CoordinatorRecordFraming.key(key), nil)
+        }
         return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
     }
 }

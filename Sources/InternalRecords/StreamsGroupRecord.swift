@@ -22,12 +22,24 @@ extension StreamsGroupRecord {
         type: Int16, key reader: inout ByteReader, value: SharedBytes?
     ) throws(DecodeError) {
         switch type {
-        case 17: self = .group(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 19: self = .member(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 20: self = .target(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 21: self = .targetMember(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 22: self = .current(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
-        case 23: self = .topology(try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 17:
+            self = .group(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 19:
+            self = .member(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 20:
+            self = .target(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 21:
+            self = .targetMember(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 22:
+            self = .current(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case 23:
+            self = .topology(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         default: return nil
         }
     }
@@ -35,12 +47,18 @@ extension StreamsGroupRecord {
     /// Encodes the key and value as they are stored in the log.
     func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         switch self {
-        case .group(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .member(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .target(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .targetMember(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .current(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
-        case .topology(let key, let value): try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .group(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .member(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .target(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .targetMember(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .current(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
+        case .topology(let key, let value):
+            try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 0))
         }
     }
 

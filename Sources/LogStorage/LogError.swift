@@ -37,7 +37,9 @@ public enum LogError: Error, Hashable, Sendable {
     /// True if the error indicates corrupt batch data.
     public var isCorruption: Bool {
         switch self {
-        case .corruptBatch, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch, .midLogCorruption: true
+        case .corruptBatch, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch,
+            .midLogCorruption:
+            true
         case .offsetOutOfRange, .producer, .batchTooLarge, .file, .corruptFile, .oldFormat,
             .topicIDMismatch, .partialWrite, .closed:
             false
@@ -80,7 +82,8 @@ extension LogError: CustomStringConvertible {
             "\(midLogCorruption.path) is corrupt at byte \(midLogCorruption.position), and valid records follow"
         case .topicIDMismatch(let path, let found, let expected):
             "\(path) holds topic id \(found), not \(expected). It belongs to a deleted topic of the same name"
-        case .partialWrite(let path): "\(path): the partial data of a failed write could not be truncated"
+        case .partialWrite(let path):
+            "\(path): the partial data of a failed write could not be truncated"
         case .closed: "the log is closed"
         }
     }

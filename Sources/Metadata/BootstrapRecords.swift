@@ -10,7 +10,9 @@ public enum BootstrapRecords {
     public static func levels(
         at release: MetadataVersion
     ) -> [(name: String, level: Int16)] {
-        let others = defaultLevels.filter { $0.since <= release }.map { (name: $0.name, level: $0.level) }
+        let others = defaultLevels.filter { $0.since <= release }.map {
+            (name: $0.name, level: $0.level)
+        }
         return [(name: FeatureName.metadataVersion, level: release.level)] + others
     }
 
@@ -29,7 +31,8 @@ public enum BootstrapRecords {
     /// Returns a `FeatureLevelRecord` for each level. `kraft.version` is not allowed, because the Raft layer stores it.
     public static func records(for levels: [(name: String, level: Int16)]) -> [MetadataRecord] {
         levels.map { name, level in
-            precondition(name != FeatureName.kraftVersion, "only the Raft layer stores kraft.version")
+            precondition(
+                name != FeatureName.kraftVersion, "only the Raft layer stores kraft.version")
             var record = FeatureLevelRecord()
             record.name = name
             record.featureLevel = level

@@ -90,7 +90,8 @@ extension MetadataImage {
     /// Returns the quota that applies to an IP address, falling back to the default for all addresses.
     ///
     /// - Parameter alias: Another spelling of the address, such as an IPv6 address with all eight groups.
-    public func quota(_ limit: ClientQuotaType, address: Identifier, alias: Identifier? = nil) -> Double?
+    public func quota(_ limit: ClientQuotaType, address: Identifier, alias: Identifier? = nil)
+        -> Double?
     {
         for name in [address, alias, nil] {
             let entity = QuotaEntity([.init(type: QuotaEntity.address, name: name)])

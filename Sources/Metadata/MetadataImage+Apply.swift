@@ -9,7 +9,9 @@ extension MetadataImage {
     ///
     /// - Returns: The change, for a `MetadataDelta`.
     @discardableResult
-    public mutating func apply(_ record: MetadataRecord) throws(MetadataReplayError) -> MetadataChange {
+    public mutating func apply(_ record: MetadataRecord) throws(MetadataReplayError)
+        -> MetadataChange
+    {
         switch record {
         case .topic(let record): return try apply(record)
         case .partition(let record): return try apply(record)
@@ -42,7 +44,8 @@ extension MetadataImage {
 // MARK: - Topics
 
 extension MetadataImage {
-    private mutating func apply(_ record: TopicRecord) throws(MetadataReplayError) -> MetadataChange {
+    private mutating func apply(_ record: TopicRecord) throws(MetadataReplayError) -> MetadataChange
+    {
         let id = TopicID(record.topicID)
         guard topicIDs[record.name] == nil, topics[id] == nil else {
             throw .topicExists(name: record.name, id: id)
@@ -52,7 +55,9 @@ extension MetadataImage {
         return .topicCreated(id)
     }
 
-    private mutating func apply(_ record: PartitionRecord) throws(MetadataReplayError) -> MetadataChange {
+    private mutating func apply(_ record: PartitionRecord) throws(MetadataReplayError)
+        -> MetadataChange
+    {
         let key = PartitionKey(TopicID(record.topicID), record.partitionID)
         guard key.partition >= 0 else { throw .invalidPartitionNumber(key) }
         let partition = try PartitionImage(record, key: key)
@@ -76,7 +81,9 @@ extension MetadataImage {
         return .partition(key)
     }
 
-    private mutating func apply(_ record: RemoveTopicRecord) throws(MetadataReplayError) -> MetadataChange {
+    private mutating func apply(_ record: RemoveTopicRecord) throws(MetadataReplayError)
+        -> MetadataChange
+    {
         let id = TopicID(record.topicID)
         guard let topic = topics.remove(id) else { throw .unknownTopic(id) }
         topicIDs.remove(topic.name)
@@ -85,7 +92,9 @@ extension MetadataImage {
     }
 
     /// Clears the ELR of one topic, or of all topics if the record's topic name is empty (KIP-966).
-    private mutating func apply(_ record: ClearElrRecord) throws(MetadataReplayError) -> MetadataChange {
+    private mutating func apply(_ record: ClearElrRecord) throws(MetadataReplayError)
+        -> MetadataChange
+    {
         if record.topicName.isEmpty {
             var cleared: [PartitionKey] = []
             for id in topics.keys { cleared += clearEligibleReplicas(of: id) }

@@ -30,7 +30,9 @@ extension MetadataImage {
         from start: Identifier? = nil, _ body: (TopicImage) throws(E) -> Void
     ) throws(E) {
         for (_, id) in topicIDs.entries(from: start ?? "") {
-            guard let topic = topics[id] else { preconditionFailure("a topic name must map to a topic") }
+            guard let topic = topics[id] else {
+                preconditionFailure("a topic name must map to a topic")
+            }
             try body(topic)
         }
     }

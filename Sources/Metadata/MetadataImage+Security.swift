@@ -17,7 +17,8 @@ extension MetadataImage {
             scramCredentials[key] = record
             return .scramCredentials
         case .removeUserScramCredential(let record):
-            scramCredentials.remove(ScramCredentialKey(user: record.name, mechanism: record.mechanism))
+            scramCredentials.remove(
+                ScramCredentialKey(user: record.name, mechanism: record.mechanism))
             return .scramCredentials
         case .clientQuota(let record): return apply(record)
         case .delegationToken(let record):

@@ -70,7 +70,9 @@ public struct MetadataImage: Equatable, Sendable {
         get { tables[0].accessControl }
         _modify { yield &tables[0].accessControl }
     }
-    public internal(set) var scramCredentials: PersistentMap<ScramCredentialKey, UserScramCredentialRecord> {
+    public internal(set) var scramCredentials:
+        PersistentMap<ScramCredentialKey, UserScramCredentialRecord>
+    {
         get { tables[0].scramCredentials }
         _modify { yield &tables[0].scramCredentials }
     }

@@ -69,5 +69,7 @@ public struct MetadataRecordVersions: Hashable, Sendable {
 
 extension MetadataImage {
     /// The record versions for this image's `metadata.version`.
-    public var recordVersions: MetadataRecordVersions { MetadataRecordVersions(metadata: metadataVersion) }
+    public var recordVersions: MetadataRecordVersions {
+        MetadataRecordVersions(metadata: metadataVersion)
+    }
 }

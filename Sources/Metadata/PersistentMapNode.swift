@@ -106,7 +106,8 @@ struct PersistentMapNode<Key: OrderedKey, Value: Sendable>: Sendable {
     /// Splits a branch. Each half keeps at least two children, so that a child always has a sibling to merge with.
     private mutating func splitBranch(appended: Bool) -> Split {
         let cut = appended ? children.count - 2 : children.count / 2
-        let right = PersistentMapNode(children: Array(children[cut...]), separators: Array(keys[cut...]))
+        let right = PersistentMapNode(
+            children: Array(children[cut...]), separators: Array(keys[cut...]))
         let separator = keys[cut - 1]
         children.removeSubrange(cut...)
         keys.removeSubrange((cut - 1)...)

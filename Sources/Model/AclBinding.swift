@@ -108,7 +108,9 @@ public struct AclBinding: Hashable, Sendable {
         }
     }
 
-    public var resource: ResourcePattern { ResourcePattern(kind: kind, name: name, pattern: pattern) }
+    public var resource: ResourcePattern {
+        ResourcePattern(kind: kind, name: name, pattern: pattern)
+    }
 
     /// The wildcard that matches every name, principal or host.
     public static let wildcard: Identifier = "*"

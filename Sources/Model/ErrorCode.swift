@@ -178,7 +178,8 @@ extension ErrorCode: CustomStringConvertible {
         .staleControllerEpoch: Entry(name: "STALE_CONTROLLER_EPOCH", retryPolicy: .fail),
         .offsetMetadataTooLarge: Entry(name: "OFFSET_METADATA_TOO_LARGE", retryPolicy: .fail),
         .networkException: Entry(name: "NETWORK_EXCEPTION", retryPolicy: .refreshAndRetry),
-        .coordinatorLoadInProgress: Entry(name: "COORDINATOR_LOAD_IN_PROGRESS", retryPolicy: .retry),
+        .coordinatorLoadInProgress: Entry(
+            name: "COORDINATOR_LOAD_IN_PROGRESS", retryPolicy: .retry),
         .coordinatorNotAvailable: Entry(
             name: "COORDINATOR_NOT_AVAILABLE", retryPolicy: .refreshAndRetry),
         .notCoordinator: Entry(name: "NOT_COORDINATOR", retryPolicy: .refreshAndRetry),
@@ -197,7 +198,8 @@ extension ErrorCode: CustomStringConvertible {
         .invalidCommitOffsetSize: Entry(name: "INVALID_COMMIT_OFFSET_SIZE", retryPolicy: .fail),
         .topicAuthorizationFailed: Entry(name: "TOPIC_AUTHORIZATION_FAILED", retryPolicy: .fail),
         .groupAuthorizationFailed: Entry(name: "GROUP_AUTHORIZATION_FAILED", retryPolicy: .fail),
-        .clusterAuthorizationFailed: Entry(name: "CLUSTER_AUTHORIZATION_FAILED", retryPolicy: .fail),
+        .clusterAuthorizationFailed: Entry(
+            name: "CLUSTER_AUTHORIZATION_FAILED", retryPolicy: .fail),
         .invalidTimestamp: Entry(name: "INVALID_TIMESTAMP", retryPolicy: .fail),
         .unsupportedSaslMechanism: Entry(name: "UNSUPPORTED_SASL_MECHANISM", retryPolicy: .fail),
         .illegalSaslState: Entry(name: "ILLEGAL_SASL_STATE", retryPolicy: .fail),
@@ -209,7 +211,8 @@ extension ErrorCode: CustomStringConvertible {
         .invalidConfig: Entry(name: "INVALID_CONFIG", retryPolicy: .fail),
         .notController: Entry(name: "NOT_CONTROLLER", retryPolicy: .retry),
         .invalidRequest: Entry(name: "INVALID_REQUEST", retryPolicy: .fail),
-        .unsupportedForMessageFormat: Entry(name: "UNSUPPORTED_FOR_MESSAGE_FORMAT", retryPolicy: .fail),
+        .unsupportedForMessageFormat: Entry(
+            name: "UNSUPPORTED_FOR_MESSAGE_FORMAT", retryPolicy: .fail),
         .policyViolation: Entry(name: "POLICY_VIOLATION", retryPolicy: .fail),
         .outOfOrderSequenceNumber: Entry(name: "OUT_OF_ORDER_SEQUENCE_NUMBER", retryPolicy: .fail),
         .duplicateSequenceNumber: Entry(name: "DUPLICATE_SEQUENCE_NUMBER", retryPolicy: .fail),
@@ -218,7 +221,8 @@ extension ErrorCode: CustomStringConvertible {
         .invalidProducerIdMapping: Entry(name: "INVALID_PRODUCER_ID_MAPPING", retryPolicy: .fail),
         .invalidTransactionTimeout: Entry(name: "INVALID_TRANSACTION_TIMEOUT", retryPolicy: .fail),
         .concurrentTransactions: Entry(name: "CONCURRENT_TRANSACTIONS", retryPolicy: .retry),
-        .transactionCoordinatorFenced: Entry(name: "TRANSACTION_COORDINATOR_FENCED", retryPolicy: .fail),
+        .transactionCoordinatorFenced: Entry(
+            name: "TRANSACTION_COORDINATOR_FENCED", retryPolicy: .fail),
         .transactionalIdAuthorizationFailed: Entry(
             name: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", retryPolicy: .fail),
         .securityDisabled: Entry(name: "SECURITY_DISABLED", retryPolicy: .fail),
@@ -228,7 +232,8 @@ extension ErrorCode: CustomStringConvertible {
         .saslAuthenticationFailed: Entry(name: "SASL_AUTHENTICATION_FAILED", retryPolicy: .fail),
         .unknownProducerId: Entry(name: "UNKNOWN_PRODUCER_ID", retryPolicy: .fail),
         .reassignmentInProgress: Entry(name: "REASSIGNMENT_IN_PROGRESS", retryPolicy: .fail),
-        .delegationTokenAuthDisabled: Entry(name: "DELEGATION_TOKEN_AUTH_DISABLED", retryPolicy: .fail),
+        .delegationTokenAuthDisabled: Entry(
+            name: "DELEGATION_TOKEN_AUTH_DISABLED", retryPolicy: .fail),
         .delegationTokenNotFound: Entry(name: "DELEGATION_TOKEN_NOT_FOUND", retryPolicy: .fail),
         .delegationTokenOwnerMismatch: Entry(
             name: "DELEGATION_TOKEN_OWNER_MISMATCH", retryPolicy: .fail),
@@ -246,7 +251,8 @@ extension ErrorCode: CustomStringConvertible {
         .topicDeletionDisabled: Entry(name: "TOPIC_DELETION_DISABLED", retryPolicy: .fail),
         .fencedLeaderEpoch: Entry(name: "FENCED_LEADER_EPOCH", retryPolicy: .refreshAndRetry),
         .unknownLeaderEpoch: Entry(name: "UNKNOWN_LEADER_EPOCH", retryPolicy: .retry),
-        .unsupportedCompressionType: Entry(name: "UNSUPPORTED_COMPRESSION_TYPE", retryPolicy: .fail),
+        .unsupportedCompressionType: Entry(
+            name: "UNSUPPORTED_COMPRESSION_TYPE", retryPolicy: .fail),
         .staleBrokerEpoch: Entry(name: "STALE_BROKER_EPOCH", retryPolicy: .fail),
         .offsetNotAvailable: Entry(name: "OFFSET_NOT_AVAILABLE", retryPolicy: .retry),
         .memberIdRequired: Entry(name: "MEMBER_ID_REQUIRED", retryPolicy: .fail),
@@ -274,7 +280,8 @@ extension ErrorCode: CustomStringConvertible {
         .snapshotNotFound: Entry(name: "SNAPSHOT_NOT_FOUND", retryPolicy: .fail),
         .positionOutOfRange: Entry(name: "POSITION_OUT_OF_RANGE", retryPolicy: .fail),
         .unknownTopicId: Entry(name: "UNKNOWN_TOPIC_ID", retryPolicy: .refreshAndRetry),
-        .duplicateBrokerRegistration: Entry(name: "DUPLICATE_BROKER_REGISTRATION", retryPolicy: .fail),
+        .duplicateBrokerRegistration: Entry(
+            name: "DUPLICATE_BROKER_REGISTRATION", retryPolicy: .fail),
         .brokerIdNotRegistered: Entry(name: "BROKER_ID_NOT_REGISTERED", retryPolicy: .fail),
         .inconsistentTopicId: Entry(name: "INCONSISTENT_TOPIC_ID", retryPolicy: .refreshAndRetry),
         .inconsistentClusterId: Entry(name: "INCONSISTENT_CLUSTER_ID", retryPolicy: .fail),
@@ -282,7 +289,8 @@ extension ErrorCode: CustomStringConvertible {
         .fetchSessionTopicIdError: Entry(name: "FETCH_SESSION_TOPIC_ID_ERROR", retryPolicy: .retry),
         .ineligibleReplica: Entry(name: "INELIGIBLE_REPLICA", retryPolicy: .fail),
         .newLeaderElected: Entry(name: "NEW_LEADER_ELECTED", retryPolicy: .fail),
-        .offsetMovedToTieredStorage: Entry(name: "OFFSET_MOVED_TO_TIERED_STORAGE", retryPolicy: .fail),
+        .offsetMovedToTieredStorage: Entry(
+            name: "OFFSET_MOVED_TO_TIERED_STORAGE", retryPolicy: .fail),
         .fencedMemberEpoch: Entry(name: "FENCED_MEMBER_EPOCH", retryPolicy: .fail),
         .unreleasedInstanceId: Entry(name: "UNRELEASED_INSTANCE_ID", retryPolicy: .fail),
         .unsupportedAssignor: Entry(name: "UNSUPPORTED_ASSIGNOR", retryPolicy: .fail),
@@ -304,7 +312,8 @@ extension ErrorCode: CustomStringConvertible {
         .invalidRegularExpression: Entry(name: "INVALID_REGULAR_EXPRESSION", retryPolicy: .fail),
         .rebootstrapRequired: Entry(name: "REBOOTSTRAP_REQUIRED", retryPolicy: .fail),
         .streamsInvalidTopology: Entry(name: "STREAMS_INVALID_TOPOLOGY", retryPolicy: .fail),
-        .streamsInvalidTopologyEpoch: Entry(name: "STREAMS_INVALID_TOPOLOGY_EPOCH", retryPolicy: .fail),
+        .streamsInvalidTopologyEpoch: Entry(
+            name: "STREAMS_INVALID_TOPOLOGY_EPOCH", retryPolicy: .fail),
         .streamsTopologyFenced: Entry(name: "STREAMS_TOPOLOGY_FENCED", retryPolicy: .fail),
         .shareSessionLimitReached: Entry(name: "SHARE_SESSION_LIMIT_REACHED", retryPolicy: .retry),
         .groupDeletionFailed: Entry(name: "GROUP_DELETION_FAILED", retryPolicy: .fail),

@@ -6,7 +6,8 @@ public enum RangeAssignment {
     ///
     /// - Parameter isInRack: returns true if the partition has a replica in the member's rack.
     public static func split(
-        _ count: Int32, among memberCount: Int, isInRack: (_ member: Int, _ partition: Int32) -> Bool
+        _ count: Int32, among memberCount: Int,
+        isInRack: (_ member: Int, _ partition: Int32) -> Bool
     ) -> [[Int32]] {
         let (each, extra) = Int(count).quotientAndRemainder(dividingBy: memberCount)
         var shares = Array(repeating: [Int32](), count: memberCount)
@@ -15,7 +16,9 @@ public enum RangeAssignment {
         }
         var left: [Int32] = []
         for partition in 0..<count {
-            if let member = (0..<memberCount).first(where: { hasCapacity($0) && isInRack($0, partition) }) {
+            if let member = (0..<memberCount).first(where: {
+                hasCapacity($0) && isInRack($0, partition)
+            }) {
                 shares[member].append(partition)
             } else {
                 left.append(partition)

@@ -171,7 +171,8 @@ struct FrameReader {
 
     /// Copies the start of an incomplete frame to a dedicated buffer.
     private mutating func retainPartialFrame(_ beginning: SharedBytes, of declaredLength: Int) {
-        let size = min(declaredLength, max(Self.firstBlockMax, beginning.count, longest * Self.growth))
+        let size = min(
+            declaredLength, max(Self.firstBlockMax, beginning.count, longest * Self.growth))
         let own = ByteStorage(capacity: size)
         unsafe beginning.withUnsafeBytes { unsafe own.unsafeMutableBytes.copyMemory(from: $0) }
         storage = own

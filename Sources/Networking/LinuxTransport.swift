@@ -81,7 +81,8 @@ public final class LinuxTransport: Transport {
 
     /// Starts an accepted connection on its assigned loop.
     private static func adopt(
-        _ accepted: AcceptedSocket, _ network: EventLoopNetworkState, _ services: SharedTransportState,
+        _ accepted: AcceptedSocket, _ network: EventLoopNetworkState,
+        _ services: SharedTransportState,
         _ options: SocketOptions, _ accept: (any Connection) -> (any ConnectionHandler)?
     ) {
         guard let socket = accepted.take() else { return }

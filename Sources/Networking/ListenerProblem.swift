@@ -13,7 +13,8 @@ extension ListenerProblem: CustomStringConvertible {
             "The listener on port \(port) rejected \(rejectedCount) recent connection(s) because the process "
                 + "is running out of file descriptors. Raise the limit (ulimit -n), or set "
                 + "max.connections.per.ip."
-        case .acceptFailed(let port, let reason): "port \(port) cannot accept connections: \(reason)"
+        case .acceptFailed(let port, let reason):
+            "port \(port) cannot accept connections: \(reason)"
         }
     }
 }

@@ -32,7 +32,8 @@ final class OpenSSLContext: TLSContext {
     }
 
     func reload(
-        _ settings: TLSSettings, validateOnly: Bool, done: @escaping @Sendable (TLSReloadResult) -> Void
+        _ settings: TLSSettings, validateOnly: Bool,
+        done: @escaping @Sendable (TLSReloadResult) -> Void
     ) {
         pool.run { [self] in
             do throws(TLSError) {

@@ -41,7 +41,8 @@ struct SendQueue {
             case .bytes(let bytes): items.append(.bytes(bytes))
             case .file(let file, let offset, let count, let check):
                 precondition(offset >= 0, "the file offset must not be negative")
-                let range = PendingFileRegion(offset: offset, count: count, check: check, unit: offset)
+                let range = PendingFileRegion(
+                    offset: offset, count: count, check: check, unit: offset)
                 if let use = (file as? LinuxFile)?.use() {
                     items.append(.file(use, range))
                 } else {

@@ -116,7 +116,8 @@ extension TCPConnection {
         guard let raw = socket?.raw else { preconditionFailure("an open connection has a socket") }
         // SAFETY: the queue holds the blocks until `advance`; the kernel only reads.
         let parts = unsafe network.parts
-        let (count, size, moreFollows) = unsafe queue.gather(parts, limit: EventLoopNetworkState.partsMax)
+        let (count, size, moreFollows) = unsafe queue.gather(
+            parts, limit: EventLoopNetworkState.partsMax)
         let result = unsafe martlet_send(raw, parts, Int32(count), moreFollows ? 1 : 0)
         guard result > 0 else {
             sendFailed(Errno(Int32(truncatingIfNeeded: -result)))

@@ -82,7 +82,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     private var lingerTimer: TimerID?
 
     init(
-        _ network: EventLoopNetworkState, services: SharedTransportState, options: SocketOptions, peer: String,
+        _ network: EventLoopNetworkState, services: SharedTransportState, options: SocketOptions,
+        peer: String,
         phase: Phase
     ) {
         self.network = network
@@ -185,7 +186,9 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     func startIdleTimer() {
         recordActivity()
         guard let limit = options.idleTimeout.map({ min($0, Self.waitMax) }) else { return }
-        idleTimer = network.loop.scheduleTimer(at: lastActivity + limit) { self.idleTimerFired(limit) }
+        idleTimer = network.loop.scheduleTimer(at: lastActivity + limit) {
+            self.idleTimerFired(limit)
+        }
     }
 
     private func idleTimerFired(_ limit: Duration) {

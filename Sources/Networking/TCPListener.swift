@@ -69,7 +69,9 @@ final class TCPListener: Listener, @unchecked Sendable {
 
     private func closeSockets() {
         isOpen = false
-        for listening in listeningSockets { if let watch = listening.watch { acceptorLoop.unwatch(watch) } }
+        for listening in listeningSockets {
+            if let watch = listening.watch { acceptorLoop.unwatch(watch) }
+        }
         listeningSockets = []
         spareDescriptor = nil
     }
@@ -103,7 +105,11 @@ final class TCPListener: Listener, @unchecked Sendable {
         for _ in 0..<Self.acceptsPerTurnMax {
             guard isOpen else { return }
             do throws(Errno) {
-                if let accepted = try accept(at: listening) { adopt(accepted) } else { recordRejection() }
+                if let accepted = try accept(at: listening) {
+                    adopt(accepted)
+                } else {
+                    recordRejection()
+                }
             } catch {
                 if error.wouldBlock { return }
                 guard canContinue(after: error, at: listening) else { return pause(listening) }

@@ -112,7 +112,8 @@ final class TLSStream: @unchecked Sendable {
             return .failed(NetworkError(Errno(step.error), operation: operation, address: peer))
         default:
             return .failed(
-                NetworkError(.insecure, operation: operation, address: peer, reason: failureMessage()))
+                NetworkError(
+                    .insecure, operation: operation, address: peer, reason: failureMessage()))
         }
     }
 

@@ -19,7 +19,9 @@ internal import CRE2
         unsafe compiled = handle
         // SAFETY: the error string belongs to the pattern, which is freed with this object.
         groupCount = Int(unsafe cre2_group_count(handle))
-        if let message = unsafe cre2_error(handle) { throw .invalid(unsafe String(cString: message)) }
+        if let message = unsafe cre2_error(handle) {
+            throw .invalid(unsafe String(cString: message))
+        }
     }
 
     // SAFETY: this object is the pointer's only owner.

@@ -215,7 +215,11 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     /// Calls `flushWakeups` if the wakeups have been delayed for longer than `wakeupDelayMax`.
     private func flushOverdueWakeups() {
-        if !pendingWakeups.isEmpty, SystemClock.monotonic() - pendingWakeupsSince > Self.wakeupDelayMax { flushWakeups() }
+        if !pendingWakeups.isEmpty,
+            SystemClock.monotonic() - pendingWakeupsSince > Self.wakeupDelayMax
+        {
+            flushWakeups()
+        }
     }
 
     // The eventfd counter has 64 bits, so signaling it cannot fail while the loop exists.
@@ -264,7 +268,9 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     public func postCoalesced(_ work: @escaping @Sendable () -> Void) {
         guard let sender = Self.current, sender !== self else { return post(work) }
-        guard mailbox.enqueueWithoutWakeup(EventLoopTaskQueue.PostedTask(work)), sender.pendingWakeups.last !== self else { return }
+        guard mailbox.enqueueWithoutWakeup(EventLoopTaskQueue.PostedTask(work)),
+            sender.pendingWakeups.last !== self
+        else { return }
         if sender.pendingWakeups.isEmpty { sender.pendingWakeupsSince = SystemClock.monotonic() }
         sender.pendingWakeups.append(self)
     }

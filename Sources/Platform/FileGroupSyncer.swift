@@ -78,7 +78,8 @@ final class FileGroupSyncer: Sendable {
             return covered(ours, by: result)
         }
         let ofPaths = paths.map { path in
-            Self.isOnOtherDevice(path, than: root.device) ? Self.failure(of: path) : failure(in: result)
+            Self.isOnOtherDevice(path, than: root.device)
+                ? Self.failure(of: path) : failure(in: result)
         }
         return (ofFiles, ofPaths)
     }

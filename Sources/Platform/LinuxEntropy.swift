@@ -13,7 +13,9 @@ public final class LinuxEntropy: RandomSource {
         buffered.withLock { buffered in
             if let number = buffered.popLast() { return number }
             buffered = LinuxEntropy.fetch()
-            guard let number = buffered.popLast() else { preconditionFailure("the random batch is empty") }
+            guard let number = buffered.popLast() else {
+                preconditionFailure("the random batch is empty")
+            }
             return number
         }
     }

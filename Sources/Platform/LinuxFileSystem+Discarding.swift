@@ -17,8 +17,11 @@ extension LinuxFileSystem {
     func removeInSteps(_ path: String) throws(FileError) {
         var fileStatus = stat()
         guard unsafe lstat(path, &fileStatus) == 0 else { throw lastError("lstat", path) }
-        let isLarge = fileStatus.st_mode & S_IFMT == S_IFREG && fileStatus.st_size > Self.bytesPerStep
-        guard isLarge, isMountedWithDiscard(onDevice: fileStatus.st_dev) else { return try remove(path) }
+        let isLarge =
+            fileStatus.st_mode & S_IFMT == S_IFREG && fileStatus.st_size > Self.bytesPerStep
+        guard isLarge, isMountedWithDiscard(onDevice: fileStatus.st_dev) else {
+            return try remove(path)
+        }
         let file: OwnedDescriptor
         do throws(FileError) {
             file = OwnedDescriptor(adopting: try descriptor(path, O_RDWR))

@@ -76,7 +76,8 @@ public final class LinuxFileSystem: FileSystem {
         var fileStatus = stat()
         guard unsafe stat(path, &fileStatus) == 0 else { throw lastError("stat", path) }
         return Timestamp(
-            Int64(fileStatus.st_mtim.tv_sec) * 1_000 + Int64(fileStatus.st_mtim.tv_nsec) / 1_000_000)
+            Int64(fileStatus.st_mtim.tv_sec) * 1_000 + Int64(fileStatus.st_mtim.tv_nsec) / 1_000_000
+        )
     }
 
     public func freeBytes(at path: String) throws(FileError) -> Int64 {

@@ -87,7 +87,9 @@ struct Poller: ~Copyable {
     }
 
     mutating func unwatch(_ watch: EventRegistration) {
-        precondition(slots[watch.slot].generation == watch.generation, "the registration was already canceled")
+        precondition(
+            slots[watch.slot].generation == watch.generation,
+            "the registration was already canceled")
         slots[watch.slot].source = nil
         slots[watch.slot].generation &+= 1
         freeSlots.append(watch.slot)

@@ -20,7 +20,8 @@ public struct SplicePipe: ~Copyable {
         _ file: Int32, at offset: Int64, count: Int, to socket: Int32
     ) throws(Errno) -> Int {
         if count > Self.worthwhileMin, writeEnd == nil { open() }
-        guard count > Self.worthwhileMin, let readEnd = readEnd?.raw, let writeEnd = writeEnd?.raw else {
+        guard count > Self.worthwhileMin, let readEnd = readEnd?.raw, let writeEnd = writeEnd?.raw
+        else {
             return try Errno.check(martlet_send_file(socket, file, offset, count))
         }
         var left: Int64 = 0

@@ -35,7 +35,8 @@ public protocol TLSContext: AnyObject, Sendable {
     ///   - validateOnly: only validates the settings, without applying them.
     ///   - done: called on a thread that may block.
     func reload(
-        _ settings: TLSSettings, validateOnly: Bool, done: @escaping @Sendable (TLSReloadResult) -> Void)
+        _ settings: TLSSettings, validateOnly: Bool,
+        done: @escaping @Sendable (TLSReloadResult) -> Void)
 }
 
 extension TLSContext {

@@ -81,7 +81,8 @@ extension ProducerStateTable {
     /// batch, but a producer may retry any of its last five. Call this in offset order.
     public mutating func restoreBatch(_ batch: RecordBatchHeader) {
         guard batch.hasProducerID, !batch.isControl, batch.lastOffset < mapEndOffset else { return }
-        entries[batch.producerID]?.restoreBatch(ProducerBatchMetadata(batch), epoch: batch.producerEpoch)
+        entries[batch.producerID]?.restoreBatch(
+            ProducerBatchMetadata(batch), epoch: batch.producerEpoch)
     }
 }
 

@@ -161,9 +161,12 @@ extension Raft {
     ) {
         defer { assertInvariants() }
         guard case .follower(let state) = role, state.download?.id == snapshot.id else {
-            preconditionFailure("no event may occur between the last chunk and the snapshot install")
+            preconditionFailure(
+                "no event may occur between the last chunk and the snapshot install")
         }
-        precondition(snapshot.id.offset >= highWatermark ?? .zero, "a snapshot must not end below the high watermark")
+        precondition(
+            snapshot.id.offset >= highWatermark ?? .zero,
+            "a snapshot must not end below the high watermark")
         log.reset(at: snapshot, membership: membership)
         withFollowerState { $0.download = nil }
         followHighWatermark(snapshot.id.offset, &effects)

@@ -26,7 +26,8 @@ extension Raft {
         }
         let isStatic = log.voters.kraftVersion == 0
         if isVoter {
-            let needsUpdate = isStatic ? !follower.isVoterUpdateAcknowledged : votersWithLocalUpdate != nil
+            let needsUpdate =
+                isStatic ? !follower.isVoterUpdateAcknowledged : votersWithLocalUpdate != nil
             return needsUpdate ? .updateVoter(.init(term: term, voter: localVoter)) : nil
         }
         guard configuration.isAutoJoinEnabled, !isStatic, log.isDurable else { return nil }
@@ -41,7 +42,9 @@ extension Raft {
     }
 
     /// Handles the leader's response to UpdateRaftVoter.
-    mutating func handleUpdateVoterResponse(_ response: Response.VoterChangeResponse, in requestTerm: Term, now: Instant) {
+    mutating func handleUpdateVoterResponse(
+        _ response: Response.VoterChangeResponse, in requestTerm: Term, now: Instant
+    ) {
         guard case .follower = role, requestTerm == term, response.error == .none else { return }
         withFollowerState { $0.isVoterUpdateAcknowledged = true }
     }
@@ -52,8 +55,10 @@ extension Raft {
         _ request: Request, to peer: Peer, now: Instant, _ effects: inout [Effect]
     ) {
         guard request == .features, case .leader(let state) = role,
-            case .awaitingApiVersions(let newVoter, _)? = state.change?.step, peer == .replica(newVoter.id)
+            case .awaitingApiVersions(let newVoter, _)? = state.change?.step,
+            peer == .replica(newVoter.id)
         else { return }
-        failVoterChange(.requestTimedOut, "Voter \(newVoter) did not respond to ApiVersions", &effects)
+        failVoterChange(
+            .requestTimedOut, "Voter \(newVoter) did not respond to ApiVersions", &effects)
     }
 }

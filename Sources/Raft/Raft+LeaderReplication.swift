@@ -36,7 +36,8 @@ extension Raft {
         return validateLeaderRequest(term: fetch.term, sender: fetch.replica.id)
     }
 
-    private func fetchResponse(_ outcome: Response.FetchResponse.Outcome) -> Response.FetchResponse {
+    private func fetchResponse(_ outcome: Response.FetchResponse.Outcome) -> Response.FetchResponse
+    {
         Response.FetchResponse(
             knownLeader: knownLeader, highWatermark: reportedHighWatermark, logStart: log.start,
             outcome: outcome)
@@ -181,10 +182,12 @@ extension Raft {
     ) {
         defer { assertInvariants() }
         log.append(run)
-        precondition(log.lastEpoch.rawValue <= term.rawValue, "a record's epoch must not exceed the term")
+        precondition(
+            log.lastEpoch.rawValue <= term.rawValue, "a record's epoch must not exceed the term")
         switch role {
         case .leader:
-            precondition(log.lastEpoch.rawValue == term.rawValue, "a leader must append in its own term")
+            precondition(
+                log.lastEpoch.rawValue == term.rawValue, "a leader must append in its own term")
             if !run.voterSets.isEmpty { votersWritten(now: now, &effects) }
             completeDelayedFetches(&effects)
         case .follower(let state):
@@ -219,7 +222,8 @@ extension Raft {
         }
         recordContact(from: fetch.replica, now: now)
         guard let snapshot = log.snapshots.first(where: { $0.id == fetch.id }) else {
-            effects.append(.reply(token, errorResponse(to: .fetchSnapshot(fetch), .snapshotNotFound)))
+            effects.append(
+                .reply(token, errorResponse(to: .fetchSnapshot(fetch), .snapshotNotFound)))
             return
         }
         guard fetch.position >= 0, fetch.position < snapshot.bytes else {
@@ -230,7 +234,8 @@ extension Raft {
         let count = Int64(max(1, min(fetch.maxBytes, configuration.fetchBytesMax)))
         let end = min(snapshot.bytes, fetch.position + count)
         let response = Response.FetchSnapshotResponse(
-            knownLeader: knownLeader, id: snapshot.id, size: snapshot.bytes, position: fetch.position)
+            knownLeader: knownLeader, id: snapshot.id, size: snapshot.bytes,
+            position: fetch.position)
         effects.append(.replyWithSnapshot(token, response, fetch.position..<end))
     }
 

@@ -21,7 +21,8 @@ extension Raft {
         // The leader is accepted even if the request's voter key does not match this replica.
         let error = matchesLocalVoterKey(begin.voter) ? ErrorCode.none : .invalidVoterKey
         effects.append(
-            .reply(token, .beginEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))))
+            .reply(
+                token, .beginEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))))
     }
 
     mutating func handleEndQuorumEpochRequest(

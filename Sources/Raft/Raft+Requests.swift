@@ -24,7 +24,8 @@ extension Raft {
         if let sender = request.sender { peerRequests.messageReceived(.replica(sender)) }
         switch request {
         case .vote(let vote): handleVoteRequest(vote, token: token, now: now, &effects)
-        case .beginEpoch(let begin): handleBeginQuorumEpochRequest(begin, token: token, now: now, &effects)
+        case .beginEpoch(let begin):
+            handleBeginQuorumEpochRequest(begin, token: token, now: now, &effects)
         case .endEpoch(let end): handleEndQuorumEpochRequest(end, token: token, now: now, &effects)
         case .fetch(let fetch):
             handleFetchRequest(fetch, token: token, now: now, wallTime: wallTime, &effects)
@@ -51,12 +52,14 @@ extension Raft {
     func errorResponse(to request: Request, _ error: ErrorCode) -> Response {
         switch request {
         case .vote: .vote(Response.VoteResponse(error: error, knownLeader: knownLeader))
-        case .beginEpoch: .beginEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))
+        case .beginEpoch:
+            .beginEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))
         case .endEpoch: .endEpoch(Response.EpochResponse(error: error, knownLeader: knownLeader))
         case .fetch: .fetch(fetchErrorResponse(error))
         case .fetchSnapshot(let fetch):
             .fetchSnapshot(
-                Response.FetchSnapshotResponse(error: error, knownLeader: knownLeader, id: fetch.id))
+                Response.FetchSnapshotResponse(error: error, knownLeader: knownLeader, id: fetch.id)
+            )
         case .addVoter, .removeVoter, .updateVoter: .change(voterChangeError(error))
         case .features: .features(.init(error: error, kraftVersions: nil, supportsVoteAPI: false))
         }
@@ -101,7 +104,9 @@ extension Raft {
         let request = inFlight.request
         recordLatency(inFlight, response, from: peer, now: now)
         peerRequests.messageReceived(peer)
-        if response.error != .none { peerRequests.backOff(peer, until: now + configuration.retryBackoff) }
+        if response.error != .none {
+            peerRequests.backOff(peer, until: now + configuration.retryBackoff)
+        }
         updateTermAndLeader(response.knownLeader, now: now, &effects)
         switch (request, response) {
         case (.vote(let vote), .vote(let response)):

@@ -106,7 +106,8 @@ extension Raft {
         discoverySince = since
         var delay = configuration.retryBackoff
         if now - since > configuration.fetchTimeout {
-            delay = min(max(delay, (now - since) / 16), delay * PeerRequestManager.backoffMultiplierMax)
+            delay = min(
+                max(delay, (now - since) / 16), delay * PeerRequestManager.backoffMultiplierMax)
         }
         discoveryNotBefore = now + delay
         let choice = choices[random.below(choices.count)]

@@ -57,7 +57,8 @@ extension Raft {
 
     /// Updates the backoff with the latency of a response.
     mutating func recordLatency(
-        _ inFlight: PeerRequestManager.InFlightRequest, _ response: Response, from peer: Peer, now: Instant
+        _ inFlight: PeerRequestManager.InFlightRequest, _ response: Response, from peer: Peer,
+        now: Instant
     ) {
         let latency = now - inFlight.sentAt
         if latency <= timeout(of: inFlight.request) { peerRequests.respondedInTime(peer) }

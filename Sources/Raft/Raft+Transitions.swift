@@ -91,7 +91,8 @@ extension Raft {
         switch before {
         case .leader(let leader):
             for fetch in leader.delayedFetches {
-                effects.append(.reply(fetch.token, .fetch(fetchErrorResponse(.notLeaderOrFollower))))
+                effects.append(
+                    .reply(fetch.token, .fetch(fetchErrorResponse(.notLeaderOrFollower))))
             }
             if let token = leader.change?.token {
                 effects.append(.reply(token, .change(voterChangeError(.notLeaderOrFollower))))
@@ -165,7 +166,8 @@ extension Raft {
         grantedBy: [ReplicaKey], now: Instant, _ effects: inout [Effect]
     ) {
         precondition(canBecomeCandidate, "only an eligible voter can become leader")
-        precondition(log.lastEpoch.rawValue < term.rawValue, "the log must have no record of the new term")
+        precondition(
+            log.lastEpoch.rawValue < term.rawValue, "the log must have no record of the new term")
         let isAlone = voters.isOnly(key)
         let leader = Leader(
             epochStart: log.end, grantedBy: grantedBy,
@@ -238,7 +240,9 @@ extension Raft {
             losePreVote(now: now, &effects)
         case .candidate(let state):
             guard state.electionDeadline <= now else { return }
-            guard canBecomeCandidate else { return becomeUnattached(in: term.next, now: now, &effects) }
+            guard canBecomeCandidate else {
+                return becomeUnattached(in: term.next, now: now, &effects)
+            }
             becomeProspective(now: now, &effects)
         case .leader(let state): runLeaderTimers(state, now: now, &effects)
         case .resigned(let state):
@@ -286,7 +290,9 @@ extension Raft {
     // MARK: In-place mutation
 
     mutating func withLeaderState<R>(_ body: (inout Leader) -> R) -> R {
-        guard case .leader(var leader) = role else { preconditionFailure("the replica is not the leader") }
+        guard case .leader(var leader) = role else {
+            preconditionFailure("the replica is not the leader")
+        }
         role = .unattached(Unattached(electionDeadline: .zero))  // avoids copy-on-write
         defer { role = .leader(leader) }
         return body(&leader)

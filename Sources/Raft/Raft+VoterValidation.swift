@@ -2,7 +2,9 @@ import Model
 
 /// Validation of voter set changes. The checks run in the same order as Kafka's.
 extension Raft {
-    func voterChangeError(_ error: ErrorCode, _ message: String? = nil) -> Response.VoterChangeResponse {
+    func voterChangeError(_ error: ErrorCode, _ message: String? = nil)
+        -> Response.VoterChangeResponse
+    {
         Response.VoterChangeResponse(error: error, message: message, knownLeader: knownLeader)
     }
 
@@ -29,15 +31,19 @@ extension Raft {
         if let rejection = rejection(ofEndpoints: voter.endpoints) { return rejection }
         let level = log.voters.kraftVersion
         guard voter.supportedVersions.contains(level) else {
-            return voterChangeError(.invalidRequest, "The voter does not support the current kraft.version \(level)")
+            return voterChangeError(
+                .invalidRequest, "The voter does not support the current kraft.version \(level)")
         }
         guard voters.contains(voter.key) else {
-            return voterChangeError(.voterNotFound, "\(voter.key) is not among the voters \(voterNames)")
+            return voterChangeError(
+                .voterNotFound, "\(voter.key) is not among the voters \(voterNames)")
         }
         return nil
     }
 
-    private func rejection(ofEndpoints endpoints: [VoterSet.Endpoint]) -> Response.VoterChangeResponse? {
+    private func rejection(ofEndpoints endpoints: [VoterSet.Endpoint]) -> Response
+        .VoterChangeResponse?
+    {
         guard endpoints.count <= Limit.endpoints, defaultAddress(in: endpoints) != nil,
             endpoints.allSatisfy({
                 (1...Limit.nameBytes).contains($0.address.host.utf8.count)
@@ -61,7 +67,8 @@ extension Raft {
     func rejectionIfTermIsUncommitted() -> Response.VoterChangeResponse? {
         guard hasCommittedInTerm else {
             return voterChangeError(
-                .requestTimedOut, "The leader has not committed a record in its epoch yet. Retry later")
+                .requestTimedOut,
+                "The leader has not committed a record in its epoch yet. Retry later")
         }
         return nil
     }
@@ -86,7 +93,8 @@ extension Raft {
         let at = log.voters.latestOffset
         guard at < highWatermark ?? .none else {
             return voterChangeError(
-                .requestTimedOut, "The voter change at offset \(at.rawValue) is not committed yet. Retry later")
+                .requestTimedOut,
+                "The voter change at offset \(at.rawValue) is not committed yet. Retry later")
         }
         return nil
     }
@@ -101,7 +109,8 @@ extension Raft {
 
     func rejectionOfRemoval(_ voter: ReplicaKey) -> Response.VoterChangeResponse? {
         guard voters.voters.contains(where: { $0.key == voter }) else {
-            return voterChangeError(.voterNotFound, "\(voter) is not among the voters \(voterNames)")
+            return voterChangeError(
+                .voterNotFound, "\(voter) is not among the voters \(voterNames)")
         }
         guard voters.voters.count > 1 else {
             return voterChangeError(.invalidRequest, "\(voter) is the only voter")

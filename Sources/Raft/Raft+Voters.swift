@@ -17,7 +17,8 @@ extension Raft {
             return
         }
         let peer = Peer.replica(add.voter.id)
-        guard let address = defaultAddress(in: add.endpoints), peerRequests.inFlight(to: peer) == nil
+        guard let address = defaultAddress(in: add.endpoints),
+            peerRequests.inFlight(to: peer) == nil
         else {
             let rejection = voterChangeError(
                 .requestTimedOut, "The leader cannot contact voter \(add.voter) yet. Retry later")
@@ -36,7 +37,8 @@ extension Raft {
         _ remove: Request.RemoveVoterRequest, token: RequestToken, now: Instant,
         _ effects: inout [Effect]
     ) {
-        if let rejection = rejectionIfNotLeader() ?? rejectionIfKeyIsInvalid(remove.voter) ?? rejectionOfVoterChange()
+        if let rejection = rejectionIfNotLeader() ?? rejectionIfKeyIsInvalid(remove.voter)
+            ?? rejectionOfVoterChange()
             ?? rejectionOfRemoval(remove.voter)
         {
             effects.append(.reply(token, .change(rejection)))
@@ -85,18 +87,21 @@ extension Raft {
         else { return }
         guard response.error == .none else {
             return failVoterChange(
-                .requestTimedOut, "Voter \(newVoter) responded to ApiVersions with \(response.error)",
+                .requestTimedOut,
+                "Voter \(newVoter) responded to ApiVersions with \(response.error)",
                 &effects)
         }
         let level = log.voters.kraftVersion
-        guard let levels = response.kraftVersions, levels.contains(level), response.supportsVoteAPI else {
+        guard let levels = response.kraftVersions, levels.contains(level), response.supportsVoteAPI
+        else {
             return failVoterChange(
                 .invalidRequest,
                 "Voter \(newVoter) does not support kraft.version \(level) or is not a controller",
                 &effects)
         }
         guard isCaughtUp(newVoter, now: now) else {
-            return failVoterChange(.requestTimedOut, "Voter \(newVoter) is lagging behind", &effects)
+            return failVoterChange(
+                .requestTimedOut, "Voter \(newVoter) is lagging behind", &effects)
         }
         let voter = VoterSet.Voter(newVoter, endpoints: endpoints, supportedVersions: levels)
         let record = VotersRecord(voters: voters.adding(voter), kraftVersion: nil)
@@ -117,7 +122,9 @@ extension Raft {
 
     /// Returns the reason why `kraft.version` cannot be raised to `level` now, or nil if it can.
     public func rejectionOfUpgrade(to level: Int16) -> Response.VoterChangeResponse? {
-        if let rejection = rejectionIfNotLeader() ?? rejectionIfTermIsUncommitted() ?? rejectionIfChangeIsPending() {
+        if let rejection = rejectionIfNotLeader() ?? rejectionIfTermIsUncommitted()
+            ?? rejectionIfChangeIsPending()
+        {
             return rejection
         }
         guard level == log.voters.kraftVersion + 1, Limit.kraftVersions.contains(level) else {
@@ -129,7 +136,7 @@ extension Raft {
             return voterChangeError(
                 .invalidUpdateVersion,
                 "kraft.version cannot become \(level): these voters have not reported "
-                + "their endpoints and support for this version to the leader: \(names)")
+                    + "their endpoints and support for this version to the leader: \(names)")
         }
         return nil
     }
@@ -142,7 +149,8 @@ extension Raft {
         defer { assertInvariants() }
         guard rejectionOfUpgrade(to: level) == nil else { return }
         let known = voters.voters.compactMap { reportedVoter(of: $0, supporting: level) }
-        precondition(known.count == voters.voters.count, "every voter must have sent UpdateRaftVoter")
+        precondition(
+            known.count == voters.voters.count, "every voter must have sent UpdateRaftVoter")
         beginVoterChange(
             .proposed(VotersRecord(voters: VoterSet(known), kraftVersion: level)), token: nil,
             waitsForCommit: false, deadline: .distantFuture)
@@ -189,7 +197,8 @@ extension Raft {
     /// event.
     mutating func proposeVoters(now: Instant, _ effects: inout [Effect]) {
         guard case .leader(let state) = role else { return }
-        if state.change == nil, let updated = votersWithLocalUpdate, rejectionOfVoterChange() == nil {
+        if state.change == nil, let updated = votersWithLocalUpdate, rejectionOfVoterChange() == nil
+        {
             beginVoterChange(
                 .proposed(VotersRecord(voters: updated, kraftVersion: nil)), token: nil,
                 waitsForCommit: false, deadline: .distantFuture)
@@ -233,7 +242,8 @@ extension Raft {
     public mutating func votersNotAppended(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
-        failVoterChange(.kafkaStorageError, "The leader cannot append to its metadata log", &effects)
+        failVoterChange(
+            .kafkaStorageError, "The leader cannot append to its metadata log", &effects)
         finishEvent(now: now, &effects)
     }
 
@@ -248,7 +258,8 @@ extension Raft {
     }
 
     /// Fails the pending change. A record that was already appended stays in the log and may still be committed.
-    mutating func failVoterChange(_ error: ErrorCode, _ message: String, _ effects: inout [Effect]) {
+    mutating func failVoterChange(_ error: ErrorCode, _ message: String, _ effects: inout [Effect])
+    {
         guard case .leader(let state) = role, let change = state.change else { return }
         withLeaderState { $0.change = nil }
         guard let token = change.token else { return }

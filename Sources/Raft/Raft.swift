@@ -262,7 +262,8 @@ public struct Raft: Sendable {
         precondition(
             electionState == persisted, "every election state change must emit a persist effect")
         if let highWatermark {
-            precondition(highWatermark <= log.end, "the high watermark must not exceed the log end offset")
+            precondition(
+                highWatermark <= log.end, "the high watermark must not exceed the log end offset")
         }
         switch role {
         case .prospective, .candidate, .leader:

@@ -63,7 +63,8 @@ public enum BatchRejection: Error, Hashable, Sendable {
         case .incompleteProducer(let epoch, let sequence):
             "the batch has a producer id, but an invalid epoch (\(epoch)) or sequence (\(sequence))"
         case .zstdNotAllowed: "zstd needs Produce version 7 or later"
-        case .tooLarge(let size, let max): "the batch of \(size) bytes exceeds the limit of \(max) bytes"
+        case .tooLarge(let size, let max):
+            "the batch of \(size) bytes exceeds the limit of \(max) bytes"
         case .largerThanSegment(let size, let segmentBytes):
             "the batch of \(size) bytes exceeds the segment size of \(segmentBytes) bytes"
         case .invalidRecords(let records):

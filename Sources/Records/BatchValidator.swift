@@ -38,7 +38,8 @@ public enum BatchValidator {
         var storedBatch = try stored(
             batch, records: records, renumbers: scan.hasWrongOffsets, rules: rules)
         guard storedBatch.sizeInBytes <= rules.segmentBytes else {
-            throw .largerThanSegment(size: storedBatch.sizeInBytes, segmentBytes: rules.segmentBytes)
+            throw .largerThanSegment(
+                size: storedBatch.sizeInBytes, segmentBytes: rules.segmentBytes)
         }
         let isAppendTime = rules.timestampType == .logAppendTime
         let maxTimestamp = isAppendTime ? now : scan.maxTimestamp
@@ -101,7 +102,8 @@ public enum BatchValidator {
 
     /// The batch as the log stores it: `batch` itself, unless its codec, offset deltas or attributes must change.
     private static func stored(
-        _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool, rules: BatchValidationConfig
+        _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool,
+        rules: BatchValidationConfig
     ) throws(BatchRejection) -> RecordBatchView {
         var (codec, level): (CompressionCodec, Int?) = (batch.compression, nil)
         if case .recompressed(let topicCodec, let topicLevel) = rules.compressionPolicy {

@@ -109,7 +109,8 @@ extension RecordBatchBuilder {
         lastOffset: Offset? = nil
     ) throws(CompressionError) -> SharedBytes {
         let delta = lastOffset.map { $0 - options.baseOffset } ?? Int64(lastOffsetDelta)
-        precondition(delta >= Int64(max(lastOffsetDelta, 0)), "the last offset must cover all records")
+        precondition(
+            delta >= Int64(max(lastOffsetDelta, 0)), "the last offset must cover all records")
         precondition(delta <= Int64(Int32.max), "a batch spans less than 2^31 offsets")
         let isCompressed = options.compression != .none && recordCount > 0
         let header = header(lastOffsetDelta: Int32(delta), isCompressed: isCompressed)
@@ -198,7 +199,9 @@ extension RecordBatchBuilder {
         var builder = RecordBatchBuilder(
             options, capacity: RecordBatchHeader.size + value.count + 32)
         builder.append(control: type, value: value, timestamp: timestamp)
-        do { return try builder.finish() } catch { preconditionFailure("an uncompressed batch cannot fail") }
+        do { return try builder.finish() } catch {
+            preconditionFailure("an uncompressed batch cannot fail")
+        }
     }
 
     /// The marker that ends a producer's transaction on a partition (KIP-98). It has no sequence.

@@ -81,9 +81,11 @@ public struct RecordBatchHeader: Hashable, Sendable {
             throw .truncated(needed: Self.size, available: available)
         }
         baseOffset = Offset(bytes.integer(at: index + FieldOffset.baseOffset))
-        partitionLeaderEpoch = LeaderEpoch(bytes.integer(at: index + FieldOffset.partitionLeaderEpoch))
+        partitionLeaderEpoch = LeaderEpoch(
+            bytes.integer(at: index + FieldOffset.partitionLeaderEpoch))
         crc = bytes.integer(at: index + FieldOffset.crc)
-        attributes = RecordBatchAttributes(rawValue: bytes.integer(at: index + FieldOffset.attributes))
+        attributes = RecordBatchAttributes(
+            rawValue: bytes.integer(at: index + FieldOffset.attributes))
         lastOffsetDelta = bytes.integer(at: index + FieldOffset.lastOffsetDelta)
         baseTimestamp = Timestamp(bytes.integer(at: index + FieldOffset.baseTimestamp))
         maxTimestamp = Timestamp(bytes.integer(at: index + FieldOffset.maxTimestamp))

@@ -36,7 +36,9 @@ public struct RecordCursor {
 
     private mutating func decode() throws(RecordBatchError) -> Record {
         let fields: RecordFields
-        do { fields = try RecordFields(&reader) } catch { throw malformed(RecordFormatError(error)) }
+        do { fields = try RecordFields(&reader) } catch {
+            throw malformed(RecordFormatError(error))
+        }
         guard fields.offsetDelta > lastDelta, fields.offsetDelta <= header.lastOffsetDelta else {
             throw malformed(.offsetOutOfOrder)
         }
@@ -81,7 +83,9 @@ extension RecordBatchView {
     }
 
     /// Returns the decompressed bytes of the records.
-    public func decompressed(limit: Int = maxDecompressedBytes) throws(RecordBatchError) -> SharedBytes {
+    public func decompressed(limit: Int = maxDecompressedBytes) throws(RecordBatchError)
+        -> SharedBytes
+    {
         // Compaction can leave an empty batch, which has no payload to decompress.
         if payload.isEmpty, recordCount == 0 { return payload }
         do {

@@ -23,9 +23,11 @@ public struct FollowerReplica: Sendable {
     public private(set) var acknowledgedEnd: Offset
 
     public init(
-        state: ReplicaAssignmentState, logEnd: Offset, acknowledgedEnd: Offset, highWatermark: Offset
+        state: ReplicaAssignmentState, logEnd: Offset, acknowledgedEnd: Offset,
+        highWatermark: Offset
     ) {
-        precondition(acknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
+        precondition(
+            acknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
         leader = state.leader
         leaderEpoch = state.leaderEpoch
         partitionEpoch = state.partitionEpoch
@@ -80,7 +82,8 @@ public struct FollowerReplica: Sendable {
     /// Records that the log was emptied and restarts at `offset`, because the leader has deleted the earlier records.
     /// `acknowledgedEnd` is lower than `offset` if the new start has not been synced yet.
     public mutating func restarted(at offset: Offset, acknowledgedEnd: Offset) {
-        precondition(acknowledgedEnd <= offset, "the acknowledged end must not exceed the log end offset")
+        precondition(
+            acknowledgedEnd <= offset, "the acknowledged end must not exceed the log end offset")
         logEnd = offset
         self.acknowledgedEnd = acknowledgedEnd
         highWatermark = offset

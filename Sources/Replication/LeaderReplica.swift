@@ -60,7 +60,8 @@ public struct LeaderReplica: Sendable {
         highWatermark: Offset,
         minInSync: Int, now: Instant
     ) {
-        precondition(highWatermark <= logEnd, "the high watermark must not exceed the log end offset")
+        precondition(
+            highWatermark <= logEnd, "the high watermark must not exceed the log end offset")
         precondition(state.inSyncReplicas.contains(id), "the leader must be in the ISR")
         self.id = id
         leaderEpoch = state.leaderEpoch
@@ -268,7 +269,8 @@ public struct LeaderReplica: Sendable {
     /// True if the leader's own log alone determines the high watermark: no follower is in the maximal ISR or leaving
     /// it, and `min.insync.replicas` is satisfied.
     public var commitsWithoutFollowers: Bool {
-        hasEnoughInSync && !followers.contains { inMaximalISR($0.id) || pendingRemovals.contains($0.id) }
+        hasEnoughInSync
+            && !followers.contains { inMaximalISR($0.id) || pendingRemovals.contains($0.id) }
     }
 
     /// Returns a follower's last fetch offset, or nil if it is unknown. Used for lag metrics.
@@ -285,7 +287,9 @@ public struct LeaderReplica: Sendable {
     /// Selects the preferred read replica for a consumer (KIP-392). Among the followers in the consumer's rack that
     /// have `offset`, it prefers the highest end offset, then the most recently caught up. Returns nil if there is
     /// none.
-    public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool) -> BrokerID? {
+    public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool)
+        -> BrokerID?
+    {
         let holders = followers.filter { follower in
             guard let end = follower.acknowledgedEnd else { return false }
             return end >= offset && follower.logStart <= offset && isInSameRack(follower.id)
@@ -305,7 +309,8 @@ public struct LeaderReplica: Sendable {
     /// The lowest acknowledged end among the maximal ISR and `pendingRemovals`, or nil while any of them has not fetched yet.
     private var lowestAcknowledgedEnd: Offset? {
         var lowest = ownAcknowledgedEnd
-        for follower in followers where inMaximalISR(follower.id) || pendingRemovals.contains(follower.id) {
+        for follower in followers
+        where inMaximalISR(follower.id) || pendingRemovals.contains(follower.id) {
             guard let end = follower.acknowledgedEnd else { return nil }
             lowest = min(lowest, end)
         }
@@ -323,7 +328,9 @@ public struct LeaderReplica: Sendable {
 
     private func assertInvariants() {
         precondition(inSyncReplicas.contains(id), "the leader must be in the ISR")
-        precondition(highWatermark <= logEnd, "the high watermark must not exceed the log end offset")
-        precondition(ownAcknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
+        precondition(
+            highWatermark <= logEnd, "the high watermark must not exceed the log end offset")
+        precondition(
+            ownAcknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
     }
 }

@@ -52,7 +52,9 @@ public struct LeadershipLease: Hashable, Sendable {
         var remainingAfterDisconnect: Duration { connectionGrace / 2 }
 
         /// The part of a new controller's grace period that remains if this broker learns of it one heartbeat late.
-        var remainingAfterControllerChange: Duration { max(activationGrace - heartbeatInterval, .zero) }
+        var remainingAfterControllerChange: Duration {
+            max(activationGrace - heartbeatInterval, .zero)
+        }
     }
 
     private let timeouts: Timeouts

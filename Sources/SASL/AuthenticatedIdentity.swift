@@ -11,7 +11,8 @@ public struct AuthenticatedIdentity: Hashable, Sendable {
     /// Whether the client authenticated with a delegation token. Such a client may not manage tokens (KIP-48).
     public let isTokenAuthenticated: Bool
 
-    public init(principal: Identifier, expiry: Timestamp? = nil, isTokenAuthenticated: Bool = false) {
+    public init(principal: Identifier, expiry: Timestamp? = nil, isTokenAuthenticated: Bool = false)
+    {
         self.principal = principal
         self.expiry = expiry
         self.isTokenAuthenticated = isTokenAuthenticated
@@ -31,7 +32,9 @@ public struct ServerAuthenticationError: Error, Hashable, Sendable {
     }
 
     /// Creates a failure whose cause is safe to send to the client.
-    static func clientVisible(_ message: String) -> ServerAuthenticationError { ServerAuthenticationError(clientMessage: message, cause: message) }
+    static func clientVisible(_ message: String) -> ServerAuthenticationError {
+        ServerAuthenticationError(clientMessage: message, cause: message)
+    }
 }
 
 /// The stored credential against which the server verifies a SCRAM client.

@@ -77,7 +77,8 @@ public struct UnsignedToken: Hashable, Sendable {
     init(_ options: [Identifier: String]) throws(ClientCredentials.InvalidOption) {
         for (option, value) in options {
             if option.hasPrefix("unsecuredLoginStringClaim_") {
-                stringClaims[String(option.text.dropFirst("unsecuredLoginStringClaim_".count))] = value
+                stringClaims[String(option.text.dropFirst("unsecuredLoginStringClaim_".count))] =
+                    value
             } else if option.hasPrefix("unsecuredLoginListClaim_") {
                 // The value's first character is the list delimiter.
                 let parts = value.first.map { value.dropFirst().split(separator: $0) } ?? []
@@ -90,7 +91,8 @@ public struct UnsignedToken: Hashable, Sendable {
                 lifetime = seconds
             }
         }
-        guard stringClaims[options["unsecuredLoginPrincipalClaimName"] ?? "sub"]?.isEmpty == false else {
+        guard stringClaims[options["unsecuredLoginPrincipalClaimName"] ?? "sub"]?.isEmpty == false
+        else {
             throw .init(
                 "No OAUTHBEARER token is configured. "
                     + "Set sasl.oauthbearer.token.endpoint.url=file:///…, or for development set "

@@ -66,7 +66,9 @@ public struct JWKS: Sendable {
     /// Returns the key with the token's key id. A token without a key id matches only if exactly one key has its
     /// algorithm.
     func key(named id: Identifier?, _ algorithm: VerificationKey.Algorithm) -> VerificationKey? {
-        let matching = entries.filter { $0.key.algorithm == algorithm && (id == nil || $0.id == id) }
+        let matching = entries.filter {
+            $0.key.algorithm == algorithm && (id == nil || $0.id == id)
+        }
         return matching.count == 1 ? matching[0].key : nil
     }
 }

@@ -65,7 +65,8 @@ struct JWT {
         let audiences = Self.claimValues(claims["aud"], separator: nil).map(Identifier.init)
         guard rules.audiences.isEmpty || rules.audiences.contains(where: audiences.contains) else {
             throw ServerAuthenticationError(
-                cause: "the token's audience is not one of \(rules.audiences.joined(separator: ", "))")
+                cause:
+                    "the token's audience is not one of \(rules.audiences.joined(separator: ", "))")
         }
         let scopes = Self.claimValues(claims[rules.scopeClaim], separator: " ").map(Identifier.init)
         guard rules.scopes.allSatisfy(scopes.contains) else {
@@ -78,18 +79,23 @@ struct JWT {
         return AuthenticatedIdentity(principal: "User:\(subject)", expiry: expiry)
     }
 
-    private func checkSignature(_ rules: JWTValidationRules, _ keys: JWKS) throws(ServerAuthenticationError) {
+    private func checkSignature(_ rules: JWTValidationRules, _ keys: JWKS)
+        throws(ServerAuthenticationError)
+    {
         guard !rules.allowsUnsignedTokens else {
             guard algorithm == "none", signature.isEmpty else {
-                throw ServerAuthenticationError(cause: "the token is signed, but no JWKS is configured")
+                throw ServerAuthenticationError(
+                    cause: "the token is signed, but no JWKS is configured")
             }
             return
         }
         guard let known = VerificationKey.Algorithm(rawValue: algorithm) else {
-            throw ServerAuthenticationError(cause: "the token's algorithm is \(algorithm), not RS256 or ES256")
+            throw ServerAuthenticationError(
+                cause: "the token's algorithm is \(algorithm), not RS256 or ES256")
         }
         guard let key = keys.key(named: keyID, known) else {
-            throw ServerAuthenticationError(cause: "the JWKS has no key that matches the token's key ID")
+            throw ServerAuthenticationError(
+                cause: "the JWKS has no key that matches the token's key ID")
         }
         guard key.verify(signed, signature) else {
             throw ServerAuthenticationError(cause: "the token's signature is invalid")

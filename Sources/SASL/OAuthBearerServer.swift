@@ -17,7 +17,8 @@ struct OAuthBearerServer: Sendable {
     ) throws(ServerAuthenticationError) -> SASLServerExchange.Step {
         if let pendingError { throw pendingError }
         guard let text = message.utf8, let (authorizationID, token) = Self.parts(of: text) else {
-            throw ServerAuthenticationError(cause: "the client sent a malformed OAUTHBEARER message")
+            throw ServerAuthenticationError(
+                cause: "the client sent a malformed OAUTHBEARER message")
         }
         let identity: AuthenticatedIdentity
         do throws(ServerAuthenticationError) {
@@ -27,7 +28,8 @@ struct OAuthBearerServer: Sendable {
             identity = try token.identity(by: rules, context.tokenKeys, at: context.now)
         } catch {
             let clientMessage = #"{"status":"invalid_token"}"#
-            pendingError = ServerAuthenticationError(clientMessage: clientMessage, cause: error.cause)
+            pendingError = ServerAuthenticationError(
+                clientMessage: clientMessage, cause: error.cause)
             return .challenge(SharedBytes(utf8: clientMessage))
         }
         let name = identity.principal.principalName

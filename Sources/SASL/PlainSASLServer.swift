@@ -24,7 +24,8 @@ enum PlainSASLServer {
         let known = passwords[user]
         let isCorrect = password.constantTimeEquals(known.map { SharedBytes(utf8: $0) } ?? password)
         guard isCorrect, known != nil else {
-            throw .clientVisible("Authentication failed for user \(user): Invalid username or password")
+            throw .clientVisible(
+                "Authentication failed for user \(user): Invalid username or password")
         }
         guard parts[0].isEmpty || Identifier(parts[0]) == user else {
             throw .clientVisible(

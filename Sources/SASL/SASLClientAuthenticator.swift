@@ -44,7 +44,8 @@ public struct SASLClientAuthenticator: Sendable {
     ) throws(ClientAuthenticationError) {
         let known = SaslAuthenticateRequest.validVersions
         guard let offered, offered.overlaps(known) else {
-            throw ClientAuthenticationError("The server does not support SASL. Check security.protocol.")
+            throw ClientAuthenticationError(
+                "The server does not support SASL. Check security.protocol.")
         }
         version = min(offered.upperBound, known.upperBound)
         mechanism = credentials.mechanism
@@ -53,7 +54,9 @@ public struct SASLClientAuthenticator: Sendable {
     }
 
     /// Returns the SaslHandshake request, which is the first frame to send.
-    public mutating func begin(correlationID: Int32) throws(ClientAuthenticationError) -> SharedBytes {
+    public mutating func begin(correlationID: Int32) throws(ClientAuthenticationError)
+        -> SharedBytes
+    {
         var request = SaslHandshakeRequest()
         request.mechanism = mechanism.name
         return try frame(of: request, Self.handshakeVersion, correlationID)
@@ -80,7 +83,9 @@ public struct SASLClientAuthenticator: Sendable {
             if let token = try exchange.received(response.authBytes) {
                 return .send(try tokenFrame(token, correlationID))
             }
-            return .authenticated(reauthenticateAfter: Self.reauthenticationDelay(ofSession: response.sessionLifetimeMs))
+            return .authenticated(
+                reauthenticateAfter: Self.reauthenticationDelay(
+                    ofSession: response.sessionLifetimeMs))
         }
     }
 
@@ -89,7 +94,8 @@ public struct SASLClientAuthenticator: Sendable {
         return .milliseconds(milliseconds) / 100 * reauthenticationPercent
     }
 
-    private func check(handshake response: SaslHandshakeResponse) throws(ClientAuthenticationError) {
+    private func check(handshake response: SaslHandshakeResponse) throws(ClientAuthenticationError)
+    {
         switch response.errorCode {
         case .none: break
         case .unsupportedSaslMechanism:
@@ -103,7 +109,8 @@ public struct SASLClientAuthenticator: Sendable {
                 "The listener does not use SASL. Set security.protocol to match the listener.")
         default:
             throw ClientAuthenticationError(
-                response.errorCode, "the server rejected the SASL handshake: \(response.errorCode.name)")
+                response.errorCode,
+                "the server rejected the SASL handshake: \(response.errorCode.name)")
         }
     }
 

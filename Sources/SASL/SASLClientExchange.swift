@@ -28,13 +28,16 @@ struct SASLClientExchange: Sendable {
             initialResponse = SharedBytes(utf8: first.text)
             state = .scramFirstSent(mechanism, first: first, password: password)
         case .token(let token):
-            initialResponse = SharedBytes(utf8: "n,,\u{1}auth=Bearer \(token.text(at: now))\u{1}\u{1}")
+            initialResponse = SharedBytes(
+                utf8: "n,,\u{1}auth=Bearer \(token.text(at: now))\u{1}\u{1}")
             state = .tokenSent
         }
     }
 
     /// Returns the response to a server message, or nil if the authentication is complete.
-    mutating func received(_ challenge: SharedBytes) throws(ClientAuthenticationError) -> SharedBytes? {
+    mutating func received(_ challenge: SharedBytes) throws(ClientAuthenticationError)
+        -> SharedBytes?
+    {
         switch state {
         case .plainSent:
             state = .complete
@@ -45,10 +48,12 @@ struct SASLClientExchange: Sendable {
             return proof
         case .scramFinalSent(let signature):
             state = .complete
-            guard let text = challenge.utf8, let verifier = ScramAttributes.attributes(text[...])?.first,
+            guard let text = challenge.utf8,
+                let verifier = ScramAttributes.attributes(text[...])?.first,
                 verifier.name == "v", SharedBytes(base64: verifier.value) == signature
             else {
-                throw ClientAuthenticationError("the server's SCRAM signature is invalid, so it may be an impostor")
+                throw ClientAuthenticationError(
+                    "the server's SCRAM signature is invalid, so it may be an impostor")
             }
             return nil
         case .tokenSent:

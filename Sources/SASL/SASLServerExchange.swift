@@ -39,11 +39,13 @@ public struct SASLServerExchange: Sendable {
     ) throws(ServerAuthenticationError) -> Step {
         var budget = NormalizationBudget()
         guard budget.charge(token.utf8 ?? "") else {
-            throw ServerAuthenticationError(cause: "the client's message has too many combining marks")
+            throw ServerAuthenticationError(
+                cause: "the client's message has too many combining marks")
         }
         switch state {
         case .plain(let passwords):
-            return .authenticated(try PlainSASLServer.identity(in: token, passwords), serverMessage: .empty)
+            return .authenticated(
+                try PlainSASLServer.identity(in: token, passwords), serverMessage: .empty)
         case .scram(var server):
             defer { state = .scram(server) }
             return try server.received(token, context)

@@ -26,7 +26,8 @@ struct ScramServer: Sendable {
     ) throws(ServerAuthenticationError) -> SASLServerExchange.Step {
         guard let challenge else { return .challenge(try begin(token, context)) }
         self.challenge = nil
-        return .authenticated(challenge.credential.identity, serverMessage: try check(token, challenge))
+        return .authenticated(
+            challenge.credential.identity, serverMessage: try check(token, challenge))
     }
 
     private mutating func begin(
@@ -57,7 +58,10 @@ struct ScramServer: Sendable {
         }
         guard final.nonce == challenge.serverFirst.nonce,
             final.binding == SharedBytes(utf8: challenge.first.header)
-        else { throw ServerAuthenticationError(cause: "the SCRAM nonce or channel binding does not match") }
+        else {
+            throw ServerAuthenticationError(
+                cause: "the SCRAM nonce or channel binding does not match")
+        }
         let text = SharedBytes(
             utf8: "\(challenge.first.bare),\(challenge.serverFirst.text),\(final.signed)")
         let keys = challenge.credential.keys

@@ -14,7 +14,8 @@ public struct SASLListenerConfig: Sendable {
 
     public init(
         mechanisms: [SASLMechanism], passwords: [Identifier: String] = [:],
-        tokens: JWTValidationRules = JWTValidationRules(), sessionLifetimeMax: [SASLMechanism: Duration] = [:]
+        tokens: JWTValidationRules = JWTValidationRules(),
+        sessionLifetimeMax: [SASLMechanism: Duration] = [:]
     ) {
         precondition(!mechanisms.isEmpty, "a SASL listener needs at least one mechanism")
         self.mechanisms = mechanisms

@@ -92,8 +92,10 @@ public struct SASLServerAuthenticator: Sendable {
             (.authenticating, .token), (.authenticating, .handshake):
             return .allowed
         case (.initial, _), (.awaitingHandshake, _):
-            return .illegalState("the client skipped the SASL handshake. Check its security.protocol")
-        case (.authenticating, _): return .illegalState("the client sent a request during SASL authentication")
+            return .illegalState(
+                "the client skipped the SASL handshake. Check its security.protocol")
+        case (.authenticating, _):
+            return .illegalState("the client sent a request during SASL authentication")
         }
     }
 
@@ -156,7 +158,9 @@ public struct SASLServerAuthenticator: Sendable {
             preconditionFailure("a SASL token requires a preceding handshake")
         }
         do throws(ServerAuthenticationError) {
-            if let pendingError = attempt.pendingError { throw ServerAuthenticationError(clientMessage: pendingError, cause: pendingError) }
+            if let pendingError = attempt.pendingError {
+                throw ServerAuthenticationError(clientMessage: pendingError, cause: pendingError)
+            }
             let step = try attempt.exchange.received(token, context)
             switch step {
             case .challenge(let serverMessage):
@@ -172,7 +176,8 @@ public struct SASLServerAuthenticator: Sendable {
             let genericMessage =
                 "Authentication failed during \(stage) due to invalid credentials with SASL mechanism "
                 + attempt.mechanism.name
-            return .rejected(clientMessage: error.clientMessage ?? genericMessage, cause: error.cause)
+            return .rejected(
+                clientMessage: error.clientMessage ?? genericMessage, cause: error.cause)
         }
     }
 

@@ -28,7 +28,9 @@ public struct PersisterStateBatch: Equatable, Sendable {
     /// The ordering key for progress. Delivery counts only increase, and later states have higher numbers.
     private var progress: (Int16, Int8) { (deliveryCount, deliveryState) }
 
-    fileprivate func isFurther(than other: PersisterStateBatch) -> Bool { progress > other.progress }
+    fileprivate func isFurther(than other: PersisterStateBatch) -> Bool {
+        progress > other.progress
+    }
 
     fileprivate func isContinued(by next: PersisterStateBatch) -> Bool {
         last.next == next.first && progress == next.progress

@@ -39,7 +39,9 @@ extension ShareCoordinatorShard {
             after.snapshotEpoch = known.snapshotEpoch &+ 1
         }
         return [
-            .write([snapshotOrTombstone(key, after)], response: PendingShareStateReply(ticket: ticket, reply: .done))
+            .write(
+                [snapshotOrTombstone(key, after)],
+                response: PendingShareStateReply(ticket: ticket, reply: .done))
         ]
     }
 
@@ -85,7 +87,9 @@ extension ShareCoordinatorShard {
         guard key.isValid else { return reject(ticket, .invalidRequest) }
         guard entries[key] != nil else { return [.reply(ticket, .done)] }
         return [
-            .write([snapshotOrTombstone(key, nil)], response: PendingShareStateReply(ticket: ticket, reply: .done))
+            .write(
+                [snapshotOrTombstone(key, nil)],
+                response: PendingShareStateReply(ticket: ticket, reply: .done))
         ]
     }
 
@@ -98,14 +102,18 @@ extension ShareCoordinatorShard {
         _ key: ShareStateKey, _ write: ShareStateWrite, _ response: PendingShareStateReply,
         _ time: Timestamp
     ) -> [ShareStateEffect] {
-        guard let entry = entries[key] else { preconditionFailure("the share partition must exist") }
+        guard let entry = entries[key] else {
+            preconditionFailure("the share partition must exist")
+        }
         var after = entry.state
         after.apply(write)
         guard after.batches.list.count <= Self.batchesMax else {
             return reject(response.ticket, .invalidRequest)
         }
         guard entry.updateCount < settings.updatesPerSnapshot else {
-            return [.write([snapshotOrTombstone(key, after.snapshot(at: time))], response: response)]
+            return [
+                .write([snapshotOrTombstone(key, after.snapshot(at: time))], response: response)
+            ]
         }
         // Log the effective values, so that readers of the log need no logic to detect stale writes.
         var effective = write

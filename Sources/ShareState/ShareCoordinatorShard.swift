@@ -59,7 +59,8 @@ public struct ShareCoordinatorShard: Sendable {
     public mutating func load(_ record: ShareStateRecord, at offset: Offset) {
         let key = ShareStateKey(record.group, record.partition)
         switch record.content {
-        case .snapshot(let value): setState(key, StoredShareState(value), at: offset, isSnapshot: true)
+        case .snapshot(let value):
+            setState(key, StoredShareState(value), at: offset, isSnapshot: true)
         case .update(let value):
             // A snapshot normally precedes an update. If a tool deleted that part of the log, start from the update.
             var state = entries[key]?.state ?? StoredShareState()
@@ -153,7 +154,9 @@ public struct ShareCoordinatorShard: Sendable {
         }
         let next = Array(maintenanceQueue.suffix(Self.maintenanceBatchMax))
         maintenanceQueue.removeLast(next.count)
-        if !maintenanceQueue.isEmpty { deadlines.add(.extraMaintenance, at: now + Self.maintenanceBackoff) }
+        if !maintenanceQueue.isEmpty {
+            deadlines.add(.extraMaintenance, at: now + Self.maintenanceBackoff)
+        }
         return next.reversed().compactMap { key in
             guard let state = entries[key]?.state else { return nil }
             let after = exists(key.partition) ? state.snapshot(at: time) : nil

@@ -49,7 +49,8 @@ struct InFlightBatch: Equatable, Sendable {
 
     /// Returns true if this run directly follows `other` and can be merged with it.
     func continues(_ other: InFlightBatch) -> Bool {
-        other.end == first && other.deliveryCount == deliveryCount && other.persistence == persistence
+        other.end == first && other.deliveryCount == deliveryCount
+            && other.persistence == persistence
             && other.state == state
     }
 }

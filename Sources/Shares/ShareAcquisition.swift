@@ -100,7 +100,8 @@ public struct ShareAcquisition: Sendable {
         let length = range.upperBound - range.lowerBound
         count += length
         capacity -= length
-        if let last = acquired.last, last.end == range.lowerBound, last.deliveryCount == deliveryCount,
+        if let last = acquired.last, last.end == range.lowerBound,
+            last.deliveryCount == deliveryCount,
             last.count < batchSize
         {
             acquired[acquired.count - 1].end = range.upperBound

@@ -6,13 +6,16 @@ extension SharePartition {
     /// Applies a member's acknowledgements. Returns true if the request can be completed immediately. Otherwise
     /// `writeEnded` returns `ticket` once the write that persists the acknowledgements has ended.
     public mutating func acknowledge(
-        _ acknowledgement: ShareAcknowledgement, by member: Identifier, _ ticket: RequestTicket, now: Instant
+        _ acknowledgement: ShareAcknowledgement, by member: Identifier, _ ticket: RequestTicket,
+        now: Instant
     ) throws(AcknowledgementError) -> Bool {
         defer { assertInvariants() }
         if acknowledgement.isRenewal, !settings.allowsRenewal { throw .renewalIsOff }
         for part in acknowledgement.parts { try check(part.range, isLockedTo: member) }
         // Offsets below the start must wait for a pending write, because a new leader could revert an unsaved start.
-        var isDone = !(hasPendingWrite && acknowledgement.parts.contains { $0.range.lowerBound < startOffset })
+        var isDone =
+            !(hasPendingWrite
+            && acknowledgement.parts.contains { $0.range.lowerBound < startOffset })
         for (range, type) in acknowledgement.parts where range.upperBound > startOffset {
             let range = max(range.lowerBound, startOffset)..<range.upperBound
             if let outcome = type.outcome {
@@ -49,7 +52,9 @@ extension SharePartition {
         }
     }
 
-    private mutating func beginAcknowledging(_ range: Range<Offset>, _ outcome: PersistedRecordState) {
+    private mutating func beginAcknowledging(
+        _ range: Range<Offset>, _ outcome: PersistedRecordState
+    ) {
         let deliveryCountLimit = settings.deliveryCountLimit
         runs.change(range) { run in
             guard case .acquired(let lock) = run.state else {

@@ -3,12 +3,16 @@ public import Model
 /// Acquisition of records by members.
 extension SharePartition {
     /// Starts an acquisition. Call `acquire` with each log batch in turn, starting with the batch at `nextOffset`.
-    public mutating func beginAcquisition(_ params: ShareAcquireParams, now: Instant) -> ShareAcquisition {
+    public mutating func beginAcquisition(_ params: ShareAcquireParams, now: Instant)
+        -> ShareAcquisition
+    {
         ShareAcquisition(params, from: nextOffset, until: now + settings.lockDuration)
     }
 
     /// Acquires the available records of one log batch. Returns true if the batch must be sent to the member.
-    public mutating func acquire(_ batch: LogBatchRange, for acquisition: inout ShareAcquisition) -> Bool {
+    public mutating func acquire(_ batch: LogBatchRange, for acquisition: inout ShareAcquisition)
+        -> Bool
+    {
         guard !acquisition.isFull else { return false }
         defer { assertInvariants() }
         let start = startOffset
@@ -50,7 +54,9 @@ extension SharePartition {
     }
 
     /// Acquires available records below `endOffset`, which were delivered or skipped before.
-    private mutating func acquireAvailable(_ range: Range<Offset>, for acquisition: inout ShareAcquisition) {
+    private mutating func acquireAvailable(
+        _ range: Range<Offset>, for acquisition: inout ShareAcquisition
+    ) {
         var from = range.lowerBound
         while from < range.upperBound, acquisition.hasCapacity {
             let index = runs.index(from: from)
@@ -71,7 +77,8 @@ extension SharePartition {
         _ part: Range<Offset>, of run: InFlightBatch, for acquisition: inout ShareAcquisition
     ) {
         var count = min(part.upperBound - part.lowerBound, acquisition.capacity)
-        let isLast = settings.deliveryCountLimit > 2 && run.deliveryCount >= settings.deliveryCountLimit - 1
+        let isLast =
+            settings.deliveryCountLimit > 2 && run.deliveryCount >= settings.deliveryCountLimit - 1
         let isSuspect = isLast || run.deliveryCount >= settings.poisonDeliveryThreshold
         if isSuspect {
             let halvings = Int(run.deliveryCount) - settings.poisonDeliveryThreshold + 1
@@ -91,17 +98,21 @@ extension SharePartition {
     }
 
     /// Acquires records that have never been delivered, subject to the in-flight limit.
-    private mutating func acquireNew(_ range: Range<Offset>, for acquisition: inout ShareAcquisition) {
+    private mutating func acquireNew(
+        _ range: Range<Offset>, for acquisition: inout ShareAcquisition
+    ) {
         let inFlight = runs.isEmpty ? 0 : range.lowerBound - startOffset
         let capacity = min(Int64(settings.inFlightMax), Self.runsMax) - inFlight
         guard capacity > 0, !acquisition.hasSuspects else { return acquisition.close() }
-        var count = min(range.upperBound - range.lowerBound, acquisition.capacity, Self.runsMax - inFlight)
+        var count = min(
+            range.upperBound - range.lowerBound, acquisition.capacity, Self.runsMax - inFlight)
         if acquisition.isStrict { count = min(count, capacity) }
         let end = range.lowerBound + count
         if runs.isEmpty { startOffset = range.lowerBound }
         runs.append(
             InFlightBatch(
-                first: range.lowerBound, end: end, deliveryCount: 1, state: .acquired(acquisition.lock)))
+                first: range.lowerBound, end: end, deliveryCount: 1,
+                state: .acquired(acquisition.lock)))
         endOffset = end
         acquisition.add(range.lowerBound..<end, 1)
     }

@@ -31,7 +31,9 @@ extension SharePartition {
 
     /// Completes the write in flight. Returns the tickets of the requests whose acknowledgements it carried.
     public mutating func writeEnded(isStored: Bool, now: Instant) -> [RequestTicket] {
-        guard let tickets = inFlightWriteWaiters else { preconditionFailure("a write must be in flight") }
+        guard let tickets = inFlightWriteWaiters else {
+            preconditionFailure("a write must be in flight")
+        }
         defer { assertInvariants() }
         inFlightWriteWaiters = nil
         var free: Offset?

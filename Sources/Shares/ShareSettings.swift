@@ -31,7 +31,8 @@ public struct ShareSettings: Equatable, Sendable {
             GroupOverrides.resolve(name, overrides: overrides, broker: broker)?.value
         }
         func number(_ name: String) -> Int? { text(name).flatMap { Int($0) } }
-        lockDuration = number("share.record.lock.duration.ms").map { .milliseconds($0) } ?? lockDuration
+        lockDuration =
+            number("share.record.lock.duration.ms").map { .milliseconds($0) } ?? lockDuration
         deliveryCountLimit = number("share.delivery.count.limit") ?? deliveryCountLimit
         inFlightMax = number("share.partition.max.record.locks") ?? inFlightMax
         isReadCommitted = text("share.isolation.level") == "read_committed"

@@ -58,7 +58,8 @@ extension MetricCatalog {
 
     static let networkTable: [MetricDefinition] = [
         connections, connectionsCreated, connectionsClosed, connectionsRejected, framesRejected,
-        authentications, authenticationsFailed, reauthentications, reauthenticationsFailed, sessionsExpired, readsPaused,
+        authentications, authenticationsFailed, reauthentications, reauthenticationsFailed,
+        sessionsExpired, readsPaused,
         memoryPoolUsed, memoryPoolAvailable, responseMemoryUsed, responsesWaiting,
         requestLimitsReached,
     ]

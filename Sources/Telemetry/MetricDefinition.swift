@@ -57,7 +57,8 @@ public struct MetricSample: Sendable {
     }
 
     public init(_ metric: MetricDefinition, _ labels: [String] = [], _ value: Value) {
-        precondition(labels.count <= metric.labels.count, "\(metric.name) was given too many labels")
+        precondition(
+            labels.count <= metric.labels.count, "\(metric.name) was given too many labels")
         self.metric = metric
         self.labels = labels
         self.value = value

@@ -96,7 +96,8 @@ public final class Metrics: Sendable {
         _ change: (inout Series) -> Void
     ) {
         precondition(metric.kind.cell == cell, "\(metric.name) is a different kind of metric")
-        precondition(labels.count <= metric.labels.count, "\(metric.name) was given too many labels")
+        precondition(
+            labels.count <= metric.labels.count, "\(metric.name) was given too many labels")
         let key = Key(name: metric.name, labels: labels)
         series.withLock { table in
             guard table[key] != nil || table.count < Self.seriesMax else { return }

@@ -51,7 +51,8 @@ enum AclCommand: Tool {
             "A user resource, for operations on that user's delegation tokens."),
     ]
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32 {
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    {
         let action = try arguments.exactlyOne(of: ["add", "list", "remove"])
         let request = try AclCommandOptions(arguments, action)
         let plan = request.resourceAcls
@@ -101,7 +102,9 @@ enum AclCommand: Tool {
         }
     }
 
-    private static func confirmRemoval(_ part: AclCommandOptions.ResourceAcls, _ host: ToolContext) -> Bool {
+    private static func confirmRemoval(_ part: AclCommandOptions.ResourceAcls, _ host: ToolContext)
+        -> Bool
+    {
         let resource = part.resource.text
         if part.rules.isEmpty {
             host.output.line(

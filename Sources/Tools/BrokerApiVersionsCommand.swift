@@ -47,7 +47,9 @@ enum BrokerApiVersionsCommand: Tool {
     }
 
     /// A node and its APIs as `--json` prints them. `versions` is nil if the request to the node failed.
-    private static func json(_ node: NodeDescription, _ versions: NodeApiVersions?) -> JSONOutputValue {
+    private static func json(_ node: NodeDescription, _ versions: NodeApiVersions?)
+        -> JSONOutputValue
+    {
         let apis = versions?.entries.sorted { $0.key < $1.key }.map { entry -> JSONOutputValue in
             let apiInfo = ApiKey(rawValue: entry.key).descriptor
             var usable: Int16?
@@ -70,7 +72,8 @@ enum BrokerApiVersionsCommand: Tool {
         var lines: [(key: Int16, text: String)] = offered.map { entry in
             (entry.key, line(entry))
         }
-        for apiInfo in ApiKey.all where isController ? apiInfo.isOnControllers : apiInfo.isOnBrokers {
+        for apiInfo in ApiKey.all where isController ? apiInfo.isOnControllers : apiInfo.isOnBrokers
+        {
             guard !offered.contains(where: { $0.key == apiInfo.key.rawValue }) else { continue }
             lines.append(
                 (apiInfo.key.rawValue, "\t\(apiInfo.name)(\(apiInfo.key.rawValue)): UNSUPPORTED"))

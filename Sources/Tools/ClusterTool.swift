@@ -36,10 +36,12 @@ enum ClusterTool: Tool {
         case "unregister-controller":
             throw .failed(
                 "unregister-controller requires a metadata.version of Kafka 4.4, which this "
-                + "version does not support yet")
+                    + "version does not support yet")
         default: throw invalidSubcommand(word)
         }
-        if word == "api-versions" { return try await BrokerApiVersionsCommand.run(arguments, on: host) }
+        if word == "api-versions" {
+            return try await BrokerApiVersionsCommand.run(arguments, on: host)
+        }
         let isController = arguments.has("bootstrap-controller")
         let isWithFenced = arguments.has("include-fenced-brokers")
         if isController, isWithFenced {

@@ -59,7 +59,8 @@ enum ConfigCommand: Tool {
     }
 
     private static func runQuotas(
-        _ action: String, _ subject: QuotaConfigs.EntitySelection, _ arguments: Arguments, _ host: ToolContext
+        _ action: String, _ subject: QuotaConfigs.EntitySelection, _ arguments: Arguments,
+        _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let lines: [String]
         let admin: Admin
@@ -69,7 +70,8 @@ enum ConfigCommand: Tool {
             if !areCredentials {
                 for (key, value) in try QuotaConfigs.limits(changes)
                 where value != nil && QuotaConfigs.unenforcedQuotas.contains(key) {
-                    host.output.error("WARN: \(key) is stored, but this version does not enforce it.")
+                    host.output.error(
+                        "WARN: \(key) is stored, but this version does not enforce it.")
                 }
             }
             admin = try await host.admin(arguments)
@@ -105,7 +107,8 @@ enum ConfigCommand: Tool {
         let quotas = try await QuotaConfigs.describe(subject, admin).map {
             QuotaConfigs.json($0.entity, $0.limits)
         }
-        let users = try await ScramConfigs.describe(subject, admin).map { found -> JSONOutputValue in
+        let users = try await ScramConfigs.describe(subject, admin).map {
+            found -> JSONOutputValue in
             ["user": found.user, "credentials": found.credentials]
         }
         return ["quotas": quotas, "scramCredentials": users]

@@ -33,7 +33,8 @@ struct ConfigEntity: Sendable {
         EntityType(
             kind: .clientMetrics, singular: "client-metric", plural: "client-metrics",
             short: "client-metrics", shortDefault: nil),
-        EntityType(kind: .group, singular: "group", plural: "groups", short: "group", shortDefault: nil),
+        EntityType(
+            kind: .group, singular: "group", plural: "groups", short: "group", shortDefault: nil),
     ]
 
     static let shortFlags: [Flag] =

@@ -17,7 +17,9 @@ enum ConsoleConsumer: Tool {
             "command-property", .values("k=v"), "A consumer property.",
             aliases: ["consumer-property"]),
         Flag("topic", .value("name"), "The topic to consume."),
-        Flag("include", .value("regex"), "A regular expression for the topics to consume.", aliases: ["whitelist"]),
+        Flag(
+            "include", .value("regex"), "A regular expression for the topics to consume.",
+            aliases: ["whitelist"]),
         Flag("partition", .value("number"), "Consume only this partition."),
         Flag("offset", .value("offset"), "The start offset: a number, earliest or latest."),
         Flag("from-beginning", "Start at the earliest offset."),
@@ -26,7 +28,7 @@ enum ConsoleConsumer: Tool {
         Flag(
             "group", .value("id"),
             "The consumer group to join and commit offsets for. Without a group, the tool "
-            + "consumes all partitions."),
+                + "consumes all partitions."),
         Flag("isolation-level", .value("level"), "read_committed or read_uncommitted."),
         Flag(
             "formatter", .value("class"),
@@ -213,7 +215,8 @@ private struct ConsoleRecordPrinter {
                 output.flush()
             } catch {
                 if case .closed = error {
-                    return InterruptHandler.isInterrupted ? ExitCode.interrupted : ExitCode.outputClosed
+                    return InterruptHandler.isInterrupted
+                        ? ExitCode.interrupted : ExitCode.outputClosed
                 }
                 output.error("Error processing message: \(error.description)")
                 guard skipsErrors, case .corruptBatch(let partition, let offset, _) = error else {

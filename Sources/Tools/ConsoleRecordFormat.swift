@@ -110,7 +110,8 @@ struct ConsoleRecordFormat: Sendable {
             } catch {
                 // Skip unknown record types, as Kafka's formatters do.
                 guard case .unreadable(let cause) = error else { return }
-                throw FormatError(reason: "the record at offset \(record.offset.rawValue): \(cause)")
+                throw FormatError(
+                    reason: "the record at offset \(record.offset.rawValue): \(cause)")
             }
         }
     }
@@ -180,7 +181,8 @@ struct ConsoleRecordFormat: Sendable {
             return
         }
         guard let text = deserializer.text(of: field) else {
-            throw FormatError(reason: "\(field.count) bytes cannot be deserialized as \(deserializer)")
+            throw FormatError(
+                reason: "\(field.count) bytes cannot be deserialized as \(deserializer)")
         }
         bytes += text.utf8
     }

@@ -30,7 +30,8 @@ struct CoordinatorRecord {
     /// - Parameter decodesMemberMetadata: If true, the subscriptions and assignments of classic group members are also decoded
     ///   to JSON.
     init(
-        _ log: InternalTopic, key: SharedBytes, value: SharedBytes?, decodesMemberMetadata: Bool = false
+        _ log: InternalTopic, key: SharedBytes, value: SharedBytes?,
+        decodesMemberMetadata: Bool = false
     ) throws(Failure) {
         do {
             var reader = ByteReader(key)

@@ -45,7 +45,8 @@ enum DelegationTokenCommand: Tool {
         "describe": ([], ["owner-principal"]),
     ]
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32 {
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    {
         let action = try action(arguments)
         let owners = try principals("owner-principal", arguments)
         let renewers = try principals("renewer-principal", arguments)
@@ -161,7 +162,8 @@ enum DelegationTokenCommand: Tool {
                 ? try await admin.renewDelegationToken(hmac, for: period)
                 : try await admin.expireDelegationToken(hmac, after: period)
         }
-        output.line("Completed \(action) operation. New expiry date : \(TimestampFormat.minute(end))")
+        output.line(
+            "Completed \(action) operation. New expiry date : \(TimestampFormat.minute(end))")
     }
 
     // MARK: Output

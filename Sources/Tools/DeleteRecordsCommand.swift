@@ -11,7 +11,7 @@ enum DeleteRecordsCommand: Tool {
         Flag(
             "offset-json-file", .value("file"),
             "Offsets as {\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"offset\":5}]}; -1 means "
-            + "the high watermark.", isRequired: true),
+                + "the high watermark.", isRequired: true),
     ]
 
     static func run(

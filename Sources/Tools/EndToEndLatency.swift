@@ -72,7 +72,7 @@ enum EndToEndLatency: Tool {
         }
         host.output.error(
             "WARNING: Positional arguments are deprecated and may be removed. Use named "
-            + "options such as --bootstrap-server instead.")
+                + "options such as --bootstrap-server instead.")
         let named = zip(positionalFlagNames, arguments.positionals).map { "--\($0)=\($1)" }
         return try Arguments(named, flags: flags)
     }
@@ -206,7 +206,8 @@ struct LatencyWorkload: Sendable {
     ) throws(ToolFailure) {
         guard let first = read.first else {
             throw .failed(
-                "poll() timed out before finding a result (timeout:[\(pollTimeout.inMilliseconds)ms])")
+                "poll() timed out before finding a result (timeout:[\(pollTimeout.inMilliseconds)ms])"
+            )
         }
         guard read.count == 1 else {
             throw .failed(

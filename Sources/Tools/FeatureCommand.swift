@@ -76,7 +76,9 @@ extension FeatureCommand {
             json(feature: name, level: versions.finalizedFeatures[name] ?? 0)
                 .merging(["supportedMinLevel": range.min, "supportedMaxLevel": range.max])
         }
-        return ["epoch": JSONOutputValue.nonNegative(versions.finalizedEpoch), "features": features]
+        return [
+            "epoch": JSONOutputValue.nonNegative(versions.finalizedEpoch), "features": features,
+        ]
     }
 
     /// A feature level as `--json` prints it. Only known levels of `metadata.version` have a release name.
@@ -84,7 +86,8 @@ extension FeatureCommand {
         let release = MetadataVersionName.text(level)
         let isNamed = feature == FeatureName.metadataVersion && release != String(level)
         return [
-            "name": feature, "level": level, "release": JSONOutputValue.text(isNamed ? release : nil),
+            "name": feature, "level": level,
+            "release": JSONOutputValue.text(isNamed ? release : nil),
         ]
     }
 
@@ -194,7 +197,8 @@ extension FeatureCommand {
     }
 
     static func report(
-        _ results: [(update: FeatureUpdate, failure: ClientError?)], _ change: Change, isDryRun: Bool,
+        _ results: [(update: FeatureUpdate, failure: ClientError?)], _ change: Change,
+        isDryRun: Bool,
         on output: ToolOutput
     ) -> Int32 {
         for (update, failure) in results {
@@ -215,7 +219,8 @@ extension FeatureCommand {
             return "\(update.feature) \(isDryRun ? "can be" : "was") \(done)"
         }
         let target = change == .disable ? "" : " to \(update.level)"
-        return "\(isDryRun ? "Can not" : "Could not") \(change.rawValue) \(update.feature)\(target). "
+        return
+            "\(isDryRun ? "Can not" : "Could not") \(change.rawValue) \(update.feature)\(target). "
             + failure.description
     }
 }

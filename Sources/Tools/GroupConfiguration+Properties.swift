@@ -45,7 +45,8 @@ extension ConsumerConfiguration {
             }
             guard let known else {
                 let all = Assignor.allCases.map(\.rawValue).joined(separator: ", ")
-                throw .failed("partition.assignment.strategy=\(text): must list assignors from \(all)")
+                throw .failed(
+                    "partition.assignment.strategy=\(text): must list assignors from \(all)")
             }
             found.append(known)
         }

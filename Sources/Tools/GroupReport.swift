@@ -191,7 +191,8 @@ enum GroupReport {
         func named(_ member: Identifier) -> String { member.isEmpty ? missing : member.text }
         let rows = group.history.map { one in
             [
-                group.id.text, TimestampFormat.render(one.startTime), "\(one.duration.inMilliseconds)",
+                group.id.text, TimestampFormat.render(one.startTime),
+                "\(one.duration.inMilliseconds)",
                 "\(one.generation)", "\(one.memberCount)", named(one.member),
                 named(one.waitedFor) + (one.hasTimedOut ? " (removed)" : ""), one.cause,
             ]

@@ -51,7 +51,8 @@ extension TransactionsCommand {
                 guard let start = producer.transactionStart,
                     now - producer.lastTimestamp > .minutes(scope.minutes)
                 else { continue }
-                suspects.append(HangingCandidate(partition: partition, producer: producer, start: start))
+                suspects.append(
+                    HangingCandidate(partition: partition, producer: producer, start: start))
             }
         }
         let header = [

@@ -28,7 +28,8 @@ struct IndexDump {
     mutating func run() throws(FileError) {
         let size = try file.size()
         guard size <= Self.bytesMax, size % Int64(entrySize) == 0 else {
-            problems.append("\(path): the size \(size) is too large or not a multiple of the entry size")
+            problems.append(
+                "\(path): the size \(size) is too large or not a multiple of the entry size")
             return
         }
         if options.isSanityCheck {
@@ -101,7 +102,8 @@ enum TransactionStateDump {
         let size = try file.size()
         guard size <= bytesMax else {
             throw FileError(
-                .failed, operation: "read", path: file.path, reason: "the file is too large (\(size) bytes)")
+                .failed, operation: "read", path: file.path,
+                reason: "the file is too large (\(size) bytes)")
         }
         return try file.read(at: 0, count: Int(size))
     }

@@ -33,7 +33,7 @@ struct JavaOnlyProgram: Sendable {
     /// The error message that is printed instead of running the program.
     var errorMessage: String {
         "\(name) \(purpose), which are Java classes. Martlet has no JVM. Run Kafka's version "
-        + "with this cluster's bootstrap.servers, for example: \(command)"
+            + "with this cluster's bootstrap.servers, for example: \(command)"
     }
 
     /// The Docker command that runs Kafka's version of the program.

@@ -174,7 +174,8 @@ struct LineReader: Sendable {
         guard nilIfNullMarker(key) != nil else {
             throw .failed("The key of a header on line number \(lineNumber) must not be null")
         }
-        return RecordHeader(key: key, value: nilIfNullMarker(pair.suffix(from: end + separator.count)))
+        return RecordHeader(
+            key: key, value: nilIfNullMarker(pair.suffix(from: end + separator.count)))
     }
 
     private func nilIfNullMarker(_ text: SharedBytes) -> SharedBytes? {

@@ -107,7 +107,8 @@ enum LogDirsCommand: Tool {
     private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>)
         -> String
     {
-        let error = directory.error == .none ? "null" : JSONEscaping.quoted(javaName(directory.error))
+        let error =
+            directory.error == .none ? "null" : JSONEscaping.quoted(javaName(directory.error))
         let partitions = directory.replicas.filter {
             topics.isEmpty || topics.contains($0.partition.topic)
         }.map { replica in

@@ -27,7 +27,8 @@ extension MetadataQuorumCommand {
         if !arguments.has("dry-run") {
             try await mapClientError { () async throws(ClientError) in
                 try await admin.addVoter(
-                    newController.id, directory: newController.directory, endpoints: newController.endpoints)
+                    newController.id, directory: newController.directory,
+                    endpoints: newController.endpoints)
             }
         }
         host.output.line((arguments.has("dry-run") ? "DRY RUN of adding " : "Added ") + line)
@@ -79,7 +80,8 @@ extension MetadataQuorumCommand {
             throw .usage("argument --controller-directory-id/-d is required")
         }
         guard let directory = UUID(text) else {
-            throw .failed("Failed to parse --controller-directory-id: '\(text)' is not a valid UUID")
+            throw .failed(
+                "Failed to parse --controller-directory-id: '\(text)' is not a valid UUID")
         }
         let admin = try await host.admin(arguments)
         if !arguments.has("dry-run") {

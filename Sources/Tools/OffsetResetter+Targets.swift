@@ -33,7 +33,8 @@ extension OffsetResetter {
             return found
         case .offset(let offset):
             return try await clampToLogRange(
-                Dictionary(uniqueKeysWithValues: selectedPartitions.map { ($0, Offset(offset)) }), admin)
+                Dictionary(uniqueKeysWithValues: selectedPartitions.map { ($0, Offset(offset)) }),
+                admin)
         case .shift(let count):
             var shifted: [TopicPartition: Offset] = [:]
             for partition in selectedPartitions {
@@ -49,7 +50,8 @@ extension OffsetResetter {
         case .duration(let length):
             let now = await admin.wallTime()
             return try await offsetsForTime(
-                Timestamp(max(0, Self.saturatingSum(now.rawValue, -length.inMilliseconds))), selectedPartitions, admin)
+                Timestamp(max(0, Self.saturatingSum(now.rawValue, -length.inMilliseconds))),
+                selectedPartitions, admin)
         case .file: return [:]
         }
     }

@@ -27,7 +27,8 @@ struct PerfTestTransactionManager: Sendable {
 
     /// Commits the open transaction and passes the producer ID and epoch for the next one to `then`.
     func commit(
-        _ producer: ProducerIDAndEpoch, then: @escaping @Sendable (Result<ProducerIDAndEpoch, ClientError>) -> Void
+        _ producer: ProducerIDAndEpoch,
+        then: @escaping @Sendable (Result<ProducerIDAndEpoch, ClientError>) -> Void
     ) {
         Task {
             do throws(ClientError) {

@@ -44,7 +44,8 @@ final class ProducerPerfRun {
     private static let recordsPerTurn = 2_000
 
     init(
-        _ load: ProducerPerfWorkload, _ client: ClientConfiguration, _ settings: ProducerConfiguration,
+        _ load: ProducerPerfWorkload, _ client: ClientConfiguration,
+        _ settings: ProducerConfiguration,
         _ transactions: PerfTestTransactionManager?, _ runtime: ClientRuntime, _ output: ToolOutput
     ) {
         self.load = load
@@ -126,7 +127,9 @@ final class ProducerPerfRun {
         transactions.commit(producer) { result in bound.post { $0.committed(result) } }
     }
 
-    private func committed(_ result: Result<PerfTestTransactionManager.ProducerIDAndEpoch, ClientError>) {
+    private func committed(
+        _ result: Result<PerfTestTransactionManager.ProducerIDAndEpoch, ClientError>
+    ) {
         isEnding = false
         switch result {
         case .success(let next): begin(as: next)

@@ -30,7 +30,8 @@ enum ProducerPerfTest: Tool {
             "none, range (sequential; the default with --record-key-range) or random."),
         Flag("random-seed", .value("number"), "The seed for random values and keys."),
         Flag("reporting-interval", .value("ms"), "The interval between progress reports."),
-        Flag("warmup-records", .value("number"), "The records to exclude from steady-state results."),
+        Flag(
+            "warmup-records", .value("number"), "The records to exclude from steady-state results."),
         Flag("print-metrics", "Ignored. Use the broker's metrics instead."),
         Flag("transactional-id", .value("id"), "Use transactions with this transactional id."),
         Flag(
@@ -74,7 +75,8 @@ enum ProducerPerfTest: Tool {
         let finalSettings = settings
         let failures = await withCheckedContinuation { continuation in
             runtime.loop.post {
-                let test = ProducerPerfRun(load, client, finalSettings, transactionManager, runtime, output)
+                let test = ProducerPerfRun(
+                    load, client, finalSettings, transactionManager, runtime, output)
                 test.start { continuation.resume(returning: $0) }
             }
         }

@@ -92,7 +92,8 @@ extension ReassignmentExecutor {
     private func begin(mayChangeFactor: Bool) async throws(ToolFailure) {
         let results = try await mapClientError { () async throws(ClientError) in
             try await admin.alterReassignments(
-                plan.entries.map { ($0.partition, $0.replicas) }, allowsReplicationFactorChange: mayChangeFactor)
+                plan.entries.map { ($0.partition, $0.replicas) },
+                allowsReplicationFactorChange: mayChangeFactor)
         }
         let failed = results.filter { $0.failure != nil }
         guard failed.isEmpty else {

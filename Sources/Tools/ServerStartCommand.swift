@@ -14,7 +14,7 @@ enum ServerStartCommand: Tool {
         Flag(
             "daemon",
             "Run in the background. Output goes to kafkaServer.out in $LOG_DIR, or in the logs "
-            + "directory next to bin."),
+                + "directory next to bin."),
     ]
 
     /// Returns true if the arguments start a node in the foreground, in this process.
@@ -25,7 +25,8 @@ enum ServerStartCommand: Tool {
         }
     }
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32 {
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    {
         guard let file = arguments.positionals.first else {
             throw .usage("Missing required argument \"[server.properties]\"")
         }
@@ -60,7 +61,8 @@ enum ServerStartCommand: Tool {
         var properties = try host.properties(ofFile: file)
         do {
             for setting in overrides { try properties.override(setting) }
-            properties = try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties))
+            properties = try JavaOptions.applyJAASFile(
+                try ConfigVariableResolver.resolve(properties))
             _ = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
         } catch {
             throw .failed("\(file): \(error)")

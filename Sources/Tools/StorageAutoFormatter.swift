@@ -54,7 +54,9 @@ public enum StorageAutoFormatter {
             levels: BootstrapRecords.levels, ignoresFormatted: false)
     }
 
-    private static func isEmpty(_ directory: String, _ host: ToolContext) throws(ToolFailure) -> Bool {
+    private static func isEmpty(_ directory: String, _ host: ToolContext) throws(ToolFailure)
+        -> Bool
+    {
         guard host.fileSystem.exists(directory) else { return true }
         do {
             return try host.fileSystem.list(directory).allSatisfy { $0.name == "lost+found" }

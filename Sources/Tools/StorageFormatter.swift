@@ -216,6 +216,8 @@ struct StorageFormatter: Sendable {
         options.isControl = true
         var batch = RecordBatchBuilder(options)
         for (type, value) in records { batch.append(control: type, value: value, timestamp: now) }
-        do { return try batch.finish() } catch { preconditionFailure("an uncompressed batch cannot fail to build") }
+        do { return try batch.finish() } catch {
+            preconditionFailure("an uncompressed batch cannot fail to build")
+        }
     }
 }

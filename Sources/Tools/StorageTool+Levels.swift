@@ -114,9 +114,13 @@ extension StorageTool {
                 throw .failed("Unknown feature: \(name)")
             }
             let needed = FeatureName.dependencies(of: name, at: level)
-            let dependencies = needed.map { FeatureCommand.json(feature: $0.feature, level: $0.level) }
+            let dependencies = needed.map {
+                FeatureCommand.json(feature: $0.feature, level: $0.level)
+            }
             features.append(
-                FeatureCommand.json(feature: name, level: level).merging(["dependencies": dependencies]))
+                FeatureCommand.json(feature: name, level: level).merging([
+                    "dependencies": dependencies
+                ]))
             if needed.isEmpty {
                 lines.append("\(label(name, level)) has no dependencies.")
             } else {

@@ -47,7 +47,8 @@ extension Tool {
             return .usage("too few arguments: a subcommand is required \(choices)")
         }
         return .usage(
-            "invalid choice: '\(word)' \(choices)" + SpellingSuggestion.line(for: word, among: subcommands))
+            "invalid choice: '\(word)' \(choices)"
+                + SpellingSuggestion.line(for: word, among: subcommands))
     }
 
     /// Throws a usage error if a flag such as `--json` is given without one of the actions that accept it.

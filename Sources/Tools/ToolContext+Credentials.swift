@@ -71,7 +71,8 @@ extension ToolContext {
 
     /// Reads the OAUTHBEARER token from the `file:///` URL in `sasl.oauthbearer.token.endpoint.url`. Returns nil if the
     /// property is unset.
-    private func token(_ properties: Properties) throws(ClientCredentials.InvalidOption) -> String? {
+    private func token(_ properties: Properties) throws(ClientCredentials.InvalidOption) -> String?
+    {
         let name = "sasl.oauthbearer.token.endpoint.url"
         guard let url = properties[name], !url.isEmpty else { return nil }
         guard url.hasPrefix("file:///") else {

@@ -58,7 +58,9 @@ public struct ToolContext: Sendable {
     /// `KAFKA_OPTS`.
     func nodeProperties(ofFile path: String) throws(ToolFailure) -> Properties {
         let properties = try properties(ofFile: path)
-        do { return try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties)) } catch {
+        do {
+            return try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties))
+        } catch {
             throw .failed("\(path): \(error)")
         }
     }

@@ -7,18 +7,25 @@ public enum Tools {
     static let sections: [(title: String, tools: [any Tool.Type])] = [
         (
             "Run a cluster",
-            [UpCommand.self, ServerStartCommand.self, ServerStopCommand.self, StorageTool.self, ContainerStartCommand.self]
+            [
+                UpCommand.self, ServerStartCommand.self, ServerStopCommand.self, StorageTool.self,
+                ContainerStartCommand.self,
+            ]
         ),
         (
             "Check a cluster",
             [
-                StatusCommand.self, DoctorCommand.self, ClusterTool.self, MetadataQuorumCommand.self, LogDirsCommand.self,
+                StatusCommand.self, DoctorCommand.self, ClusterTool.self,
+                MetadataQuorumCommand.self, LogDirsCommand.self,
                 BrokerApiVersionsCommand.self, JmxTool.self,
             ]
         ),
         (
             "Manage topics and configuration",
-            [TopicCommand.self, ConfigCommand.self, GetOffsetsCommand.self, DeleteRecordsCommand.self, ClientMetricsCommand.self]
+            [
+                TopicCommand.self, ConfigCommand.self, GetOffsetsCommand.self,
+                DeleteRecordsCommand.self, ClientMetricsCommand.self,
+            ]
         ),
         (
             "Produce and consume",
@@ -27,7 +34,8 @@ public enum Tools {
         (
             "Manage groups and transactions",
             [
-                ConsumerGroupCommand.self, ShareGroupCommand.self, StreamsGroupCommand.self, GroupsCommand.self,
+                ConsumerGroupCommand.self, ShareGroupCommand.self, StreamsGroupCommand.self,
+                GroupsCommand.self,
                 StreamsApplicationReset.self, TransactionsCommand.self,
             ]
         ),
@@ -36,7 +44,10 @@ public enum Tools {
             [ReassignPartitionsCommand.self, LeaderElectionCommand.self, FeatureCommand.self]
         ),
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
-        ("Inspect stored data", [DumpLogSegments.self, MetadataShell.self, ReplicaVerificationTool.self]),
+        (
+            "Inspect stored data",
+            [DumpLogSegments.self, MetadataShell.self, ReplicaVerificationTool.self]
+        ),
         (
             "Benchmark and test",
             [
@@ -157,7 +168,8 @@ public enum Tools {
 
     private static func unknown(_ name: String, on host: ToolContext) -> Int32 {
         host.output.error(
-            JavaOnlyProgram.named(name)?.errorMessage ?? "'\(name)' is not a tool." + suggestion(for: name)
+            JavaOnlyProgram.named(name)?.errorMessage ?? "'\(name)' is not a tool."
+                + suggestion(for: name)
                 + "\nRun 'martlet help' to list the tools.")
         return ExitCode.failure
     }

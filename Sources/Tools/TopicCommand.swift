@@ -81,7 +81,9 @@ enum TopicCommand: Tool {
             throw .usage("Missing required argument \"[partitions]\"")
         }
         try arguments.checkMutuallyExclusive("replica-assignment", "replication-factor")
-        if action == "create" { try arguments.checkMutuallyExclusive("replica-assignment", "partitions") }
+        if action == "create" {
+            try arguments.checkMutuallyExclusive("replica-assignment", "partitions")
+        }
         let allowedActions: [(flag: String, actions: [String])] = [
             ("config", ["create"]), ("replication-factor", ["create"]),
             ("partitions", ["create", "alter"]), ("replica-assignment", ["create", "alter"]),
@@ -91,7 +93,8 @@ enum TopicCommand: Tool {
             ("at-min-isr-partitions", ["describe"]), ("topics-with-overrides", ["describe"]),
             ("exclude-internal", ["list", "describe"]),
         ]
-        for (flag, actions) in allowedActions where arguments.has(flag) && !actions.contains(action) {
+        for (flag, actions) in allowedActions where arguments.has(flag) && !actions.contains(action)
+        {
             throw .usage("Option \"[\(flag)]\" can't be used with option \"[\(action)]\"")
         }
     }

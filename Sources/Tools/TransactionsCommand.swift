@@ -216,12 +216,16 @@ private enum AbortTarget {
     init(_ arguments: Arguments) throws(ToolFailure) {
         guard arguments.has("start-offset") else {
             self = .producer(
-                ProducerID(try TransactionsCommand.number("producer-id", arguments, in: 0...Int64.max)),
+                ProducerID(
+                    try TransactionsCommand.number("producer-id", arguments, in: 0...Int64.max)),
                 epoch: Int16(
-                    try TransactionsCommand.number("producer-epoch", arguments, in: 0...Int64(Int16.max))),
-                coordinatorEpoch: Int32(try TransactionsCommand.number("coordinator-epoch", arguments)))
+                    try TransactionsCommand.number(
+                        "producer-epoch", arguments, in: 0...Int64(Int16.max))),
+                coordinatorEpoch: Int32(
+                    try TransactionsCommand.number("coordinator-epoch", arguments)))
             return
         }
-        self = .startOffset(Offset(try TransactionsCommand.number("start-offset", arguments, in: 0...Int64.max)))
+        self = .startOffset(
+            Offset(try TransactionsCommand.number("start-offset", arguments, in: 0...Int64.max)))
     }
 }

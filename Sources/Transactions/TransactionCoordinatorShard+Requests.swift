@@ -10,7 +10,8 @@ extension TransactionCoordinatorShard {
     ///
     /// - Parameter newProducerID: An unused producer ID. The driver provides one after a `needsProducerID` reply.
     public func initialize(
-        _ request: InitProducerIDParams, newProducerID: ProducerID?, _ ticket: RequestTicket, time: Timestamp
+        _ request: InitProducerIDParams, newProducerID: ProducerID?, _ ticket: RequestTicket,
+        time: Timestamp
     ) -> [TransactionEffect] {
         guard !request.id.isEmpty else { return [.reply(ticket, .error(.invalidRequest))] }
         guard request.timeout > .zero, request.timeout <= settings.timeoutMax else {
@@ -43,7 +44,8 @@ extension TransactionCoordinatorShard {
     }
 
     private func begin(
-        _ request: InitProducerIDParams, _ known: TransactionMetadata, newProducerID: ProducerID?, _ ticket: RequestTicket,
+        _ request: InitProducerIDParams, _ known: TransactionMetadata, newProducerID: ProducerID?,
+        _ ticket: RequestTicket,
         _ time: Timestamp
     ) -> [TransactionEffect] {
         var after = known
@@ -97,7 +99,9 @@ extension TransactionCoordinatorShard {
 
     /// Checks which of the partitions belong to the producer's transaction. Partition leaders request this before they
     /// accept transactional records (KIP-890).
-    public func verify(_ request: AddPartitionsParams, _ ticket: RequestTicket) -> [TransactionEffect] {
+    public func verify(_ request: AddPartitionsParams, _ ticket: RequestTicket)
+        -> [TransactionEffect]
+    {
         switch validateProducer(request.id, request.producer) {
         case .failure(let rejection): return [.reply(ticket, .error(rejection.code))]
         case .success(let known):
@@ -146,7 +150,8 @@ extension TransactionCoordinatorShard {
 
     /// Handles EndTxn. The response is sent once the decision is committed, and the markers are written afterwards.
     public func end(
-        _ request: EndTransactionParams, newProducerID: ProducerID?, _ ticket: RequestTicket, time: Timestamp
+        _ request: EndTransactionParams, newProducerID: ProducerID?, _ ticket: RequestTicket,
+        time: Timestamp
     ) -> [TransactionEffect] {
         guard !request.id.isEmpty else { return [.reply(ticket, .error(.invalidRequest))] }
         guard let known = transactions[request.id] else {
@@ -179,9 +184,12 @@ extension TransactionCoordinatorShard {
 extension TransactionMetadata {
     /// Returns true if an InitProducerId with this producer ID and epoch is allowed (KIP-360). The producer must be the
     /// current one, or be retrying a request whose response it did not receive.
-    fileprivate func allowsInitialization(_ currentProducer: TransactionalProducerIdentity?) -> Bool {
+    fileprivate func allowsInitialization(_ currentProducer: TransactionalProducerIdentity?) -> Bool
+    {
         guard let currentProducer, !isNextProducerID(currentProducer.id) else { return true }
-        if currentProducer.id == producerID { return currentProducer.epoch == epoch || isLastEpoch(currentProducer.epoch) }
+        if currentProducer.id == producerID {
+            return currentProducer.epoch == epoch || isLastEpoch(currentProducer.epoch)
+        }
         return currentProducer.id == previousProducerID && currentProducer.epoch >= Self.epochMax
             && isLastEpoch(currentProducer.epoch)
     }
@@ -244,7 +252,8 @@ extension TransactionMetadata {
                 isCommit == (state == .prepareCommit) ? .concurrentTransactions : .invalidTxnState)
         case .completeCommit, .completeAbort:
             if isRetry {
-                return isCommit == (state == .completeCommit) ? .alreadyCompleted : .rejected(.invalidTxnState)
+                return isCommit == (state == .completeCommit)
+                    ? .alreadyCompleted : .rejected(.invalidTxnState)
             }
             guard isPresent else { return .rejected(.producerFenced) }
             return isCommit ? .rejected(.invalidTxnState) : .accepted

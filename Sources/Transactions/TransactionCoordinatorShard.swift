@@ -104,7 +104,9 @@ public struct TransactionCoordinatorShard: Sendable {
     // MARK: Markers
 
     /// Returns true if the outcome of the ID's latest transaction is decided but the transaction is not complete yet.
-    public func isCompleting(_ id: Identifier) -> Bool { transactions[id]?.state.isCompleting == true }
+    public func isCompleting(_ id: Identifier) -> Bool {
+        transactions[id]?.state.isCompleting == true
+    }
 
     private mutating func writeMarkers(
         _ id: Identifier, _ transaction: TransactionMetadata, _ time: Timestamp
@@ -129,11 +131,13 @@ public struct TransactionCoordinatorShard: Sendable {
         _ markerRequest: TransactionMarkerRequest, in partitions: [TopicPartition], time: Timestamp
     ) -> [TransactionEffect] {
         guard let transaction = transactions[markerRequest.id], transaction.state.isCompleting,
-            transaction.producerID == markerRequest.producerID, transaction.epoch == markerRequest.epoch,
+            transaction.producerID == markerRequest.producerID,
+            transaction.epoch == markerRequest.epoch,
             pendingMarkers[markerRequest.id]?.isEmpty == false
         else { return [] }
         pendingMarkers[markerRequest.id]?.subtract(partitions)
-        return pendingMarkers[markerRequest.id]?.isEmpty == true ? complete(markerRequest.id, time) : []
+        return pendingMarkers[markerRequest.id]?.isEmpty == true
+            ? complete(markerRequest.id, time) : []
     }
 
     /// Writes CompleteCommit or CompleteAbort once every partition has its marker.
@@ -170,7 +174,8 @@ public struct TransactionCoordinatorShard: Sendable {
             case .expiry:
                 effects += deleteExpiredIDs(time)
                 deadlines.add(
-                    .expiry, at: now + (expiredIDs.isEmpty ? settings.expiryInterval : Self.retryBackoff))
+                    .expiry,
+                    at: now + (expiredIDs.isEmpty ? settings.expiryInterval : Self.retryBackoff))
             case .completion(let id):
                 if pendingMarkers[id]?.isEmpty == true { effects += complete(id, time) }
             }
@@ -193,10 +198,13 @@ public struct TransactionCoordinatorShard: Sendable {
         func isExpired(_ transaction: TransactionMetadata) -> Bool {
             transaction.isInactive && time - transaction.updatedAt >= settings.idExpiration
         }
-        if expiredIDs.isEmpty { expiredIDs = transactions.filter { isExpired($0.value) }.keys.sorted(by: >) }
+        if expiredIDs.isEmpty {
+            expiredIDs = transactions.filter { isExpired($0.value) }.keys.sorted(by: >)
+        }
         var next: [Identifier] = []
         var bytes = 0
-        while next.count < Self.expiredIDsPerWriteMax, bytes < Self.expiredBytesMax, let id = expiredIDs.popLast()
+        while next.count < Self.expiredIDsPerWriteMax, bytes < Self.expiredBytesMax,
+            let id = expiredIDs.popLast()
         {
             next.append(id)
             bytes += id.utf8.count

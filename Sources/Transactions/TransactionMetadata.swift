@@ -70,7 +70,9 @@ public struct TransactionMetadata: Equatable, Sendable {
     var isEpochExhausted: Bool { epoch >= Self.epochMax }
 
     /// Returns true if `id` is `nextProducerID`. The producer already knows it but must wait for the completion.
-    func isNextProducerID(_ id: ProducerID) -> Bool { nextProducerID != .none && id == nextProducerID }
+    func isNextProducerID(_ id: ProducerID) -> Bool {
+        nextProducerID != .none && id == nextProducerID
+    }
 
     /// True if no transaction is ongoing or completing.
     var isInactive: Bool {
@@ -168,7 +170,9 @@ extension Collection<TopicPartition> {
     public var byTopic: [(topic: Identifier, partitions: [Int32])] {
         var found: [(topic: Identifier, partitions: [Int32])] = []
         for topicPartition in sorted() {
-            if found.last?.topic != topicPartition.topic { found.append((topicPartition.topic, [])) }
+            if found.last?.topic != topicPartition.topic {
+                found.append((topicPartition.topic, []))
+            }
             found[found.count - 1].partitions.append(topicPartition.partition)
         }
         return found

@@ -18,7 +18,9 @@ public struct InitProducerIDParams: Equatable, Sendable {
     /// The producer's current ID and epoch, if it is recovering from an error (KIP-360).
     public let currentProducer: TransactionalProducerIdentity?
 
-    public init(_ id: Identifier, timeout: Duration, currentProducer: TransactionalProducerIdentity? = nil) {
+    public init(
+        _ id: Identifier, timeout: Duration, currentProducer: TransactionalProducerIdentity? = nil
+    ) {
         self.id = id
         self.timeout = timeout
         self.currentProducer = currentProducer
@@ -53,7 +55,8 @@ public struct EndTransactionParams: Equatable, Sendable {
     public let bumpsEpoch: Bool
 
     public init(
-        _ id: Identifier, _ producer: TransactionalProducerIdentity, isCommit: Bool, bumpsEpoch: Bool = false
+        _ id: Identifier, _ producer: TransactionalProducerIdentity, isCommit: Bool,
+        bumpsEpoch: Bool = false
     ) {
         self.id = id
         self.producer = producer

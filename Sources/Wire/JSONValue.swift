@@ -23,7 +23,9 @@ public indirect enum JSONValue: Hashable, Sendable {
         var parser = Parser(text: Array(text.unicodeScalars))
         self = try parser.value(depth: 0)
         parser.skipBlanks()
-        guard parser.index == parser.text.count else { throw parser.error("unexpected trailing data") }
+        guard parser.index == parser.text.count else {
+            throw parser.error("unexpected trailing data")
+        }
     }
 
     /// The object member with this name, or nil if it is missing or the value is not an object.

@@ -60,7 +60,9 @@ public struct SchemaChecker {
         let responses = file.messages.filter { $0.kind == .response }
         guard let request = requests.first, let response = responses.first,
             file.messages.count == 2
-        else { return report(api.location, "an API must have exactly one request and one response") }
+        else {
+            return report(api.location, "an API must have exactly one request and one response")
+        }
         if request.versions != response.versions {
             report(
                 response.location, "\(response.versions), but its request has \(request.versions)")
@@ -160,7 +162,8 @@ public struct SchemaChecker {
     private mutating func checkDefault(_ field: Field) {
         guard field.defaultValue == .null else { return }
         guard let nullable = field.nullable, nullable.contains(field.versions) else {
-            return report(field.location, "a null default requires a field that is nullable in all versions")
+            return report(
+                field.location, "a null default requires a field that is nullable in all versions")
         }
     }
 

@@ -24,7 +24,9 @@ public struct SchemaParser {
         let word = try tokens.next("a message")
         switch word {
         case "api":
-            guard api == nil else { throw SchemaError(line.location, "a file can define only one API") }
+            guard api == nil else {
+                throw SchemaError(line.location, "a file can define only one API")
+            }
             guard messages.isEmpty else {
                 throw SchemaError(line.location, "the API line must precede its messages")
             }
@@ -88,10 +90,13 @@ public struct SchemaParser {
         var firstFlexible: Int16?
         if tokens.take("flexible") { firstFlexible = try tokens.flexibleVersion() }
         let (fields, structs) = try members(within: versions, depth: 1)
-        let documentation = line.documentation.isEmpty && kind == .request ? (api?.documentation ?? []) : line.documentation
+        let documentation =
+            line.documentation.isEmpty && kind == .request
+            ? (api?.documentation ?? []) : line.documentation
         return Message(
             kind: kind, key: key, name: name, versions: versions, firstFlexible: firstFlexible,
-            fields: fields, commonStructs: structs, documentation: documentation, location: line.location)
+            fields: fields, commonStructs: structs, documentation: documentation,
+            location: line.location)
     }
 
     /// Parses the fields at `depth`, followed by the common structs, which are allowed only at message level.
@@ -113,7 +118,8 @@ public struct SchemaParser {
                 structs.append(
                     Structure(
                         name: name, versions: range,
-                        fields: try members(within: range, depth: 2).0, documentation: line.documentation,
+                        fields: try members(within: range, depth: 2).0,
+                        documentation: line.documentation,
                         location: line.location))
             } else {
                 guard structs.isEmpty else {
@@ -139,7 +145,9 @@ public struct SchemaParser {
 
         var nullable = isNullable ? versions : nil
         if tokens.take("null") {
-            guard !isNullable else { throw SchemaError(line.location, "nullability is declared twice") }
+            guard !isNullable else {
+                throw SchemaError(line.location, "nullability is declared twice")
+            }
             guard let range = try tokens.versions(within: versions) else {
                 throw SchemaError(line.location, "null needs the versions in which it is allowed")
             }
@@ -148,7 +156,9 @@ public struct SchemaParser {
         var tag: Field.Tag?
         if tokens.take("tag") {
             let number = try tokens.number("a tag")
-            guard number >= 0 else { throw SchemaError(line.location, "a tag must not be negative") }
+            guard number >= 0 else {
+                throw SchemaError(line.location, "a tag must not be negative")
+            }
             let range = try tokens.versions(within: versions) ?? versions
             tag = Field.Tag(number: UInt32(number), versions: range)
         }
@@ -159,7 +169,8 @@ public struct SchemaParser {
         return Field(
             name: name, type: type, versions: versions, nullable: nullable, tag: tag,
             defaultValue: value, isIgnorable: isIgnorable, isInflexible: isInflexible,
-            inline: try inline(type, line, versions), documentation: line.documentation, location: line.location)
+            inline: try inline(type, line, versions), documentation: line.documentation,
+            location: line.location)
     }
 
     /// Parses the inline struct defined by the indented lines after a field, if any.
@@ -172,6 +183,7 @@ public struct SchemaParser {
         }
         let fields = try members(within: versions, depth: line.depth + 1).0
         return Structure(
-            name: name, versions: versions, fields: fields, documentation: [], location: line.location)
+            name: name, versions: versions, fields: fields, documentation: [],
+            location: line.location)
     }
 }

@@ -18,7 +18,9 @@ struct SchemaTokenizer {
         for raw in text.split(separator: "\n", omittingEmptySubsequences: false) {
             number += 1
             let location = SourceLocation(file: file, line: number)
-            if raw.contains("\t") { throw SchemaError(location, "tabs are not allowed; indent by four spaces") }
+            if raw.contains("\t") {
+                throw SchemaError(location, "tabs are not allowed; indent by four spaces")
+            }
             let body = raw.drop { $0 == " " }
             if body.isEmpty {
                 documentation = []
@@ -34,7 +36,8 @@ struct SchemaTokenizer {
             }
             lines.append(
                 SchemaLine(
-                    depth: indent / 4, tokens: try Self.tokens(body, location), documentation: documentation,
+                    depth: indent / 4, tokens: try Self.tokens(body, location),
+                    documentation: documentation,
                     location: location))
             documentation = []
         }

@@ -133,7 +133,8 @@ enum ServerStart {
             let processStats = try HostProcess.resourceUsage()
             return ProcessStats(
                 cpuSeconds: Double(processStats.cpuTime.inMilliseconds) / 1000,
-                residentBytes: processStats.residentBytes, openFiles: Int64(processStats.openDescriptors),
+                residentBytes: processStats.residentBytes,
+                openFiles: Int64(processStats.openDescriptors),
                 openFilesMax: Int64(processStats.descriptorsMax), startTime: startTime)
         } catch {
             return nil

@@ -90,7 +90,8 @@ struct BrokerMetricsTests {
 
     @Test func `the cleaner gauges report the maximum over all log directories`() {
         var metrics = CleanerMetrics(registry: node.metrics, directories: directories)
-        metrics.recordCheck(in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
+        metrics.recordCheck(
+            in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
         metrics.recordCheck(in: directories[1].id, dirtiest: 0.1, longest: .zero, uncleanable: 0)
         #expect(text().contains("max_dirty_percent 90\n"))
         #expect(text().contains("max_compaction_delay_secs 7\n"))

@@ -61,7 +61,9 @@ struct BrokerStorageTests {
         directory.markCheckpointsStale(first)
         let round = directory.round
         directory.checkpointsWritten(in: before)
-        #expect(!directory.areStaleEntriesRemoved(since: round), "The write started before the removal.")
+        #expect(
+            !directory.areStaleEntriesRemoved(since: round), "The write started before the removal."
+        )
         let after = directory.beginCheckpointRound()
         directory.markCheckpointsStale(next)
         directory.checkpointsWritten(in: after)

@@ -31,7 +31,8 @@ struct ClientConnectionTests {
     }
 
     private static let clientApiVersions = frame(ApiVersionsRequest(), 0)
-    private static let nodeApiVersions = frame(PeerAPIVersions.apiVersionsRequest, PeerAPIVersions.latestRequestVersion)
+    private static let nodeApiVersions = frame(
+        PeerAPIVersions.apiVersionsRequest, PeerAPIVersions.latestRequestVersion)
     private static let consumerFetch = frame(FetchRequest(), 12)
     private static let followerFetch: SharedBytes = {
         var fetch = FetchRequest()
@@ -53,7 +54,9 @@ struct ClientConnectionTests {
             table: .supported)
         let transport = FakeConnection(loop)
         let connection = ClientConnection(server: server, connection: transport)
-        for frame in frames where transport.isReading { connection.received([frame], on: transport) }
+        for frame in frames where transport.isReading {
+            connection.received([frame], on: transport)
+        }
         return transport.isReading
     }
 
@@ -176,7 +179,8 @@ struct ConnectionBackpressureTests {
 
     @Test func `a node's software name exempts only small frames from the memory budget`() {
         let (transport, connection) = connect()
-        connection.identity.software = ClientSoftware(name: PeerAPIVersions.softwareName, version: "1")
+        connection.identity.software = ClientSoftware(
+            name: PeerAPIVersions.softwareName, version: "1")
         connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax, on: transport)
         #expect(node.partialFrameBudget.used == 0)
         connection.received([], on: transport)

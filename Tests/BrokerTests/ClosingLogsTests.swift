@@ -73,7 +73,8 @@ struct ClosingLogsTests {
         #expect(contents.logs.count == Int(Self.count))
         for (name, path) in contents.logs {
             let log = try PartitionLog.open(
-                name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk, now: 0)
+                name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk,
+                now: 0)
             #expect(log.logEndOffset == 1)
             #expect(log.recoveryReport == LogRecoveryReport())
         }

@@ -12,7 +12,8 @@ struct DeferredEventQueueTests {
     {
         let replica = try VirtualReplica(1)
         let queue = DeferredEventQueue(
-            CoordinatorLog(replica.partition, epoch: 0), on: replica.loop, writeTimeout: .seconds(5))
+            CoordinatorLog(replica.partition, epoch: 0), on: replica.loop, writeTimeout: .seconds(5)
+        )
         func write(syncTime: Duration) throws -> ErrorCode? {
             replica.flushers[0].latency = syncTime
             try replica.append()

@@ -34,7 +34,8 @@ struct FileDescriptorLimiterTests {
     }
 
     @Test(arguments: [
-        (0, FileDescriptorPressure.ample), (16_249, .ample), (16_250, .low), (17_500, .rejectingClients),
+        (0, FileDescriptorPressure.ample), (16_249, .ample), (16_250, .low),
+        (17_500, .rejectingClients),
         (18_125, .rejectingAllConnections), (18_750, .exhausted), (30_000, .exhausted),
     ])
     func `the descriptor supply level follows the number of descriptors in use`(

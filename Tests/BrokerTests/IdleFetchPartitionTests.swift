@@ -40,13 +40,16 @@ struct IdleFetchPartitionTests {
         func setReading(_ isReading: Bool) {}
         func close(discarding: Bool) {}
 
-        func fetch(_ updated: [Int32] = [], from offset: Int64 = 0, forgetting: [Int32] = []) throws {
+        func fetch(_ updated: [Int32] = [], from offset: Int64 = 0, forgetting: [Int32] = []) throws
+        {
             var (topic, forgotten) = (FetchRequest.FetchTopic(), FetchRequest.ForgottenTopic())
             (topic.topic, forgotten.topic, forgotten.partitions) = ("wide", "wide", forgetting)
             topic.partitions = updated.map { number in
                 var fetchPartition = FetchRequest.FetchPartition()
                 (fetchPartition.partition, fetchPartition.fetchOffset) = (number, offset)
-                (fetchPartition.partitionMaxBytes, fetchPartition.lastFetchedEpoch) = (10_000, lastEpoch)
+                (fetchPartition.partitionMaxBytes, fetchPartition.lastFetchedEpoch) = (
+                    10_000, lastEpoch
+                )
                 return fetchPartition
             }
             (request.topics, request.forgottenTopicsData) = ([topic], [forgotten])
@@ -192,7 +195,9 @@ struct IdleFetchPartitionTests {
         for highWatermark in [0, 1] as [Int64] {
             try reader.fetch(highWatermark == 0 ? [7] : [], from: 1)
             loop.run(.milliseconds(500))
-            #expect(try reader.nextResponse()?.contains { $0.highWatermark == 1 } == (highWatermark == 1))
+            #expect(
+                try reader.nextResponse()?.contains { $0.highWatermark == 1 }
+                    == (highWatermark == 1))
         }
     }
 

@@ -7,7 +7,9 @@ import WireMessages
 
 @Suite("Configuration of auto-created topics")
 struct InternalTopicsTests {
-    private func createdConfig(_ name: Identifier, _ lines: [String: String] = [:]) -> [String: String] {
+    private func createdConfig(_ name: Identifier, _ lines: [String: String] = [:]) -> [String:
+        String]
+    {
         let request = InternalTopics.request(to: name, BrokerSettings(fromFile: lines))
         var values = ["partitions": "\(request.numPartitions)"]
         values["replicas"] = "\(request.replicationFactor)"

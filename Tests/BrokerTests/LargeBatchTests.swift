@@ -38,7 +38,9 @@ struct LargeBatchTests {
         }
         replica.shard.produce(
             ShardProduceRequest(
-                parts: [PartitionProduceRequest(index: 0, key: replica.partition.key, records: records)],
+                parts: [
+                    PartitionProduceRequest(index: 0, key: replica.partition.key, records: records)
+                ],
                 acknowledgement: .none, version: 9, deadline: replica.loop.now + .seconds(30),
                 operation: LoopBound(operation, on: replica.loop)))
     }

@@ -77,7 +77,8 @@ struct PeerAuthenticationTests {
                 tokenKeys: JWKS(), now: loop.wallTime)
             var response = SaslAuthenticateResponse()
             switch login.received(token, context, at: loop.now) {
-            case .authenticated(_, let lifetime): response.sessionLifetimeMs = lifetime.inMilliseconds
+            case .authenticated(_, let lifetime):
+                response.sessionLifetimeMs = lifetime.inMilliseconds
             case .challenge(let challenge): response.authBytes = challenge
             case .rejected(let message, _):
                 response.errorCode = .saslAuthenticationFailed

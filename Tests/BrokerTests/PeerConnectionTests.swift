@@ -86,7 +86,9 @@ struct PeerConnectionTests {
         #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
         #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
         #expect(
-            server.receivedRequests == ["ApiVersions v4", "AllocateProducerIds v0", "AllocateProducerIds v0"])
+            server.receivedRequests == [
+                "ApiVersions v4", "AllocateProducerIds v0", "AllocateProducerIds v0",
+            ])
         #expect(connection.isOpen)
     }
 
@@ -106,7 +108,10 @@ struct PeerConnectionTests {
     @Test func `ApiVersions is retried in an older version if the peer is older`() {
         server.apiVersionsMax = 2
         #expect(send(AllocateProducerIdsRequest(), 0...0) == nil)
-        #expect(server.receivedRequests == ["ApiVersions v4", "ApiVersions v2", "AllocateProducerIds v0"])
+        #expect(
+            server.receivedRequests == [
+                "ApiVersions v4", "ApiVersions v2", "AllocateProducerIds v0",
+            ])
     }
 
     @Test func `the highest common version is used, and only unsupported requests fail`() {

@@ -19,8 +19,12 @@ struct RetriableErrorTrackerTests {
         `in-flight batches behind a retriable error get that error, not a sequence error`()
     {
         let gap = ErrorCode.outOfOrderSequenceNumber
-        #expect(reportedErrors(.notLeaderOrFollower, gap) == [.notLeaderOrFollower, .notLeaderOrFollower])
-        #expect(reportedErrors(.notEnoughReplicas, gap) == [.notEnoughReplicas, .notEnoughReplicas])
+        #expect(
+            reportedErrors(.notLeaderOrFollower, gap) == [
+                .notLeaderOrFollower, .notLeaderOrFollower,
+            ])
+        #expect(
+            reportedErrors(.notEnoughReplicas, gap) == [.notEnoughReplicas, .notEnoughReplicas])
     }
 
     @Test mutating func `a batch sent after the retriable error arrived gets a sequence error`() {
@@ -47,7 +51,9 @@ struct RetriableErrorTrackerTests {
 
     @Test mutating func `batches that overtake a producer's first batch get a retriable error`() {
         let gap = ErrorCode.outOfOrderSequenceNumber
-        let reported = (0..<5).map { _ in tracker.recordRejection(key, for: gap, isBehindFirst: true) }
+        let reported = (0..<5).map { _ in
+            tracker.recordRejection(key, for: gap, isBehindFirst: true)
+        }
         #expect(reported == Array(repeating: .notLeaderOrFollower, count: 4) + [gap])
     }
 
@@ -60,7 +66,8 @@ struct RetriableErrorTrackerTests {
         }
         let first = RetriableErrorTracker.Key(partition: key.partition, producer: 1000)
         #expect(
-            tracker.recordRejection(first, for: .outOfOrderSequenceNumber) == .outOfOrderSequenceNumber)
+            tracker.recordRejection(first, for: .outOfOrderSequenceNumber)
+                == .outOfOrderSequenceNumber)
         #expect(!tracker.isEmpty)
     }
 }

@@ -60,7 +60,8 @@ struct ShareFetchResponseRendererTests {
         version: Int16
     ) throws {
         let pieces = try ShareFetchResponseRenderer.render(
-            .init(correlationID: 77, lockTimeout: .seconds(30), throttleTime: .milliseconds(5)), partitions,
+            .init(correlationID: 77, lockTimeout: .seconds(30), throttleTime: .milliseconds(5)),
+            partitions,
             nodes: [.init(id: 3, host: "three", port: 9092, rack: nil)])
         var rendered: [UInt8] = []
         for case .bytes(let bytes) in pieces { rendered += bytes.array }

@@ -174,7 +174,9 @@ struct LogLoadingTests {
     }
 
     /// Starts with two logs for one replica, then applies metadata that assigns the replica to `directory`.
-    private func startWithDuplicateLogs(isr: [Int32], in directory: DirectoryID) throws -> Partition? {
+    private func startWithDuplicateLogs(isr: [Int32], in directory: DirectoryID) throws
+        -> Partition?
+    {
         let key = try makeDuplicateLogs()
         disk.write(
             Array("version: 0\ntopic_id: \(key.topicID)".utf8),

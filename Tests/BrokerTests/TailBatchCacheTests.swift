@@ -26,7 +26,8 @@ struct TailBatchCacheTests {
 
     @Test func `a large batch is not cached`() throws {
         var batches = TailBatchCache()
-        let ticket = batches.insert(try VirtualReplica.batch(of: 1_000, from: 0), 0..<1_000, epoch: 0)
+        let ticket = batches.insert(
+            try VirtualReplica.batch(of: 1_000, from: 0), 0..<1_000, epoch: 0)
         #expect(ticket == nil)
     }
 }

@@ -83,7 +83,9 @@ struct BytesTests {
                 unsafe bytes.withUnsafeBytes { all in
                     let part = unsafe UnsafeRawBufferPointer(rebasing: all[start..<start + length])
                     let from = UInt32(start) &* 0x9e37_79b9
-                    let sums = CRC32C.implementations.map { unsafe CRC32C.checksum(part, from: from, implementation: $0) }
+                    let sums = CRC32C.implementations.map {
+                        unsafe CRC32C.checksum(part, from: from, implementation: $0)
+                    }
                     let chosen = unsafe CRC32C.checksum(part, from: from)
                     #expect(Set(sums) == [chosen])
                 }

@@ -33,7 +33,9 @@ struct ClientAuthenticationTests {
     }
 
     /// Responds to the SaslHandshake and SaslAuthenticate requests, granting a session lifetime of `milliseconds`.
-    private func completeAuthentication(_ harness: inout ClientTestHarness, for milliseconds: Int64 = 0) throws {
+    private func completeAuthentication(
+        _ harness: inout ClientTestHarness, for milliseconds: Int64 = 0
+    ) throws {
         let handshake = try #require(harness.pendingRequests.last)
         #expect(try handshake.request(SaslHandshakeRequest.self).mechanism == "PLAIN")
         harness.pendingRequests = []

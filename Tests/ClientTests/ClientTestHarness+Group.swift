@@ -32,13 +32,16 @@ extension ClientTestHarness {
         _ type: M.Type = M.self, sourceLocation: SourceLocation = #_sourceLocation
     ) throws -> (item: PendingRequest, request: M) {
         let index = try #require(
-            pendingRequests.firstIndex { $0.header.apiKey == M.apiKey }, "no \(M.apiKey) request is pending",
+            pendingRequests.firstIndex { $0.header.apiKey == M.apiKey },
+            "no \(M.apiKey) request is pending",
             sourceLocation: sourceLocation)
         let item = pendingRequests.remove(at: index)
         return (item, try item.request())
     }
 
-    func hasPendingRequest(_ key: ApiKey) -> Bool { pendingRequests.contains { $0.header.apiKey == key } }
+    func hasPendingRequest(_ key: ApiKey) -> Bool {
+        pendingRequests.contains { $0.header.apiKey == key }
+    }
 
     mutating func reply(_ item: PendingRequest, _ response: some ResponseMessage) throws {
         respond(to: item, with: response)
@@ -119,7 +122,9 @@ extension ClientTestHarness {
     }
 
     /// Decodes the subscription in a JoinGroup request.
-    static func decodeSubscription(_ request: JoinGroupRequest) throws -> ConsumerProtocolSubscription {
+    static func decodeSubscription(_ request: JoinGroupRequest) throws
+        -> ConsumerProtocolSubscription
+    {
         let metadata = try #require(request.protocols.first).metadata
         var reader = ByteReader(metadata)
         let version = try reader.int16()

@@ -96,7 +96,9 @@ struct ClientTestHarness {
     }
 
     private mutating func releaseHeld() throws {
-        let free = held.filter { item in !pendingRequests.contains { $0.connection == item.connection } }
+        let free = held.filter { item in
+            !pendingRequests.contains { $0.connection == item.connection }
+        }
         held.removeAll { item in !pendingRequests.contains { $0.connection == item.connection } }
         for item in free { respond(to: item, with: metadata(try item.request())) }
     }
@@ -137,7 +139,8 @@ struct ClientTestHarness {
         case .recordsReady: notifications.append("records")
         case .rebalanced(let event): rebalances.append(event)
         case .committed(let operationID, let error): commits[operationID] = .some(error)
-        case .committedOffsets(let operationID, let result): committed[operationID] = try result.get()
+        case .committedOffsets(let operationID, let result):
+            committed[operationID] = try result.get()
         case .acknowledged(let outcome): outcomes += Self.lines(outcome)
         case .shareCommitted(let operationID, let outcomes): shareCommits[operationID] = outcomes
         case .left: notifications.append("left")

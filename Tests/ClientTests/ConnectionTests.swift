@@ -8,8 +8,10 @@ import WireMessages
 
 @Suite("Client connections")
 struct ConnectionTests {
-    func sendCall(_ harness: inout ClientTestHarness, _ to: RequestDestination = .any, limit: Duration = .seconds(5)) -> CallID
-    {
+    func sendCall(
+        _ harness: inout ClientTestHarness, _ to: RequestDestination = .any,
+        limit: Duration = .seconds(5)
+    ) -> CallID {
         harness.core.call(
             OutgoingRequest(DescribeClusterRequest()), to: to, within: limit, now: harness.now)
     }
@@ -60,7 +62,8 @@ struct ConnectionTests {
         #expect(harness.connectCount < 40, "connection attempts must back off")
     }
 
-    @Test func `a call fails as unresponsive when the server accepts connections but hangs`() throws {
+    @Test func `a call fails as unresponsive when the server accepts connections but hangs`() throws
+    {
         var cluster = ClientTestHarness.Cluster()
         cluster.hanging = [1]
         var harness = ClientTestHarness(cluster)
@@ -125,7 +128,8 @@ struct ConnectionTests {
         var writer = ByteWriter()
         try wrong.encode(to: &writer, version: 1)
         let before = harness.open.count
-        harness.core.received([writer.finish()], on: harness.pendingRequests[0].connection, now: harness.now)
+        harness.core.received(
+            [writer.finish()], on: harness.pendingRequests[0].connection, now: harness.now)
         try harness.run()
         #expect(harness.open.count == before - 1)
     }

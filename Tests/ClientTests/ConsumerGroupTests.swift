@@ -11,7 +11,9 @@ struct ConsumerGroupTests {
     static let t0 = TopicPartition("t", 0)
     static let t1 = TopicPartition("t", 1)
 
-    func makeHarness(_ change: (inout GroupConfiguration) -> Void = { _ in }) throws -> ClientTestHarness {
+    func makeHarness(_ change: (inout GroupConfiguration) -> Void = { _ in }) throws
+        -> ClientTestHarness
+    {
         var harness = ClientTestHarness.group {
             $0.groupProtocol = .consumer
             change(&$0)
@@ -147,7 +149,8 @@ struct ConsumerGroupTests {
     @Test func `a commit with a stale member epoch is retried with the new epoch`() throws {
         var harness = try makeHarness()
         try harness.respondToConsumerGroupHeartbeat(epoch: 1, assigned: [0])
-        harness.core.commit([Self.t0: CommittedOffset(6)], operationID: 3, within: .seconds(9), now: harness.now)
+        harness.core.commit(
+            [Self.t0: CommittedOffset(6)], operationID: 3, within: .seconds(9), now: harness.now)
         try harness.run()
         try harness.respondToConsumerGroupHeartbeat(epoch: 2)
         try harness.respondToOffsetFetch(5)
@@ -172,7 +175,9 @@ struct ConsumerGroupTests {
     }
 
     @Test func `a pattern subscription is sent to the coordinator for matching`() throws {
-        var harness = ClientTestHarness.group(topics: ["t": [1, 1]]) { $0.groupProtocol = .consumer }
+        var harness = ClientTestHarness.group(topics: ["t": [1, 1]]) {
+            $0.groupProtocol = .consumer
+        }
         try harness.core.subscribe(.pattern("t.*"), now: harness.now)
         try harness.run()
         try harness.respondToFindCoordinator()
@@ -201,7 +206,10 @@ struct ConsumerGroupTests {
         try harness.respondToConsumerGroupHeartbeat(epoch: 1, assigned: [])
         try harness.core.subscribe(.topics(["t", "u"]), now: harness.now)
         try harness.run()
-        #expect(try harness.respondToConsumerGroupHeartbeat(epoch: 2).subscribedTopicNames == ["t", "u"])
+        #expect(
+            try harness.respondToConsumerGroupHeartbeat(epoch: 2).subscribedTopicNames == [
+                "t", "u",
+            ])
     }
 
     @Test func `poll throws when the static instance ID is still in use`() throws {

@@ -145,7 +145,8 @@ struct ConsumerTests {
         abort.stamp(baseOffset: 3)
         try harness.respondToFetch(
             [
-                ClientTestHarness.batch(at: 0, ["kept"]), ClientTestHarness.batch(at: 1, ["dropped"], producer: 7),
+                ClientTestHarness.batch(at: 0, ["kept"]),
+                ClientTestHarness.batch(at: 1, ["dropped"], producer: 7),
                 ClientTestHarness.batch(at: 2, ["other"], producer: 8), abort.bytes,
                 ClientTestHarness.batch(at: 4, ["again"], producer: 7),
             ], aborted: [(7, 1)])
@@ -158,7 +159,9 @@ struct ConsumerTests {
         harness.core.assign([(Self.t0, .offset(0))])
         try harness.run()
         let second = ClientTestHarness.batch(at: 1, ["b"])
-        try harness.respondToFetch([ClientTestHarness.batch(at: 0, ["a"]), second[0..<second.count - 3]])
+        try harness.respondToFetch([
+            ClientTestHarness.batch(at: 0, ["a"]), second[0..<second.count - 3],
+        ])
         #expect(try values(harness.core.take()) == ["0=a"])
         #expect(harness.core.position(of: Self.t0) == 1)
     }
@@ -200,7 +203,9 @@ struct ConsumerTests {
         }
         let message = "t-0 at offset 7 cannot be read: \(code.name)"
         for _ in 0..<2 {
-            #expect(throws: ClientError.rejected(code, message: message)) { try harness.core.take() }
+            #expect(throws: ClientError.rejected(code, message: message)) {
+                try harness.core.take()
+            }
             try harness.respondToFetch([], error: code)
             try harness.advanceTime(by: .milliseconds(1_200))
         }
@@ -257,7 +262,9 @@ struct ConsumerTests {
         }
         harness.core.assign([(Self.t0, .offset(0))])
         try harness.run()
-        try harness.respondToFetch([ClientTestHarness.batch(at: 0, [String(repeating: "x", count: 100)])])
+        try harness.respondToFetch([
+            ClientTestHarness.batch(at: 0, [String(repeating: "x", count: 100)])
+        ])
         try harness.advanceTime(by: .seconds(5))
         #expect(harness.pendingRequests.isEmpty)
         _ = try harness.core.take()

@@ -49,7 +49,9 @@ struct GroupTests {
     }
 
     @Test func `a by-duration offset reset looks up the current time minus the duration`() throws {
-        var harness = ClientTestHarness.group(consumer: { $0.offsetReset = .byDuration(.seconds(60)) })
+        var harness = ClientTestHarness.group(consumer: {
+            $0.offsetReset = .byDuration(.seconds(60))
+        })
         harness.core.wallTime = Timestamp(1_000_000)
         try harness.core.subscribe(.topics(["t"]), now: harness.now)
         try harness.run()
@@ -148,7 +150,9 @@ struct GroupTests {
         #expect(harness.rebalances.suffix(1) == [.revoked([Self.t1])])
         // The member rejoins immediately, so that t-1 can be assigned to its new owner.
         let again = try harness.respondToJoinGroup(generation: 3, leader: "other")
-        #expect(try ClientTestHarness.decodeSubscription(again).ownedPartitions.flatMap(\.partitions) == [0])
+        #expect(
+            try ClientTestHarness.decodeSubscription(again).ownedPartitions.flatMap(\.partitions)
+                == [0])
     }
 
     @Test func `a member with an eager assignor revokes all partitions before it rejoins`() throws {
@@ -178,7 +182,8 @@ struct GroupTests {
         try harness.respondToSyncGroup([Self.t0])
         #expect(harness.rebalances.suffix(1) == [.revoked([Self.t1])])
         #expect(harness.core.assignment == [Self.t0, Self.t1])
-        harness.core.commit([Self.t1: CommittedOffset(9)], operationID: 1, within: .seconds(9), now: harness.now)
+        harness.core.commit(
+            [Self.t1: CommittedOffset(9)], operationID: 1, within: .seconds(9), now: harness.now)
         harness.core.rebalanceListenerFinished()
         try harness.run()
         // The partition stays assigned until the listener's commit has completed.
@@ -193,7 +198,8 @@ struct GroupTests {
         try harness.becomeStable()
         for operationID: UInt64 in [7, 8] {
             harness.core.commit(
-                [Self.t0: CommittedOffset(6)], operationID: operationID, within: .seconds(9), now: harness.now)
+                [Self.t0: CommittedOffset(6)], operationID: operationID, within: .seconds(9),
+                now: harness.now)
         }
         try harness.run()
         try harness.respondToOffsetCommit(.unknownMemberId)
@@ -297,7 +303,8 @@ struct GroupTests {
     }
 
     @Test(arguments: [ErrorCode.coordinatorNotAvailable, .none])
-    func `FindCoordinator goes to another node after a failed lookup`(_ reported: ErrorCode) throws {
+    func `FindCoordinator goes to another node after a failed lookup`(_ reported: ErrorCode) throws
+    {
         var harness = ClientTestHarness.group()
         try harness.core.subscribe(.topics(["t"]), now: harness.now)
         try harness.run()
@@ -307,7 +314,8 @@ struct GroupTests {
         try harness.respondToFindCoordinator(queriedNode, reported)
         if reported == .none { try harness.respondToJoinGroup(.notCoordinator) }
         try harness.advanceTime(by: .milliseconds(200))
-        let next = try #require(harness.pendingRequests.first { $0.header.apiKey == .findCoordinator }?.node)
+        let next = try #require(
+            harness.pendingRequests.first { $0.header.apiKey == .findCoordinator }?.node)
         #expect(next != queriedNode)
     }
 
@@ -351,7 +359,8 @@ struct GroupTests {
         // Stop fetching, so that no pending fetch blocks the FindCoordinator request.
         for partition in [Self.t0, Self.t1] { _ = harness.core.setPaused(partition, true) }
         try harness.respondToFetch([])
-        harness.core.commit([Self.t0: CommittedOffset(8)], operationID: 1, within: .seconds(9), now: harness.now)
+        harness.core.commit(
+            [Self.t0: CommittedOffset(8)], operationID: 1, within: .seconds(9), now: harness.now)
         try harness.run()
         try harness.respondToOffsetCommit(.notCoordinator)
         try harness.advanceTime(by: .milliseconds(150))
@@ -365,7 +374,8 @@ struct GroupTests {
     @Test func `a commit times out when the coordinator does not respond`() throws {
         var harness = ClientTestHarness.group()
         try harness.becomeStable()
-        harness.core.commit([Self.t0: CommittedOffset(8)], operationID: 1, within: .seconds(2), now: harness.now)
+        harness.core.commit(
+            [Self.t0: CommittedOffset(8)], operationID: 1, within: .seconds(2), now: harness.now)
         try harness.advanceTime(by: .milliseconds(2_100))
         guard case .timedOut? = harness.commits[1] ?? nil else {
             Issue.record("\(harness.commits)")
@@ -402,7 +412,8 @@ struct GroupTests {
     @Test func `a consumer with a manual assignment commits with generation -1`() throws {
         var harness = ClientTestHarness.group()
         harness.core.assign([(Self.t0, .offset(3))])
-        harness.core.commit([Self.t0: CommittedOffset(3)], operationID: 4, within: .seconds(5), now: harness.now)
+        harness.core.commit(
+            [Self.t0: CommittedOffset(3)], operationID: 4, within: .seconds(5), now: harness.now)
         try harness.run()
         try harness.respondToFindCoordinator()
         #expect(try harness.respondToOffsetCommit() == ["t-0=3@-1"])
@@ -433,9 +444,13 @@ struct GroupTests {
         harness.core.pollStarted(now: harness.now)
         while !harness.hasPendingRequest(.joinGroup) {
             try harness.advanceTime(by: .seconds(2))
-            harness.pendingRequests.removeAll { $0.header.apiKey == .fetch || $0.header.apiKey == .listOffsets }
+            harness.pendingRequests.removeAll {
+                $0.header.apiKey == .fetch || $0.header.apiKey == .listOffsets
+            }
             if harness.hasPendingRequest(.heartbeat) { try harness.respondToHeartbeat() }
-            if harness.hasPendingRequest(.findCoordinator) { try harness.respondToFindCoordinator() }
+            if harness.hasPendingRequest(.findCoordinator) {
+                try harness.respondToFindCoordinator()
+            }
             if harness.hasPendingRequest(.offsetFetch) { try harness.respondToOffsetFetch(0) }
             try #require(harness.now < Instant.zero + .minutes(20))
         }
@@ -460,7 +475,8 @@ struct GroupTests {
         var harness = ClientTestHarness.group()
         for operationID in 0..<1_001 {
             harness.core.commit(
-                [Self.t0: CommittedOffset(1)], operationID: UInt64(operationID), within: .seconds(5), now: .zero)
+                [Self.t0: CommittedOffset(1)], operationID: UInt64(operationID),
+                within: .seconds(5), now: .zero)
         }
         try harness.run()
         #expect(harness.commits == [1_000: .limitExceeded(limit: 1_000, of: "commits")])

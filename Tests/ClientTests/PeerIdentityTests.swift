@@ -20,7 +20,8 @@ struct PeerIdentityTests {
 
     /// Connects to `peer`, which reports the given identity. Returns whether the connection became ready.
     private func connect(
-        _ network: inout NetworkClient, to peer: Peer, reaching node: Int32, of cluster: String = "ours"
+        _ network: inout NetworkClient, to peer: Peer, reaching node: Int32,
+        of cluster: String = "ours"
     ) throws -> Bool {
         network.ensureConnection(to: peer, now: .zero)
         let index = try #require(network.indexByPeer[peer])

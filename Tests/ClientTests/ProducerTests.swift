@@ -72,7 +72,9 @@ struct ProducerTests {
         for _ in 0..<20 { _ = try harness.send("t", 0, value: String(repeating: "x", count: 60)) }
         try harness.run()
         #expect(harness.pendingRequests.count == 5)
-        let sequences = try harness.pendingRequests.map { try harness.batches($0)[0].batch.baseSequence }
+        let sequences = try harness.pendingRequests.map {
+            try harness.batches($0)[0].batch.baseSequence
+        }
         #expect(sequences == [1, 2, 3, 4, 5])
         try harness.respondToProduce()
         #expect(harness.pendingRequests.count == 5)
@@ -93,7 +95,9 @@ struct ProducerTests {
         try harness.respondToProduce(.outOfOrderSequenceNumber)
         #expect(harness.pendingRequests.isEmpty)
         try harness.advanceTime(by: .milliseconds(150))
-        let sequences = try harness.pendingRequests.map { try harness.batches($0)[0].batch.baseSequence }
+        let sequences = try harness.pendingRequests.map {
+            try harness.batches($0)[0].batch.baseSequence
+        }
         #expect(sequences == [1, 2, 3])
         for offset in Int64(1)...3 { try harness.respondToProduce(baseOffset: offset) }
         #expect(harness.deliveries.map(\.tokens) == [[1], [2], [3], [4]])
@@ -111,7 +115,8 @@ struct ProducerTests {
         #expect(harness.pendingRequests.count == 1)
         #expect(try harness.batches(harness.pendingRequests[0])[0].batch.baseSequence == 0)
         try harness.respondToProduce(.duplicateSequenceNumber)
-        #expect(harness.deliveries.map(\.outcome) == [.written(baseOffset: .none, appendTime: .none)])
+        #expect(
+            harness.deliveries.map(\.outcome) == [.written(baseOffset: .none, appendTime: .none)])
     }
 
     @Test func `the producer bumps its epoch when the broker has lost its sequence state`() throws {
@@ -191,7 +196,10 @@ struct ProducerTests {
         harness.cluster.epochs[Self.t0] = 1
         try harness.advanceTime(by: .milliseconds(1_500))
         #expect(harness.pendingRequests.map(\.node) == [2, 2])
-        #expect(try harness.pendingRequests.map { try harness.batches($0)[0].batch.baseSequence } == [1, 2])
+        #expect(
+            try harness.pendingRequests.map { try harness.batches($0)[0].batch.baseSequence } == [
+                1, 2,
+            ])
         for offset in Int64(1)...2 { try harness.respondToProduce(baseOffset: offset) }
         #expect(harness.deliveries.map(\.tokens) == [[1], [2], [3]])
         // The old leader recovers. Its responses refer to completed batches and are ignored.
@@ -240,7 +248,9 @@ struct ProducerTests {
         try harness.advanceTime(by: .milliseconds(5))
         try harness.respondToProduce(.messageTooLarge)
         #expect(
-            harness.deliveries.map(\.outcome) == [.failed(.rejected(.messageTooLarge, message: nil))])
+            harness.deliveries.map(\.outcome) == [
+                .failed(.rejected(.messageTooLarge, message: nil))
+            ])
     }
 
     @Test func `a full buffer rejects records and signals when it has space again`() throws {
@@ -355,11 +365,16 @@ struct ProducerTests {
             _ = try harness.send("t", 0, value: String(repeating: "x", count: 50), token: token)
         }
         try harness.advanceTime(by: .milliseconds(5))
-        #expect(try harness.pendingRequests.map { try harness.batches($0)[0].batch.recordCount } == [2, 2])
+        #expect(
+            try harness.pendingRequests.map { try harness.batches($0)[0].batch.recordCount } == [
+                2, 2,
+            ])
         try harness.respondToProduce(.messageTooLarge)
         try harness.respondToProduce(.outOfOrderSequenceNumber)
         try harness.advanceTime(by: .milliseconds(300))
-        let sequences = try harness.pendingRequests.map { try harness.batches($0)[0].batch.baseSequence }
+        let sequences = try harness.pendingRequests.map {
+            try harness.batches($0)[0].batch.baseSequence
+        }
         #expect(sequences == [1, 2, 3])
     }
 
@@ -378,7 +393,8 @@ struct ProducerTests {
         for key in 0..<20 { _ = try harness.send("t", nil, key: "\(key)") }
         for _ in 0..<20 { _ = try harness.send("t", nil) }
         try harness.advanceTime(by: .milliseconds(5))
-        #expect(try harness.batches(harness.pendingRequests[0]).map(\.partition).sorted() == [0, 1])
+        #expect(
+            try harness.batches(harness.pendingRequests[0]).map(\.partition).sorted() == [0, 1])
         #expect(throws: gone) { try harness.send("t", 3) }
     }
 
@@ -435,7 +451,8 @@ struct ProducerTests {
         configuration.requestTimeout = .seconds(1)
         var cluster = ClientTestHarness.Cluster()
         cluster.topics["t"] = [1]
-        var harness = ClientTestHarness(cluster, configuration: configuration, producer: ProducerConfiguration())
+        var harness = ClientTestHarness(
+            cluster, configuration: configuration, producer: ProducerConfiguration())
         for _ in 0..<2 {
             _ = try harness.send("t", 0)
             try harness.advanceTime(by: .milliseconds(5))

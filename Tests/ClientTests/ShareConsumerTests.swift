@@ -26,7 +26,8 @@ struct ShareConsumerTests {
         #expect(plain.subscribedTopicNames == nil)
         try harness.core.subscribeShareGroup(["u", "t"], now: harness.now)
         try harness.run()
-        #expect(try harness.respondToShareGroupHeartbeat(epoch: 4).subscribedTopicNames == ["t", "u"])
+        #expect(
+            try harness.respondToShareGroupHeartbeat(epoch: 4).subscribedTopicNames == ["t", "u"])
     }
 
     @Test func `a share consumer resends its subscription after a lost heartbeat response`()
@@ -147,7 +148,8 @@ struct ShareConsumerTests {
     @Test func `a share poll returns at most max.poll.records records`() throws {
         var harness = ClientTestHarness.share { $0.maxPollRecords = 2 }
         try harness.joinAndPoll()
-        try harness.respondToShareFetch([ClientTestHarness.batch(at: 0, ["a", "b", "c"])], [(0, 2, 1)])
+        try harness.respondToShareFetch(
+            [ClientTestHarness.batch(at: 0, ["a", "b", "c"])], [(0, 2, 1)])
         #expect(try harness.takeShareRecords() == ["0=a", "1=b"])
         try harness.startSharePoll()
         #expect(try harness.takeShareRecords() == ["2=c"])
@@ -160,7 +162,9 @@ struct ShareConsumerTests {
         var harness = ClientTestHarness.share()
         try harness.joinAndPoll()
         // Compaction removed offsets 1 and 2 and the offsets after the last batch.
-        try harness.respondToShareFetch([ClientTestHarness.batch(at: 0, ["a"]), ClientTestHarness.batch(at: 3, ["d"])], [(0, 6, 1)])
+        try harness.respondToShareFetch(
+            [ClientTestHarness.batch(at: 0, ["a"]), ClientTestHarness.batch(at: 3, ["d"])],
+            [(0, 6, 1)])
         #expect(try harness.takeShareRecords() == ["0=a", "3=d"])
         try harness.startSharePoll()
         #expect(
@@ -177,11 +181,17 @@ struct ShareConsumerTests {
         var bytes = ClientTestHarness.batch(at: 1, ["b", "c"]).array
         bytes[bytes.count - 1] ^= 1
         try harness.respondToShareFetch(
-            [ClientTestHarness.batch(at: 0, ["a"]), SharedBytes(bytes), ClientTestHarness.batch(at: 3, ["d"])], [(0, 3, 1)])
+            [
+                ClientTestHarness.batch(at: 0, ["a"]), SharedBytes(bytes),
+                ClientTestHarness.batch(at: 3, ["d"]),
+            ], [(0, 3, 1)])
         #expect(try harness.takeShareRecords() == ["0=a", "3=d"])
         #expect(throws: ClientError.self) { try harness.core.takeShareRecords() }
         try harness.startSharePoll()
-        #expect(try harness.respondToShareFetch().acknowledgementSummary == ["0:0-0=1", "0:1-2=3", "0:3-3=1"])
+        #expect(
+            try harness.respondToShareFetch().acknowledgementSummary == [
+                "0:0-0=1", "0:1-2=3", "0:3-3=1",
+            ])
     }
 
     @Test func `a share consumer ignores overlapping and invalid acquired ranges`() throws {
@@ -198,7 +208,8 @@ struct ShareConsumerTests {
     @Test func `explicit mode sends each record's acknowledgement type`() throws {
         var harness = ClientTestHarness.share { $0.acknowledgementMode = .explicit }
         try harness.joinAndPoll()
-        try harness.respondToShareFetch([ClientTestHarness.batch(at: 0, ["a", "b", "c", "d", "e"])], [(0, 4, 1)])
+        try harness.respondToShareFetch(
+            [ClientTestHarness.batch(at: 0, ["a", "b", "c", "d", "e"])], [(0, 4, 1)])
         #expect(try harness.takeShareRecords().count == 5)
         for (offset, type) in [
             (0, AcknowledgeType.accept), (1, .accept), (2, .release), (3, .reject),
@@ -254,7 +265,10 @@ struct ShareConsumerTests {
         try harness.advanceTime(by: .milliseconds(200))
         try harness.respondToShareAcknowledge(.requestTimedOut)
         try harness.advanceTime(by: .milliseconds(900))
-        #expect(try harness.respondToShareAcknowledge(.requestTimedOut).acknowledgementSummary == ["0:0-0=1"])
+        #expect(
+            try harness.respondToShareAcknowledge(.requestTimedOut).acknowledgementSummary == [
+                "0:0-0=1"
+            ])
         #expect(harness.outcomes == ["t-0:0-0=accept REQUEST_TIMED_OUT"])
         #expect(harness.shareCommits[1]?.count == 1)
     }
@@ -273,7 +287,8 @@ struct ShareConsumerTests {
         harness.breakConnections(to: 1)
         try harness.advanceTime(by: .milliseconds(300))
         #expect(harness.outcomes == ["t-0:0-0=accept disconnected"])
-        let reopened = try harness.respondToShareFetch([ClientTestHarness.batch(at: 0, ["a"])], [(0, 0, 2)])
+        let reopened = try harness.respondToShareFetch(
+            [ClientTestHarness.batch(at: 0, ["a"])], [(0, 0, 2)])
         #expect((reopened.shareSessionEpoch, reopened.acknowledgementSummary) == (0, []))
         #expect(try harness.takeShareRecords() == ["0=a*2"])
     }
@@ -307,7 +322,8 @@ struct ShareConsumerTests {
         harness.cluster.topics["t"] = [3, 2]
         harness.cluster.epochs[TopicPartition("t", 0)] = 7
         try harness.respondToShareFetch([], [], .notLeaderOrFollower, leader: (3, 7))
-        #expect(harness.pendingRequests.filter { $0.header.apiKey == .shareFetch }.map(\.node) == [3])
+        #expect(
+            harness.pendingRequests.filter { $0.header.apiKey == .shareFetch }.map(\.node) == [3])
         // The consumer closes the unused session with the old leader.
         #expect(try harness.respondToShareAcknowledge().shareSessionEpoch == -1)
     }

@@ -54,7 +54,9 @@ struct ConfigProviderTests {
     @Test func `a config provider with a missing or unknown class is rejected`() throws {
         for line in ["", "config.providers.x.class=com.example.Vault"] {
             let properties = try Properties(parsing: "config.providers=x\n" + line)
-            #expect(throws: ConfigError.self) { try properties.resolvingVariables { _, _, _ in "" } }
+            #expect(throws: ConfigError.self) {
+                try properties.resolvingVariables { _, _, _ in "" }
+            }
         }
     }
 }

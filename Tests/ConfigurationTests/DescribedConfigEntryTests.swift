@@ -4,7 +4,9 @@ import Testing
 
 @Suite("DescribeConfigs entries")
 struct DescribedSettingTests {
-    private func entry(_ name: String, in entries: [DescribedConfigEntry]) throws -> DescribedConfigEntry {
+    private func entry(_ name: String, in entries: [DescribedConfigEntry]) throws
+        -> DescribedConfigEntry
+    {
         try #require(entries.first { $0.name == name })
     }
 
@@ -62,7 +64,9 @@ struct DescribedSettingTests {
 
     @Test func `an unknown key is listed as sensitive and read-only`() throws {
         var settings = BrokerSettings(fromFile: ["plugin.static": "1"])
-        #expect(settings.replaceDynamic(clusterDefault: [:], perBroker: ["plugin.dynamic": "2"]).isEmpty)
+        #expect(
+            settings.replaceDynamic(clusterDefault: [:], perBroker: ["plugin.dynamic": "2"]).isEmpty
+        )
         for (name, source) in [
             ("plugin.static", SettingSource.staticBroker), ("plugin.dynamic", .dynamicBroker),
         ] {

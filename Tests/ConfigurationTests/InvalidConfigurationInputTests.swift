@@ -50,7 +50,10 @@ struct InvalidConfigurationInputTests {
     private func touch(_ node: NodeConfiguration, _ name: String) {
         #expect(node.settings.resolve(name) != nil)
         _ = TopicConfiguration(overrides: [:], broker: node.settings)
-        _ = (node.brokerSessionTimeout, node.httpListener, node.connectionsMaxIdle, node.flushStallTimeout)
+        _ = (
+            node.brokerSessionTimeout, node.httpListener, node.connectionsMaxIdle,
+            node.flushStallTimeout
+        )
         #expect(node.nodeID >= BrokerID(0))
         #expect(!node.logDirectories.isEmpty)
     }

@@ -93,8 +93,11 @@ struct NodeConfigurationTests {
 
     @Test func `a node configuration without a required setting is rejected`() throws {
         #expect(
-            try rejectedSettings("-process.roles", "-node.id") == ["process.roles", "node.id", "listeners"])
-        #expect(try rejectedSettings("-controller.listener.names").first == "controller.listener.names")
+            try rejectedSettings("-process.roles", "-node.id") == [
+                "process.roles", "node.id", "listeners",
+            ])
+        #expect(
+            try rejectedSettings("-controller.listener.names").first == "controller.listener.names")
         #expect(try rejectedSettings("process.roles=boss") == ["process.roles", "listeners"])
     }
 
@@ -102,9 +105,13 @@ struct NodeConfigurationTests {
         #expect(try rejectedSettings("listeners=PLAINTEXT://:9092") == ["listeners"])
         #expect(try rejectedSettings("process.roles=broker", "node.id=9") == ["listeners"])
         #expect(
-            try rejectedSettings("process.roles=controller", "-advertised.listeners") == ["listeners"])
+            try rejectedSettings("process.roles=controller", "-advertised.listeners") == [
+                "listeners"
+            ])
         #expect(
-            try rejectedSettings("listeners=CONTROLLER://:9093", "-advertised.listeners") == ["listeners"])
+            try rejectedSettings("listeners=CONTROLLER://:9093", "-advertised.listeners") == [
+                "listeners"
+            ])
     }
 
     @Test func `quorum voters that are invalid or do not match the node's roles are rejected`()
@@ -115,12 +122,16 @@ struct NodeConfigurationTests {
             try rejectedSettings("process.roles=broker", "listeners=PLAINTEXT://:9092")
                 == ["controller.quorum.voters"])
         #expect(
-            try rejectedSettings("-controller.quorum.voters") == ["controller.quorum.bootstrap.servers"])
+            try rejectedSettings("-controller.quorum.voters") == [
+                "controller.quorum.bootstrap.servers"
+            ])
         #expect(
             try rejectedSettings("controller.quorum.voters=1@localhost:9093,1@localhost:9193")
                 == ["controller.quorum.voters"])
         #expect(
-            try rejectedSettings("controller.quorum.voters=localhost:9093") == ["controller.quorum.voters"])
+            try rejectedSettings("controller.quorum.voters=localhost:9093") == [
+                "controller.quorum.voters"
+            ])
     }
 
     @Test func `wildcard advertised addresses and malformed or duplicate listeners are rejected`()
@@ -140,7 +151,8 @@ struct NodeConfigurationTests {
         #expect(
             try rejectedSettings("listeners=PLAINTEXT://:9092,CONTROLLER://:9092") == ["listeners"])
         #expect(
-            try rejectedSettings("listeners=PLAINTEXT://localhost,CONTROLLER://:9093").contains("listeners")
+            try rejectedSettings("listeners=PLAINTEXT://localhost,CONTROLLER://:9093").contains(
+                "listeners")
         )
         #expect(
             try rejectedSettings("listeners=PLAINTEXT://:9092,PLAINTEXT://:9094,CONTROLLER://:9093")
@@ -197,8 +209,10 @@ struct NodeConfigurationTests {
 
     @Test func `a listener without a security protocol is rejected`() throws {
         #expect(
-            try rejectedSettings("listeners=OUTSIDE://:9092,CONTROLLER://:9093", "-advertised.listeners")
-                .contains("listener.security.protocol.map"))
+            try rejectedSettings(
+                "listeners=OUTSIDE://:9092,CONTROLLER://:9093", "-advertised.listeners"
+            )
+            .contains("listener.security.protocol.map"))
     }
 
     @Test func `a SASL listener with the default Kerberos mechanism is rejected`() throws {
@@ -281,13 +295,19 @@ struct NodeConfigurationTests {
 
     @Test func `the inter-broker listener must be one of the broker's advertised listeners`() throws
     {
-        #expect(try rejectedSettings("inter.broker.listener.name=INSIDE") == ["inter.broker.listener.name"])
         #expect(
-            try rejectedSettings("inter.broker.listener.name=CONTROLLER") == ["inter.broker.listener.name"])
+            try rejectedSettings("inter.broker.listener.name=INSIDE") == [
+                "inter.broker.listener.name"
+            ])
+        #expect(
+            try rejectedSettings("inter.broker.listener.name=CONTROLLER") == [
+                "inter.broker.listener.name"
+            ])
     }
 
     @Test func `a broker session timeout below three heartbeat intervals is rejected`() throws {
-        #expect(try rejectedSettings("broker.session.timeout.ms=500") == ["broker.session.timeout.ms"])
+        #expect(
+            try rejectedSettings("broker.session.timeout.ms=500") == ["broker.session.timeout.ms"])
         #expect(
             try parse("broker.heartbeat.interval.ms=1000").brokerSessionTimeout == .seconds(3),
             "the default session timeout scales with the heartbeat interval")

@@ -68,7 +68,9 @@ struct NodeSASLConfigurationTests {
     {
         #expect(try rejectedSettings("-sasl.enabled.mechanisms") == ["sasl.enabled.mechanisms"])
         #expect(
-            try rejectedSettings("sasl.enabled.mechanisms=GSSAPI,OTHER") == ["sasl.enabled.mechanisms"])
+            try rejectedSettings("sasl.enabled.mechanisms=GSSAPI,OTHER") == [
+                "sasl.enabled.mechanisms"
+            ])
         #expect(
             try rejectedSettings("-sasl.mechanism.inter.broker.protocol")
                 == ["sasl.mechanism.inter.broker.protocol"])
@@ -82,7 +84,8 @@ struct NodeSASLConfigurationTests {
         #expect(try rejectedSettings("-" + module) == [module, module])
         #expect(try rejectedSettings(module + "=Plain required user_n=\"secret") == [module])
         #expect(
-            try rejectedSettings(module + "=Plain required username=n password=secret;") == [module])
+            try rejectedSettings(module + "=Plain required username=n password=secret;") == [module]
+        )
         #expect(try rejectedSettings(module + "=Plain required user_n=secret;") == [module])
     }
 
@@ -97,8 +100,12 @@ struct NodeSASLConfigurationTests {
         #expect(try rejectedSettings(tokens) == [keys])
         #expect(try rejectedSettings(tokens, keys + "=file:///keys") == [issuer, audience])
         #expect(
-            try rejectedSettings(tokens, keys + "=https://id", issuer + "=i", audience + "=a") == [keys])
-        #expect(try rejectedSettings(tokens, keys + "=file:///keys", issuer + "=i", audience + "=a") == [])
+            try rejectedSettings(tokens, keys + "=https://id", issuer + "=i", audience + "=a") == [
+                keys
+            ])
+        #expect(
+            try rejectedSettings(tokens, keys + "=file:///keys", issuer + "=i", audience + "=a")
+                == [])
         #expect(
             try rejectedSettings(
                 tokens,

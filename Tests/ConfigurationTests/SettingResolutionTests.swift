@@ -8,7 +8,8 @@ struct SettingResolutionTests {
     @Test func `the highest-precedence value wins and all layers are listed as synonyms`() throws {
         var settings = BrokerSettings(fromFile: ["log.segment.bytes": "2000000"])
         let problems = settings.replaceDynamic(
-            clusterDefault: ["log.segment.bytes": "3000000"], perBroker: ["log.segment.bytes": "4000000"])
+            clusterDefault: ["log.segment.bytes": "3000000"],
+            perBroker: ["log.segment.bytes": "4000000"])
         #expect(problems.isEmpty)
         let resolved = try #require(settings.resolve("log.segment.bytes"))
         #expect(resolved.value == "4000000")

@@ -117,7 +117,8 @@ struct TLSSettingsTests {
         let own = ["listener.name.outside.ssl.keystore.location": "/new"]
         #expect(changed.replaceDynamic(clusterDefault: [:], perBroker: own).isEmpty)
         #expect(
-            try node.tlsSettings(of: "OUTSIDE", changed).keyStore == .pkcs12File("/new", password: "a"))
+            try node.tlsSettings(of: "OUTSIDE", changed).keyStore
+                == .pkcs12File("/new", password: "a"))
     }
 
     @Test func `listener-prefixed settings are described by their full name, hiding passwords`()

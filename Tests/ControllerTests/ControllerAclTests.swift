@@ -50,7 +50,8 @@ struct ControllerAclTests {
             try delete(overlapping + 1, AclBindingFilter(operation: .read))
         }
         #expect(throws: ControllerError.self) {
-            try delete(Controller.aclComparisonsMax / many.count + 1, AclBindingFilter(kind: .group))
+            try delete(
+                Controller.aclComparisonsMax / many.count + 1, AclBindingFilter(kind: .group))
         }
     }
 

@@ -211,7 +211,8 @@ struct ELRFeatureToggleTests {
         #expect(cluster.image.config("min.insync.replicas", of: clusterDefault) == "2")
         #expect(cluster.image.config("min.insync.replicas", of: own.resource) == nil)
         let removal = ConfigAlteration(clusterDefault, [.init("min.insync.replicas", .delete, nil)])
-        let rejected = cluster.applyResult(cluster.controller.alterConfigs([removal], validateOnly: false))
+        let rejected = cluster.applyResult(
+            cluster.controller.alterConfigs([removal], validateOnly: false))
         #expect(rejected[0].error?.code == .invalidConfig)
     }
 

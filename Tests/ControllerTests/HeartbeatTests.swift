@@ -206,7 +206,8 @@ struct HeartbeatTests {
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]])
         let first = try cluster.heartbeat(1, shutdown: true)
-        #expect(first == BrokerHeartbeatReply(isCaughtUp: true, isFenced: false, shouldShutDown: false))
+        #expect(
+            first == BrokerHeartbeatReply(isCaughtUp: true, isFenced: false, shouldShutDown: false))
         #expect(cluster.partition("t")?.line == "leader 2 isr 2,3")
         // All other brokers must first replay the leader change.
         #expect(try cluster.heartbeat(1, shutdown: true).shouldShutDown == false)
@@ -235,7 +236,8 @@ struct HeartbeatTests {
         try cluster.start([2])
         let a = try cluster.create("a", [[1, 2]])
         let b = try cluster.create("b", [[1, 2]])
-        #expect(cluster.partition("a")?.directories == [.unassigned, ControllerFixture.directory(2)])
+        #expect(
+            cluster.partition("a")?.directories == [.unassigned, ControllerFixture.directory(2)])
         let epoch = try #require(cluster.image.broker(1)?.epoch)
         let codes = cluster.applyResult(
             try cluster.controller.assignReplicas(

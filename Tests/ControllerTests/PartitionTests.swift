@@ -147,8 +147,10 @@ struct ElectionTests {
         try cluster.create("t", [[1, 2], [2, 1]])
         try cluster.heartbeat(1, fence: true)
         func elect(_ partitions: [TopicPartition]?, _ isUnclean: Bool = false) -> [ErrorCode?] {
-            cluster.applyResult(cluster.controller.electLeaders(of: partitions, isUnclean: isUnclean))
-                .map { $0.error?.code }
+            cluster.applyResult(
+                cluster.controller.electLeaders(of: partitions, isUnclean: isUnclean)
+            )
+            .map { $0.error?.code }
         }
         #expect(elect([TopicPartition("t", 0)]) == [.preferredLeaderNotAvailable])
         #expect(elect([TopicPartition("t", 1)]) == [.electionNotNeeded])
@@ -195,7 +197,9 @@ struct ElectionTests {
             [.init("unclean.leader.election.enable", .set, "true")])
         cluster.applyResult(cluster.controller.alterConfigs([change], validateOnly: false))
         #expect(
-            try cluster.advanceTime(.milliseconds(100), alive: [2]) == [.electedUncleanly(elections: 1)])
+            try cluster.advanceTime(.milliseconds(100), alive: [2]) == [
+                .electedUncleanly(elections: 1)
+            ])
         #expect(cluster.partition("safe")?.line == "leader 2 isr 2")
         #expect(cluster.partition("safe")?.recoveryState == .recovering)
     }

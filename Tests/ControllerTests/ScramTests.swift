@@ -24,7 +24,9 @@ struct ScramTests {
         return .set(record)
     }
 
-    private func alter(_ cluster: inout ControllerFixture, _ alterations: ScramAlteration...) -> [String] {
+    private func alter(_ cluster: inout ControllerFixture, _ alterations: ScramAlteration...)
+        -> [String]
+    {
         cluster.applyResult(cluster.controller.alterScramCredentials(alterations)).map {
             "\($0.user): \($0.error?.code.name ?? "done")"
         }

@@ -7,7 +7,9 @@ import Testing
 
 @Suite("Broker sessions under slowness")
 struct SlowBrokerTests {
-    private func isFenced(_ cluster: ControllerFixture) -> Bool { cluster.image.broker(1)?.isFenced == true }
+    private func isFenced(_ cluster: ControllerFixture) -> Bool {
+        cluster.image.broker(1)?.isFenced == true
+    }
 
     @Test func `a session is suspended while the heartbeat response waits for a commit`() throws {
         var cluster = ControllerFixture()

@@ -85,7 +85,9 @@ struct TokenTests {
         var cluster = cluster()
         try issue("t", in: &cluster, by: "User:admin")
         #expect(
-            rejection { _ = try cluster.controller.renewToken("x", by: "User:ann", for: nil, at: 0) }
+            rejection {
+                _ = try cluster.controller.renewToken("x", by: "User:ann", for: nil, at: 0)
+            }
                 == .delegationTokenNotFound)
         for other in ["User:admin", "User:eve", "ann"] {
             #expect(

@@ -26,7 +26,8 @@ struct TopicTests {
             #expect(
                 partition.isr == partition.replicas && partition.leader == partition.replicas[0])
             #expect(partition.leaderEpoch == 0 && partition.partitionEpoch == 0)
-            #expect(partition.directories == partition.replicas.map { ControllerFixture.directory($0) })
+            #expect(
+                partition.directories == partition.replicas.map { ControllerFixture.directory($0) })
         }
         #expect(cluster.violations == [])
     }
@@ -207,7 +208,8 @@ struct TopicTests {
         try cluster.start([1])
         let before = cluster.log.count
         let topic = NewTopic(name: "large", partitions: 10_001, replicationFactor: 1)
-        let results = cluster.applyResult(cluster.controller.createTopics([topic], validateOnly: false))
+        let results = cluster.applyResult(
+            cluster.controller.createTopics([topic], validateOnly: false))
         #expect(try results[0].outcome.get().partitions == 10_001)
         #expect(cluster.controller.committedImage.topic(named: "large")?.partitionCount == 10_001)
         guard case .beginTransaction(_) = cluster.log[before],
@@ -230,7 +232,8 @@ struct TopicTests {
         var cluster = ControllerFixture(metadataVersion: 12)
         try cluster.start([1])
         let topic = NewTopic(name: "large", partitions: 10_001, replicationFactor: 1)
-        let results = cluster.applyResult(cluster.controller.createTopics([topic], validateOnly: false))
+        let results = cluster.applyResult(
+            cluster.controller.createTopics([topic], validateOnly: false))
         #expect(throws: ControllerError.self) { try results[0].outcome.get() }
         #expect(cluster.image.topicCount == 0)
     }

@@ -225,7 +225,8 @@ struct ClassicGroupTests {
         fixture.sendHeartbeat(&consumer)
         #expect(consumer.error == .none)
         #expect(
-            fixture.joined(fixture.join("b", requiresKnownMemberID: false))?.error == .groupMaxSizeReached)
+            fixture.joined(fixture.join("b", requiresKnownMemberID: false))?.error
+                == .groupMaxSizeReached)
         var stranger = FakeConsumer(id: "2")
         fixture.sendHeartbeat(&stranger, in: "c")
         #expect(stranger.error == .groupMaxSizeReached)

@@ -12,7 +12,8 @@ struct ConfiguredTopologyTests {
     private func plan(
         _ parts: [Topology.Part], _ topics: [(name: Identifier, partitions: Int32)]
     ) throws -> ConfiguredTopology {
-        ConfiguredTopology(Topology(subtopologies: parts), try GroupCoordinatorFixture.image(topics))
+        ConfiguredTopology(
+            Topology(subtopologies: parts), try GroupCoordinatorFixture.image(topics))
     }
 
     @Test func `a subtopology has one task per partition of its largest input topic`() throws {
@@ -99,7 +100,8 @@ struct ConfiguredTopologyTests {
     }
 
     @Test func `an existing internal topic with the wrong partition count is rejected`() throws {
-        let plan = ConfiguredTopology(.counting, try GroupCoordinatorFixture.image([("t", 3), ("r", 3), ("c", 2)]))
+        let plan = ConfiguredTopology(
+            .counting, try GroupCoordinatorFixture.image([("t", 3), ("r", 3), ("c", 2)]))
         #expect(
             plan.problem?.detail
                 == "Existing topic c has different number of partitions: expected 3, found 2")

@@ -202,7 +202,9 @@ struct ConsumerGroupTests {
     @Test func `partitions of an unsubscribed topic are revoked before the next target assignment`()
         throws
     {
-        let fixture = GroupCoordinatorFixture(GroupSettings(), image: try GroupCoordinatorFixture.image([("t", 6), ("u", 2), ("v", 1)]))
+        let fixture = GroupCoordinatorFixture(
+            GroupSettings(),
+            image: try GroupCoordinatorFixture.image([("t", 6), ("u", 2), ("v", 1)]))
         var one = FakeConsumer(id: "one")
         fixture.sendHeartbeat(&one, topics: ["t", "u", "v"])
         #expect((one.owned.count, one.epoch) == (9, 1))
@@ -298,7 +300,8 @@ struct ConsumerGroupTests {
         #expect(one.epoch == epoch)
         let larger = try GroupCoordinatorFixture.image([("t", 6), ("u", 2), ("tt", 3)])
         fixture.perform(
-            fixture.shard.metadataChanged(larger, topics: ["tt"], now: fixture.now, time: fixture.time))
+            fixture.shard.metadataChanged(
+                larger, topics: ["tt"], now: fixture.now, time: fixture.time))
         #expect(fixture.resolutions == ["g", "g"])
         found(["t", "tt"])
         fixture.sendHeartbeat(&one)
@@ -318,7 +321,8 @@ struct ConsumerGroupTests {
     @Test func `a consumer group at its maximum size rejects new members`() throws {
         var settings = GroupSettings.withoutAssignmentDelay
         settings.consumer.maxSize = 2
-        let fixture = GroupCoordinatorFixture(settings, image: try GroupCoordinatorFixture.image([("t", 6)]))
+        let fixture = GroupCoordinatorFixture(
+            settings, image: try GroupCoordinatorFixture.image([("t", 6)]))
         var members = ["1", "2", "3"].map { FakeConsumer(id: $0) }
         for index in members.indices { fixture.sendHeartbeat(&members[index]) }
         #expect(members.map(\.error) == [.none, .none, .groupMaxSizeReached])
@@ -358,9 +362,12 @@ struct ConsumerGroupTests {
         var one = FakeConsumer(id: "one")
         fixture.sendHeartbeat(&one)
         #expect(fixture.commit("g", MemberIdentity("one", generation: 1)) == .offsets([.none]))
-        #expect(fixture.commit("g", MemberIdentity("one", generation: 0)) == .error(.staleMemberEpoch))
-        #expect(fixture.commit("g", MemberIdentity("one", generation: 2)) == .error(.staleMemberEpoch))
-        #expect(fixture.commit("g", MemberIdentity("two", generation: 1)) == .error(.unknownMemberId))
+        #expect(
+            fixture.commit("g", MemberIdentity("one", generation: 0)) == .error(.staleMemberEpoch))
+        #expect(
+            fixture.commit("g", MemberIdentity("one", generation: 2)) == .error(.staleMemberEpoch))
+        #expect(
+            fixture.commit("g", MemberIdentity("two", generation: 1)) == .error(.unknownMemberId))
     }
 
     /// The member may commit before it has received the response with its new epoch (KIP-1251).
@@ -417,7 +424,8 @@ struct ConsumerGroupTests {
         var random = PRNG(seed: seed)
         // Odd seeds use the default assignment interval, so targets lag behind changes.
         var fixture = GroupCoordinatorFixture(
-            seed % 2 == 0 ? .withoutAssignmentDelay : GroupSettings(), image: try GroupCoordinatorFixture.image([("t", 13), ("u", 2)]))
+            seed % 2 == 0 ? .withoutAssignmentDelay : GroupSettings(),
+            image: try GroupCoordinatorFixture.image([("t", 13), ("u", 2)]))
         var consumers: [FakeConsumer] = []
         for step in 0..<150 {
             fixture.advanceTime(.milliseconds(100))
@@ -451,7 +459,9 @@ struct ConsumerGroupTests {
     }
 
     /// Checks that a commit with an older epoch is accepted only from the partition's owner.
-    private func expectOwnerCommits(_ member: FakeConsumer, _ fixture: GroupCoordinatorFixture, _ random: inout PRNG) {
+    private func expectOwnerCommits(
+        _ member: FakeConsumer, _ fixture: GroupCoordinatorFixture, _ random: inout PRNG
+    ) {
         let key = PartitionKey(
             TopicID(UUID(high: 9, low: 1)), Int32(truncatingIfNeeded: random.below(13)))
         let old = Int32(truncatingIfNeeded: random.below(Int(member.epoch)))

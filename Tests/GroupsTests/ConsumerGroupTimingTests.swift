@@ -20,7 +20,9 @@ struct ConsumerGroupTimingTests {
         throws
     {
         let fixture = try fixture()
-        var (one, two, three) = (FakeConsumer(id: "1"), FakeConsumer(id: "2"), FakeConsumer(id: "3"))
+        var (one, two, three) = (
+            FakeConsumer(id: "1"), FakeConsumer(id: "2"), FakeConsumer(id: "3")
+        )
         // The first member is assigned immediately.
         fixture.sendHeartbeat(&one)
         #expect(one.owned.count == 6)

@@ -71,7 +71,8 @@ extension GroupCoordinatorFixture {
 
     /// Sends one heartbeat and applies the response. A joining heartbeat carries all fields.
     func sendHeartbeat(
-        _ consumer: inout FakeShareConsumer, in group: Identifier = "s", topics: [Identifier]? = nil,
+        _ consumer: inout FakeShareConsumer, in group: Identifier = "s",
+        topics: [Identifier]? = nil,
         change: (inout ShareHeartbeat) -> Void = { _ in }
     ) {
         var request = ShareHeartbeat(group)

@@ -103,7 +103,8 @@ extension GroupCoordinatorFixture {
     func change(_ topics: [(name: Identifier, partitions: Int32)]) throws {
         perform(
             shard.metadataChanged(
-                try GroupCoordinatorFixture.image(topics), topics: topics.map(\.name), now: now, time: time))
+                try GroupCoordinatorFixture.image(topics), topics: topics.map(\.name), now: now,
+                time: time))
     }
 }
 

@@ -198,7 +198,8 @@ final class GroupCoordinatorFixture {
     }
 
     func commit(
-        _ group: Identifier = "g", _ claim: MemberIdentity = MemberIdentity(""), _ offset: Int64 = 5,
+        _ group: Identifier = "g", _ claim: MemberIdentity = MemberIdentity(""),
+        _ offset: Int64 = 5,
         topic: Identifier = "t", key: PartitionKey = PartitionKey(.zero, 0), metadata: String = "m",
         retention: Duration? = nil
     ) -> GroupReply? {

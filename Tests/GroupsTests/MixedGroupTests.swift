@@ -73,7 +73,9 @@ struct MixedGroupTests {
     }
 
     /// Creates a stable classic group of `count` members whose leader has divided topic `t` among them.
-    private func classicGroup(_ fixture: GroupCoordinatorFixture, _ count: Int) -> [FakeClassicConsumer] {
+    private func classicGroup(_ fixture: GroupCoordinatorFixture, _ count: Int)
+        -> [FakeClassicConsumer]
+    {
         let tickets = (0..<count).map { _ in fixture.join("g", requiresKnownMemberID: false) }
         fixture.advanceTime(.seconds(10))
         var members = tickets.compactMap { fixture.joined($0) }.map {
@@ -172,7 +174,8 @@ struct MixedGroupTests {
         #expect(late.count == 3)
         #expect(new.owned.count == 3)
         #expect(
-            fixture.commit("g", MemberIdentity(late.id, generation: late.generation)) == .offsets([.none])
+            fixture.commit("g", MemberIdentity(late.id, generation: late.generation))
+                == .offsets([.none])
         )
         #expect(
             fixture.commit("g", MemberIdentity(late.id, generation: late.generation - 1))
@@ -195,7 +198,9 @@ struct MixedGroupTests {
     @Test func `an admin LeaveGroup removes KIP-848 consumers by member ID or instance ID`() throws
     {
         let fixture = try fixture()
-        var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2", instance: "i"), FakeConsumer(id: "3")]
+        var members = [
+            FakeConsumer(id: "1"), FakeConsumer(id: "2", instance: "i"), FakeConsumer(id: "3"),
+        ]
         for index in members.indices { fixture.sendHeartbeat(&members[index]) }
         let left = fixture.submit {
             $0.leave(

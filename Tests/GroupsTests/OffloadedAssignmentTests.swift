@@ -14,11 +14,15 @@ struct OffloadedAssignmentTests {
         settings.consumer.assignmentInterval = interval
         settings.consumer.offloadThreshold = offloadMin
         var image = try GroupCoordinatorFixture.image([("t", 6)])
-        if let own { try GroupCoordinatorFixture.set("consumer.assignor.offload.enable", own, in: &image) }
+        if let own {
+            try GroupCoordinatorFixture.set("consumer.assignor.offload.enable", own, in: &image)
+        }
         return GroupCoordinatorFixture(settings, image: image)
     }
 
-    private func state(_ fixture: GroupCoordinatorFixture) -> String? { fixture.shard.describeConsumer("g")?.state }
+    private func state(_ fixture: GroupCoordinatorFixture) -> String? {
+        fixture.shard.describeConsumer("g")?.state
+    }
     private func epochs(_ fixture: GroupCoordinatorFixture) -> [Int32]? {
         fixture.shard.describeConsumer("g").map { [$0.epoch, $0.targetEpoch] }
     }
@@ -234,19 +238,23 @@ struct OffloadedAssignmentTests {
         throws
     {
         let count = GroupCoordinatorShard.batchMax + 1
-        var log: [GroupCoordinatorFixture.LogEntry] = [.record(ConsumerGroupRecordFactory.group("g", epoch: 1, hash: 0), in: nil)]
+        var log: [GroupCoordinatorFixture.LogEntry] = [
+            .record(ConsumerGroupRecordFactory.group("g", epoch: 1, hash: 0), in: nil)
+        ]
         for number in 0..<count {
             var member = ConsumerMember(id: "m\(number)")
             member.topics = ["t"]
             for record in [
-                ConsumerGroupRecordFactory.member("g", member), ConsumerGroupRecordFactory.current("g", member),
+                ConsumerGroupRecordFactory.member("g", member),
+                ConsumerGroupRecordFactory.current("g", member),
             ] {
                 log.append(.record(record, in: nil))
             }
         }
         var settings = GroupSettings.withoutAssignmentDelay
         settings.consumer.offloadThreshold = 0
-        let fixture = GroupCoordinatorFixture(settings, loading: log, image: try GroupCoordinatorFixture.image([("t", Int32(count))]))
+        let fixture = GroupCoordinatorFixture(
+            settings, loading: log, image: try GroupCoordinatorFixture.image([("t", Int32(count))]))
         fixture.holdsCommits = true
         #expect(fixture.beginTargets() == 1)
         fixture.endTargets()

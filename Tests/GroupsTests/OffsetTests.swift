@@ -30,10 +30,15 @@ struct OffsetTests {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         #expect(fixture.commit("g", MemberIdentity(ids[0], generation: 1)) == .offsets([.none]))
-        #expect(fixture.commit("g", MemberIdentity(ids[0], generation: 0)) == .error(.illegalGeneration))
-        #expect(fixture.commit("g", MemberIdentity("nobody", generation: 1)) == .error(.unknownMemberId))
+        #expect(
+            fixture.commit("g", MemberIdentity(ids[0], generation: 0)) == .error(.illegalGeneration)
+        )
+        #expect(
+            fixture.commit("g", MemberIdentity("nobody", generation: 1)) == .error(.unknownMemberId)
+        )
         #expect(fixture.commit("g") == .error(.unknownMemberId))
-        #expect(fixture.commit("new", MemberIdentity("m", generation: 3)) == .error(.groupIdNotFound))
+        #expect(
+            fixture.commit("new", MemberIdentity("m", generation: 3)) == .error(.groupIdNotFound))
     }
 
     @Test func `offsets can be committed to the empty group ID and are deleted with that group`() {
@@ -62,7 +67,9 @@ struct OffsetTests {
 
     @Test func `an offset fetch with a member ID is not rejected when the group does not exist`() {
         let fixture = GroupCoordinatorFixture()
-        #expect(fixture.shard.validationError(ofFetch: MemberIdentity("m", generation: 5), in: "g") == nil)
+        #expect(
+            fixture.shard.validationError(ofFetch: MemberIdentity("m", generation: 5), in: "g")
+                == nil)
     }
 
     @Test func `an offset commit is rejected while a classic group waits for its assignment`() {
@@ -70,7 +77,8 @@ struct OffsetTests {
         let ticket = fixture.join(requiresKnownMemberID: false)
         fixture.advanceTime(.seconds(10))
         let id = fixture.joined(ticket)?.memberID ?? ""
-        #expect(fixture.commit("g", MemberIdentity(id, generation: 1)) == .error(.rebalanceInProgress))
+        #expect(
+            fixture.commit("g", MemberIdentity(id, generation: 1)) == .error(.rebalanceInProgress))
     }
 
     @Test func `offset metadata longer than offset.metadata.max.bytes is rejected`() {
@@ -155,7 +163,8 @@ struct OffsetTests {
         let fixture = GroupCoordinatorFixture()
         _ = fixture.commit()
         _ = fixture.commit("g", topic: "u")
-        fixture.perform(fixture.shard.topicsDeleted([.zero: "t"], now: fixture.now, time: fixture.time))
+        fixture.perform(
+            fixture.shard.topicsDeleted([.zero: "t"], now: fixture.now, time: fixture.time))
         #expect(offset(fixture) == nil)
         #expect(fixture.shard.offset(of: "g", "u", nil, 0) != nil)
     }

@@ -6,8 +6,11 @@ import Testing
 
 @Suite("Share group (KIP-932)")
 struct ShareGroupTests {
-    private func fixture(_ settings: GroupSettings = .withoutAssignmentDelay) throws -> GroupCoordinatorFixture {
-        GroupCoordinatorFixture(settings, image: try GroupCoordinatorFixture.image([("t", 3), ("u", 2)]))
+    private func fixture(_ settings: GroupSettings = .withoutAssignmentDelay) throws
+        -> GroupCoordinatorFixture
+    {
+        GroupCoordinatorFixture(
+            settings, image: try GroupCoordinatorFixture.image([("t", 3), ("u", 2)]))
     }
 
     @Test func `a share group assigns partitions once their share state is initialized`() throws {
@@ -126,8 +129,10 @@ struct ShareGroupTests {
         var settings = GroupSettings.withoutAssignmentDelay
         settings.share.heartbeatBounds = .seconds(5)...(.seconds(15))
         let fixture = try fixture(settings)
-        try GroupCoordinatorFixture.set("share.session.timeout.ms", "60000", of: "s", in: &fixture.shard.image)
-        try GroupCoordinatorFixture.set("share.heartbeat.interval.ms", "99000", of: "s", in: &fixture.shard.image)
+        try GroupCoordinatorFixture.set(
+            "share.session.timeout.ms", "60000", of: "s", in: &fixture.shard.image)
+        try GroupCoordinatorFixture.set(
+            "share.heartbeat.interval.ms", "99000", of: "s", in: &fixture.shard.image)
         let one = fixture.shareConsumer("one")
         #expect(one.interval == .seconds(15))
         fixture.advanceTime(.seconds(59))
@@ -182,9 +187,11 @@ struct ShareGroupTests {
         #expect(starts.map(\.value.start) == [-1, -1, -1, 0, 0, -1], "added partitions start at 0")
         let fewer = try GroupCoordinatorFixture.image([("t", 5)])
         let removed = try #require(more.topicID(named: "new"))
-        fixture.perform(fixture.shard.topicsDeleted([removed: "new"], now: fixture.now, time: fixture.time))
         fixture.perform(
-            fixture.shard.metadataChanged(fewer, topics: ["new"], now: fixture.now, time: fixture.time))
+            fixture.shard.topicsDeleted([removed: "new"], now: fixture.now, time: fixture.time))
+        fixture.perform(
+            fixture.shard.metadataChanged(
+                fewer, topics: ["new"], now: fixture.now, time: fixture.time))
         fixture.sendHeartbeat(&one)
         #expect(one.owned.count == 5)
         #expect(fixture.shard.initializedPartitions(of: "s")?.count == 5)

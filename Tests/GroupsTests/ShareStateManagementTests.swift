@@ -9,7 +9,10 @@ import Testing
 struct ShareStateManagementTests {
     private let fixture: GroupCoordinatorFixture
 
-    init() throws { fixture = GroupCoordinatorFixture(image: try GroupCoordinatorFixture.image([("t", 3), ("u", 2)])) }
+    init() throws {
+        fixture = GroupCoordinatorFixture(
+            image: try GroupCoordinatorFixture.image([("t", 3), ("u", 2)]))
+    }
 
     private func key(_ topic: Identifier, _ partition: Int32) throws -> PartitionKey {
         PartitionKey(try #require(fixture.shard.image.topicID(named: topic)), partition)
@@ -83,7 +86,8 @@ struct ShareStateManagementTests {
         let altered = alter([("t", 1, 7), ("t", 3, 7), ("none", 0, 7)])
         #expect(
             fixture.codes(altered) == [.none, .unknownTopicOrPartition, .unknownTopicOrPartition])
-        #expect(fixture.shareCoordinator.states["s"] == [try key("t", 1): .init(epoch: 1, start: 7)])
+        #expect(
+            fixture.shareCoordinator.states["s"] == [try key("t", 1): .init(epoch: 1, start: 7)])
         #expect(fixture.shard.describeShare("s")?.state == "Empty")
         var one = fixture.shareConsumer("one")
         #expect(one.owned.count == 3)

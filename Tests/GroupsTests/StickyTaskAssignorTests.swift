@@ -60,7 +60,8 @@ struct StickyTaskAssignorTests {
         let processes = Set(scenario.threads.map(\.processID)).count
         for (task, found) in places {
             #expect(Set(found).count == found.count, "no process has the same task twice")
-            let copies = scenario.stateful.contains(task) ? min(scenario.standbys, processes - 1) : 0
+            let copies =
+                scenario.stateful.contains(task) ? min(scenario.standbys, processes - 1) : 0
             #expect(found.count == 1 + copies)
         }
     }

@@ -14,7 +14,9 @@ struct StreamsGroupTests {
         GroupCoordinatorFixture(settings, image: try GroupCoordinatorFixture.image(topics))
     }
 
-    private func state(_ fixture: GroupCoordinatorFixture) -> String? { fixture.shard.describeStreams("a")?.state }
+    private func state(_ fixture: GroupCoordinatorFixture) -> String? {
+        fixture.shard.describeStreams("a")?.state
+    }
 
     // MARK: Members
 
@@ -210,7 +212,8 @@ struct StreamsGroupTests {
     }
 
     @Test func `a topology change is rejected until the streams group is empty`() throws {
-        let fixture = try fixture(GroupCoordinatorFixture.streamsSettingsWithoutDelay, [("t", 2), ("r", 2), ("c", 2)])
+        let fixture = try fixture(
+            GroupCoordinatorFixture.streamsSettingsWithoutDelay, [("t", 2), ("r", 2), ("c", 2)])
         var one = FakeStreamsThread("one")
         var two = FakeStreamsThread("two")
         fixture.sendHeartbeat(&one)
@@ -270,9 +273,11 @@ struct StreamsGroupTests {
         var settings = GroupCoordinatorFixture.streamsSettingsWithoutDelay
         settings.streams.initialDelay = .seconds(3)
         var image = try GroupCoordinatorFixture.image([("t", 2), ("r", 2), ("c", 2)])
-        try GroupCoordinatorFixture.set("streams.initial.rebalance.delay.ms", "0", of: "a", in: &image)
+        try GroupCoordinatorFixture.set(
+            "streams.initial.rebalance.delay.ms", "0", of: "a", in: &image)
         try GroupCoordinatorFixture.set("streams.num.standby.replicas", "1", of: "a", in: &image)
-        try GroupCoordinatorFixture.set("streams.heartbeat.interval.ms", "7000", of: "a", in: &image)
+        try GroupCoordinatorFixture.set(
+            "streams.heartbeat.interval.ms", "7000", of: "a", in: &image)
         let fixture = GroupCoordinatorFixture(settings, image: image)
         var threads = [FakeStreamsThread("one"), FakeStreamsThread("two")]
         fixture.converge(&threads, running: .counting)
@@ -351,7 +356,8 @@ struct StreamsGroupTests {
     // MARK: Persistence
 
     @Test func `a streams group survives a coordinator failover without a rebalance`() throws {
-        let fixture = try fixture(GroupCoordinatorFixture.streamsSettingsWithoutDelay, [("t", 2), ("r", 2), ("c", 2)])
+        let fixture = try fixture(
+            GroupCoordinatorFixture.streamsSettingsWithoutDelay, [("t", 2), ("r", 2), ("c", 2)])
         var threads = [FakeStreamsThread("one"), FakeStreamsThread("two")]
         fixture.converge(&threads, running: .counting)
         let next = fixture.failOver()

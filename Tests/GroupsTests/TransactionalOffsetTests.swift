@@ -9,8 +9,10 @@ struct TransactionalOffsetTests {
 
     @discardableResult
     private func commit(
-        _ fixture: GroupCoordinatorFixture, _ offset: Int64 = 9, _ claim: MemberIdentity = MemberIdentity(""),
-        group: Identifier = "g", topic: Identifier = "t", by producer: TransactionalOffsetProducer = producer
+        _ fixture: GroupCoordinatorFixture, _ offset: Int64 = 9,
+        _ claim: MemberIdentity = MemberIdentity(""),
+        group: Identifier = "g", topic: Identifier = "t",
+        by producer: TransactionalOffsetProducer = producer
     ) -> GroupReply? {
         var request = OffsetCommit(group, claim)
         var entry = OffsetCommitEntry(topic: topic, topicID: .zero, partition: 0)
@@ -116,7 +118,8 @@ struct TransactionalOffsetTests {
         var one = FakeConsumer(id: "1")
         fixture.sendHeartbeat(&one)
         #expect(commit(fixture, 9, MemberIdentity("1", generation: 1)) == .offsets([.none]))
-        #expect(commit(fixture, 9, MemberIdentity("1", generation: 0)) == .error(.illegalGeneration))
+        #expect(
+            commit(fixture, 9, MemberIdentity("1", generation: 0)) == .error(.illegalGeneration))
         #expect(commit(fixture, 9, MemberIdentity("2", generation: 1)) == .error(.unknownMemberId))
     }
 
@@ -162,7 +165,8 @@ struct TransactionalOffsetTests {
         #expect(fixture.replies[one] == .offsets([.none]))
         #expect(!isUnstable(fixture))
         commit(fixture)
-        fixture.perform(fixture.shard.topicsDeleted([.zero: "t"], now: fixture.now, time: fixture.time))
+        fixture.perform(
+            fixture.shard.topicsDeleted([.zero: "t"], now: fixture.now, time: fixture.time))
         for side in [fixture, fixture.failOver()] {
             side.end(ProducerID(7), isCommit: true)
             #expect(offset(side) == nil)

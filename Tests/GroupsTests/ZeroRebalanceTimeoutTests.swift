@@ -8,11 +8,14 @@ struct ZeroRebalanceTimeoutTests {
     @Test func `does not spin while it waits for a static member to rejoin`() {
         let now = Instant.zero
         var group = ClassicGroup(id: "g")
-        var turn = GroupEventContext(now: now, time: Timestamp(0), settings: .withoutAssignmentDelay, random: PRNG(seed: 1))
+        var turn = GroupEventContext(
+            now: now, time: Timestamp(0), settings: .withoutAssignmentDelay, random: PRNG(seed: 1))
         group.add(
             ClassicMember(
-                id: "m", instanceID: "static", client: GroupClientInfo(id: "", host: ""), joinOrder: 0,
-                sessionTimeout: .seconds(45), rebalanceTimeout: .zero, protocols: [], deadline: now), &turn)
+                id: "m", instanceID: "static", client: GroupClientInfo(id: "", host: ""),
+                joinOrder: 0,
+                sessionTimeout: .seconds(45), rebalanceTimeout: .zero, protocols: [], deadline: now),
+            &turn)
         group.completeJoin(&turn)
         #expect(turn.timers.map(\.due) == [now + ClassicGroup.joinRetryMin])
     }

@@ -48,10 +48,12 @@ struct DocumentationTests {
             }
             #expect(ids.insert(id).inserted, "\(place): \(id) is a duplicate")
             #expect(
-                ["yes", "part", "no"].contains(cells[2]), "\(place): the status must be yes, part or no")
+                ["yes", "part", "no"].contains(cells[2]),
+                "\(place): the status must be yes, part or no")
             if cells[2] == "no" {
                 #expect(
-                    cells[3] == "" && cells[4] == "", "\(place): an unsupported feature must list no version or test")
+                    cells[3] == "" && cells[4] == "",
+                    "\(place): an unsupported feature must list no version or test")
             } else {
                 #expect(
                     !cells[3].isEmpty && !cells[4].isEmpty,

@@ -37,7 +37,9 @@ enum ModuleLayers {
         // Layer 4: applications
         "Broker": ports.union(formats).union(stateMachines).union(["LogStorage"]),
         "Client": ports.union(formats),
-        "Simulation": ports.union(formats).union(stateMachines).union(["LogStorage", "Broker", "Client"]),
+        "Simulation": ports.union(formats).union(stateMachines).union([
+            "LogStorage", "Broker", "Client",
+        ]),
         "Tools": ports.union(formats).union([
             "LogStorage", "ProducerState", "Metadata", "Client", "Platform", "Networking",
         ]),

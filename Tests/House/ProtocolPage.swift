@@ -39,7 +39,8 @@ enum ProtocolPage {
             "", "## Errors", "", "| code | name | client action |", "|---|---|---|",
         ]
         for (code, entry) in ErrorCode.table.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            lines.append("| \(code.rawValue) | `\(entry.name)` | \(advice(code, entry.retryPolicy)) |")
+            lines.append(
+                "| \(code.rawValue) | `\(entry.name)` | \(advice(code, entry.retryPolicy)) |")
         }
         return lines.joined(separator: "\n") + "\n"
     }

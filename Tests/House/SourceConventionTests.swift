@@ -62,10 +62,13 @@ struct SourceConventionTests {
     @Test func `unsafe code appears only in approved modules`() {
         expectNone(
             of: ["unsafe "], in: tree.sources, "this module must not use unsafe code",
-            except: { ModuleLayers.unsafeModules.contains($0.module) || $0.module == "wire-generator" })
+            except: {
+                ModuleLayers.unsafeModules.contains($0.module) || $0.module == "wire-generator"
+            })
         expectNone(
             of: ["@unchecked Sendable", "nonisolated(unsafe)"], in: tree.sources,
-            "this module must not bypass Sendable checks", except: { ModuleLayers.uncheckedSendableModules.contains($0.module) })
+            "this module must not bypass Sendable checks",
+            except: { ModuleLayers.uncheckedSendableModules.contains($0.module) })
         for file in tree.sources {
             let isUnchecked =
                 file.text.contains("@unchecked Sendable")
@@ -116,7 +119,9 @@ struct SourceConventionTests {
                 let next = number < file.lines.count ? file.lines[number] : ""
                 guard line.contains("func ") || next.contains("func ") else { continue }
                 let name = line.contains("func ") ? line : next
-                #expect(name.contains("func `"), "\(file.path):\(number): a test name must be a sentence in backticks")
+                #expect(
+                    name.contains("func `"),
+                    "\(file.path):\(number): a test name must be a sentence in backticks")
             }
         }
     }

@@ -22,7 +22,8 @@ enum ToolsPage {
         lines += [
             "", "## Programs that need Java", "",
             "These Kafka programs load Java classes, which Martlet cannot do. Running one of these names prints how "
-                + "to start Kafka's own program against this cluster.", "", "| program | how to start it |",
+                + "to start Kafka's own program against this cluster.", "",
+            "| program | how to start it |",
             "|---|---|",
         ]
         for program in JavaOnlyProgram.all {

@@ -13,7 +13,8 @@ struct CleaningFailureTests {
         try test.append([("a", "1"), ("a", "2")])
         try test.close()
         let logToClean = try #require(try test.logToClean(at: 2000))
-        let job = try test.log.beginCleaning(logToClean, CleanerConfig(), cleanerResources(), now: 2000)
+        let job = try test.log.beginCleaning(
+            logToClean, CleanerConfig(), cleanerResources(), now: 2000)
         var ready: CleanedSegment?
         while ready == nil {
             if case .ready(let group, _) = try job.step() { ready = group }

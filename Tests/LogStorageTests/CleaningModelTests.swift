@@ -55,7 +55,9 @@ struct CleaningModelTests {
         private mutating func clean() throws {
             var rules = CleanerConfig()
             rules.minCleanableRatio = 0
-            guard !test.log.isCleaning, let logToClean = try test.logToClean(rules, at: 2000) else { return }
+            guard !test.log.isCleaning, let logToClean = try test.logToClean(rules, at: 2000) else {
+                return
+            }
             let job = try test.log.beginCleaning(logToClean, rules, cleanerResources(), now: 2000)
             for _ in 0..<random.below(20) {
                 switch try job.step() {
@@ -233,7 +235,8 @@ struct CleaningCrashTests {
         for steps in 0..<40 {
             var test = try written(seed: UInt64(seed * 100 + steps), .any)
             let logToClean = try #require(try test.logToClean(at: 2000))
-            let job = try test.log.beginCleaning(logToClean, CleanerConfig(), cleanerResources(), now: 2000)
+            let job = try test.log.beginCleaning(
+                logToClean, CleanerConfig(), cleanerResources(), now: 2000)
             test.system.stepsUntilCrash = steps
             do {
                 while true {
@@ -255,7 +258,8 @@ struct CleaningCrashTests {
         for steps in 0..<24 {
             var test = try written(seed: UInt64(seed * 100 + steps), .any)
             let logToClean = try #require(try test.logToClean(at: 2000))
-            let job = try test.log.beginCleaning(logToClean, CleanerConfig(), cleanerResources(), now: 2000)
+            let job = try test.log.beginCleaning(
+                logToClean, CleanerConfig(), cleanerResources(), now: 2000)
             while true {
                 if case .ready = try job.step() { break }
             }

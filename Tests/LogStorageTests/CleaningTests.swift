@@ -76,7 +76,8 @@ extension TestLog {
         _ rules: CleanerConfig = CleanerConfig(), at now: Int64 = 2000, bytes: Int = 1 << 20
     ) throws -> CleanerStats? {
         guard let logToClean = try logToClean(rules, at: now) else { return nil }
-        let job = try log.beginCleaning(logToClean, rules, cleanerResources(bytes: bytes), now: Timestamp(now))
+        let job = try log.beginCleaning(
+            logToClean, rules, cleanerResources(bytes: bytes), now: Timestamp(now))
         while true {
             let progress: SegmentRewriteJob.Progress
             do {

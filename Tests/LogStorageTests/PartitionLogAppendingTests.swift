@@ -72,7 +72,8 @@ struct PartitionLogAppendingTests {
         #expect(test.log.endOffset(of: 5) == OffsetAndEpoch(offset: 1, epoch: 5))
         #expect(test.log.endOffset(of: 4) == OffsetAndEpoch(offset: 1, epoch: 3))
         try test.stopAndStart()
-        #expect(test.log.latestEpoch == 3, "startup cannot distinguish an empty epoch from a lost one")
+        #expect(
+            test.log.latestEpoch == 3, "startup cannot distinguish an empty epoch from a lost one")
         try test.log.beginEpoch(5)
         let older = makeBatch([2], at: 1, epoch: 4)
         #expect(throws: LogError.staleLeaderEpoch(last: 5, found: 4)) {

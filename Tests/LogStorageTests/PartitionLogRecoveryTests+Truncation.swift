@@ -44,7 +44,8 @@ extension PartitionLogRecoveryTests {
         try test.checkpoint()
         #expect(!test.log.isTruncationUnsynced)
         try test.crashAndStart(keepEverything: true)
-        #expect(test.log.isTruncationUnsynced, "the process may have been killed after a truncation")
+        #expect(
+            test.log.isTruncationUnsynced, "the process may have been killed after a truncation")
     }
 
     @Test func `data loss is detected again once a truncation has been checkpointed`() throws {

@@ -73,7 +73,8 @@ struct PartitionLogRecoveryTests {
             try test.crashAndStart(keepEverything: true)
             let damaged = Offset(Int64(batch))
             #expect(test.log.logEndOffset == (isSynced ? 10 : damaged))
-            #expect(test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? damaged : nil))
+            #expect(
+                test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? damaged : nil))
             #expect(!test.log.recoveryReport.hasLostSyncedData)
         }
     }
@@ -95,7 +96,8 @@ struct PartitionLogRecoveryTests {
             try test.crashAndStart(keepEverything: true)
             let corrupt = Offset(Int64(batch))
             #expect(test.log.logEndOffset == (isSynced ? 5 : corrupt))
-            #expect(test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? corrupt : nil))
+            #expect(
+                test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? corrupt : nil))
             #expect(!test.log.recoveryReport.hasLostSyncedData)
             try test.append([5])
             #expect(test.log.logEndOffset == (isSynced ? 6 : corrupt.next))
@@ -429,7 +431,9 @@ struct PartitionLogRecoveryTests {
         try test.log.close()
         test.system.write(
             makeBatch([2], at: 10, epoch: 0).bytes.array, to: path("/00000000000000000010.log"))
-        #expect(try TestLog.open(test.system, test.configuration, LogCheckpointState()).logEndOffset == 1)
+        #expect(
+            try TestLog.open(test.system, test.configuration, LogCheckpointState()).logEndOffset
+                == 1)
         test.system.write(
             makeBatch([2], at: 10, epoch: 0).bytes.array, to: path("/00000000000000000010.log"))
         test.saved = LogCheckpointState()

@@ -65,7 +65,9 @@ struct SegmentCorruptionTests {
     }
 
     /// Repairs the segment with batches from `other`. Returns true if the repair completed.
-    private func repair(_ test: TestLog, _ scan: SegmentIntegrityScan, from other: TestLog?) throws -> Bool {
+    private func repair(_ test: TestLog, _ scan: SegmentIntegrityScan, from other: TestLog?) throws
+        -> Bool
+    {
         let job = try #require(try test.log.beginRepair(scan, now: 2000))
         while true {
             switch try job.step() {

@@ -23,7 +23,8 @@ struct AssignmentQuotaTests {
         #expect(RangeAssignment.split(5, among: 2) { _, _ in true } == plain)
         #expect(RangeAssignment.split(4, among: 2) { $0 == Int($1) % 2 } == [[0, 2], [1, 3]])
         // The second member's rack has every partition, but it gets no more than its quota.
-        #expect(RangeAssignment.split(4, among: 2) { taker, _ in taker == 1 } == [[2, 3], [0, 1]])
+        #expect(
+            RangeAssignment.split(4, among: 2) { taker, _ in taker == 1 } == [[2, 3], [0, 1]])
         #expect(RangeAssignment.split(1, among: 3) { _, _ in false } == [[0], [], []])
     }
 }

@@ -23,7 +23,8 @@ struct ConnectingTests {
         let (transport, loop, port) = (server.transport, server.loop, server.port)
         _ = try server.loops[0].run {
             let connection = transport.connect(
-                host: host, port: port, options: SocketOptions(framing: LoopbackTestServer.framing), on: loop,
+                host: host, port: port, options: SocketOptions(framing: LoopbackTestServer.framing),
+                on: loop,
                 handler: recorder)
             connection.send([.bytes([0, 0, 0, 1, 1])])
             #expect(connection.unsentByteCount == 5)
@@ -187,7 +188,9 @@ struct ConnectingTests {
         #expect(peer.receive(2) == [5])
         #expect(try server.accepted.take().recorder.events.take() == .closed(.closedLocally))
 
-        let rude = try LoopbackTestServer(prepare: { _, connection in connection.close(discarding: true) })
+        let rude = try LoopbackTestServer(prepare: { _, connection in
+            connection.close(discarding: true)
+        })
         let other = try BlockingSocketClient(port: rude.port)
         #expect(other.receive(1) == [])
         #expect(try rude.accepted.take().recorder.events.take() == .closed(.closedLocally))

@@ -18,7 +18,8 @@ struct ListenerTests {
             let transport = LinuxTransport(report: { problems.put($0) })
             let listener = try transport.listen(
                 host: "127.0.0.1", port: 0,
-                options: SocketOptions(framing: LoopbackTestServer.framing, backlog: 64), loops: [running.loop]
+                options: SocketOptions(framing: LoopbackTestServer.framing, backlog: 64),
+                loops: [running.loop]
             ) { connection in
                 accepted.put(SendableConnection(connection: connection))
                 let recorder = RecordingHandler()
@@ -33,7 +34,8 @@ struct ListenerTests {
             TestSystemCalls.limitDescriptors(to: TestSystemCalls.lowestFreeDescriptor() + 1)
             let late = try BlockingSocketClient(port: listener.port)
             guard late.receive(1)?.isEmpty ?? true else { HostProcess.exit(1) }
-            guard try problems.take() == .outOfDescriptors(port: listener.port, rejectedCount: 1) else {
+            guard try problems.take() == .outOfDescriptors(port: listener.port, rejectedCount: 1)
+            else {
                 HostProcess.exit(2)
             }
             early.send([0, 0, 0, 1, 9])

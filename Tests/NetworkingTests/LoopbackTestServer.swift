@@ -18,7 +18,8 @@ final class LoopbackTestServer: Sendable {
     static let framing = Framing.lengthPrefixed(limit: 100 << 20)
 
     init(
-        _ options: SocketOptions = SocketOptions(framing: LoopbackTestServer.framing), loops count: Int = 1,
+        _ options: SocketOptions = SocketOptions(framing: LoopbackTestServer.framing),
+        loops count: Int = 1,
         host: String = "127.0.0.1",
         prepare: @escaping @Sendable (RecordingHandler, any Connection) -> Void = { _, _ in }
     ) throws {

@@ -108,7 +108,8 @@ struct ReceivingTests {
     }
 
     @Test func `a connection reset is detected while reading is paused`() throws {
-        let server = try LoopbackTestServer(prepare: { _, connection in connection.setReading(false) })
+        let server = try LoopbackTestServer(prepare: { _, connection in connection.setReading(false)
+            })
         let peer = try BlockingSocketClient(port: server.port)
         let (_, recorder) = try server.accepted.take()
         peer.send(SharedBytes([1]).framed.array)
@@ -162,7 +163,8 @@ struct ReceivingTests {
     }
 
     @Test func `an idle connection is closed after the idle timeout`() throws {
-        let options = SocketOptions(framing: LoopbackTestServer.framing, idleTimeout: .milliseconds(30))
+        let options = SocketOptions(
+            framing: LoopbackTestServer.framing, idleTimeout: .milliseconds(30))
         let server = try LoopbackTestServer(options)
         let peer = try BlockingSocketClient(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -189,7 +191,8 @@ struct ReceivingTests {
     }
 
     @Test func `a half-open connection is detected and closed`() throws {
-        let options = SocketOptions(framing: LoopbackTestServer.framing, keepaliveTimeout: .seconds(5))
+        let options = SocketOptions(
+            framing: LoopbackTestServer.framing, keepaliveTimeout: .seconds(5))
         let server = try LoopbackTestServer(options)
         let peer = try BlockingSocketClient(port: server.port)
         let (_, recorder) = try server.accepted.take()

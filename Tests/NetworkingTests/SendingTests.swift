@@ -150,7 +150,8 @@ struct SendingTests {
     {
         let size = 100_000
         let content = SharedBytes((0..<5_000_000).map { UInt8($0 / size) })
-        let range = PendingFileRegion(offset: 4_000_050, count: 500_000, check: check(size), unit: 0)
+        let range = PendingFileRegion(
+            offset: 4_000_050, count: 500_000, check: check(size), unit: 0)
         var mostAtOnce = 0
         var checked: [Range<Int64>] = []
         let bytes = try range.load(

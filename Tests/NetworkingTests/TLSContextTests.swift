@@ -112,7 +112,8 @@ struct TLSContextTests {
             context.reload(settings, validateOnly: isTrial) { results.put("\($0)") }
             return try results.take()
         }
-        let server = try LoopbackTestServer(SocketOptions(framing: LoopbackTestServer.framing, tls: context))
+        let server = try LoopbackTestServer(
+            SocketOptions(framing: LoopbackTestServer.framing, tls: context))
         let (_, first) = try server.connect(
             SocketOptions(framing: LoopbackTestServer.framing, tls: context), host: "localhost")
         #expect(try first.events.take() == .connected)

@@ -147,7 +147,8 @@ struct TLSTests {
     @Test func `an expired certificate or an unknown CA fails the TLS handshake`() throws {
         let old = certificates.settings(try certificates.make("old", days: -1))
         #expect(
-            try handshakeErrors(certificates.settings(), by: old).client?.reason.contains("expired") == true
+            try handshakeErrors(certificates.settings(), by: old).client?.reason.contains("expired")
+                == true
         )
         let stranger = try TestCertificateAuthority()
         let errors = try handshakeErrors(stranger.settings(), by: node)

@@ -211,7 +211,9 @@ struct EpollLoopTests {
         final class DeinitProbe: Sendable {
             let gone: BlockingTestQueue<Int>
             let number: Int
-            init(_ gone: BlockingTestQueue<Int>, _ number: Int) { (self.gone, self.number) = (gone, number) }
+            init(_ gone: BlockingTestQueue<Int>, _ number: Int) {
+                (self.gone, self.number) = (gone, number)
+            }
             deinit { gone.put(number) }
         }
         let gone = BlockingTestQueue<Int>()

@@ -104,7 +104,9 @@ struct LinuxFileTests {
         return file
     }
 
-    @Test func `disk read tracking disables read-ahead, so only the requested pages are cached`() throws {
+    @Test func `disk read tracking disables read-ahead, so only the requested pages are cached`()
+        throws
+    {
         let file = try makeCold()
         #expect(try file.read(at: 4096, count: 4096).count == 4096)
         file.markVerified(4096..<8192)
@@ -149,7 +151,8 @@ struct LinuxFileTests {
         #expect(!file.isResident(at: 0, count: 1))
     }
 
-    @Test func `an open file reference keeps the descriptor open after the file is closed`() throws {
+    @Test func `an open file reference keeps the descriptor open after the file is closed`() throws
+    {
         let file = try #require(try make() as? LinuxFile)
         try file.write([[1, 2]], at: 0)
         var use = file.use()

@@ -24,7 +24,9 @@ struct LinuxFlusherTests {
             syncs.add()
             begun.put(())
             var result: FileError?
-            do { result = try release.take() } catch { preconditionFailure("the sync was never released") }
+            do { result = try release.take() } catch {
+                preconditionFailure("the sync was never released")
+            }
             if let result { throw result }
         }
         func size() throws(FileError) -> Int64 { 0 }
@@ -73,7 +75,8 @@ struct LinuxFlusherTests {
     @Test func `syncfs is used for more than 16 files unless there is too much dirty data`() {
         #expect(!FileGroupSyncer.shouldUseSyncfs(count: 16) { 0 })
         #expect(FileGroupSyncer.shouldUseSyncfs(count: 17) { 0 })
-        #expect(FileGroupSyncer.shouldUseSyncfs(count: 17) { -5 }, "the dirty byte count is unknown")
+        #expect(
+            FileGroupSyncer.shouldUseSyncfs(count: 17) { -5 }, "the dirty byte count is unknown")
         #expect(FileGroupSyncer.shouldUseSyncfs(count: 17) { 49 << 20 })
         #expect(!FileGroupSyncer.shouldUseSyncfs(count: 17) { 50 << 20 })
         #expect(FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2000 << 20 })

@@ -120,7 +120,8 @@ struct ProducerStateTableModelTests {
 
     /// Generates a duplicate, the next batch in sequence, or a batch with an arbitrary sequence number.
     func header(
-        _ id: ProducerID, _ epoch: Int16, _ log: ReferenceLogModel, _ end: Offset, _ random: inout PRNG
+        _ id: ProducerID, _ epoch: Int16, _ log: ReferenceLogModel, _ end: Offset,
+        _ random: inout PRNG
     ) -> RecordBatchHeader {
         let known = log.current(id)
         var sequence = known.last.map { ($0.lastSequence &+ 1) & .max } ?? (.max - 5)

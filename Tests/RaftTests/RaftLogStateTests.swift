@@ -39,7 +39,8 @@ struct RaftLogStateTests {
         log.advanceStart(to: 5, oldest: id)
         #expect(log.compare(offset: 4, epoch: 1) == .needsSnapshot(id))
         #expect(
-            log.compare(offset: 5, epoch: 3) == .needsSnapshot(id), "the epoch differs from the snapshot's")
+            log.compare(offset: 5, epoch: 3) == .needsSnapshot(id),
+            "the epoch differs from the snapshot's")
         #expect(log.compare(offset: 5, epoch: 1) == .isPrefix)
         #expect(log.compare(offset: 9, epoch: 3) == .isPrefix)
     }

@@ -155,12 +155,14 @@ struct BatchValidatorTests {
         #expect(rejection(GoldenBatches.plain) == nil)
         rules.sizeMax -= 1
         #expect(
-            rejection(GoldenBatches.plain) == .tooLarge(size: GoldenBatches.plain.count, max: rules.sizeMax))
+            rejection(GoldenBatches.plain)
+                == .tooLarge(size: GoldenBatches.plain.count, max: rules.sizeMax))
         #expect(rejection(GoldenBatches.plain)?.errorCode == .messageTooLarge)
         #expect(rejection(GoldenBatches.zstd) == nil)
         rules.compressionPolicy = .recompressed(.none, level: nil)
         #expect(
-            rejection(GoldenBatches.zstd) == .tooLarge(size: GoldenBatches.plain.count, max: rules.sizeMax),
+            rejection(GoldenBatches.zstd)
+                == .tooLarge(size: GoldenBatches.plain.count, max: rules.sizeMax),
             "the limit applies after recompression")
     }
 
@@ -295,7 +297,8 @@ struct BatchValidatorTests {
             }
             rules.compressionPolicy =
                 round % 2 == 0
-                ? .asProduced : .recompressed(CompressionCodec.allCases[random.below(5)], level: nil)
+                ? .asProduced
+                : .recompressed(CompressionCodec.allCases[random.below(5)], level: nil)
             rules.timestampAfterMax = .milliseconds(Int64.max)
             rules.isCompacted = random.below(4) == 0
             do throws(BatchRejection) {

@@ -115,7 +115,8 @@ struct RecordBatchSequenceTests {
     {
         let whole = GoldenBatches.plain.array + GoldenBatches.gzip.array
         for cut in 0...GoldenBatches.lz4.count {
-            var sequence = RecordBatchSequence(SharedBytes(whole + GoldenBatches.lz4.array.prefix(cut)))
+            var sequence = RecordBatchSequence(
+                SharedBytes(whole + GoldenBatches.lz4.array.prefix(cut)))
             #expect(try sequence.next()?.compression == CompressionCodec.none)
             #expect(try sequence.next()?.compression == .gzip)
             let third = try sequence.next()

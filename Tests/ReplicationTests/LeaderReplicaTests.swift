@@ -174,7 +174,8 @@ struct LeaderHighWatermarkTests {
         #expect(it.followerDiskIsFull(3)?.members.map(\.id) == [1, 2])
         #expect(it.followerDiskIsFull(2) == nil, "another ISR change is in flight")
         _ = it.stateChanged(state(partitionEpoch: 8, isr: [1, 2]), now: at(1))
-        #expect(it.followerDiskIsFull(2) == nil, "the ISR must not shrink below min.insync.replicas")
+        #expect(
+            it.followerDiskIsFull(2) == nil, "the ISR must not shrink below min.insync.replicas")
         #expect(it.followerDiskIsFull(3) == nil, "the follower has already left the ISR")
     }
 

@@ -27,7 +27,8 @@ struct OAuthBearerTests {
     ) throws(ServerAuthenticationError) -> SASLServerExchange.Step {
         var exchange = SASLServerExchange(.oauthBearer, passwords: [:], tokens: rules, nonce: "")
         let context = SASLServerContext(
-            credential: { _ in preconditionFailure("OAUTHBEARER must not look up a password") }, tokenKeys: keys,
+            credential: { _ in preconditionFailure("OAUTHBEARER must not look up a password") },
+            tokenKeys: keys,
             now: Timestamp(second * 1000))
         let message = "n,\(name),\u{1}auth=Bearer \(token)\u{1}traceId=1\u{1}\u{1}"
         let step = try exchange.received(SharedBytes(utf8: message), context)
@@ -42,8 +43,12 @@ struct OAuthBearerTests {
     ) throws {
         let ann = AuthenticatedIdentity(principal: "User:ann", expiry: Timestamp(2_000_000))
         #expect(try authenticate(token, rules) == .authenticated(ann, serverMessage: .empty))
-        #expect(try authenticate(token, rules, as: "a=ann") == .authenticated(ann, serverMessage: .empty))
-        #expect(throws: ServerAuthenticationError.self) { try authenticate(token, rules, as: "a=bob") }
+        #expect(
+            try authenticate(token, rules, as: "a=ann")
+                == .authenticated(ann, serverMessage: .empty))
+        #expect(throws: ServerAuthenticationError.self) {
+            try authenticate(token, rules, as: "a=bob")
+        }
         let half = String(token.dropLast(4))
         #expect(throws: ServerAuthenticationError.self) { try authenticate(half + "AAAA", rules) }
         let parts = token.split(separator: ".")
@@ -55,7 +60,8 @@ struct OAuthBearerTests {
 
     @Test func `the SASL server rejects a token with too many Unicode combining marks`() {
         let marks = String(repeating: "\u{301}", count: 2_000)
-        let inMessage = ServerAuthenticationError(cause: "the client's message has too many combining marks")
+        let inMessage = ServerAuthenticationError(
+            cause: "the client's message has too many combining marks")
         #expect(throws: inMessage) { try authenticate(marks, rules) }
         let escaped = String(repeating: "\\u0301", count: 2_000)
         let header = SharedBytes(utf8: "{\"alg\":\"none\",\"\(escaped)\":1}").base64URL
@@ -66,9 +72,13 @@ struct OAuthBearerTests {
 
     @Test func `a token is rejected outside its validity period plus the clock skew`() throws {
         #expect(throws: Never.self) { try authenticate(Fixture.ecToken, at: 2029, rules) }
-        #expect(throws: ServerAuthenticationError.self) { try authenticate(Fixture.ecToken, at: 2030, rules) }
+        #expect(throws: ServerAuthenticationError.self) {
+            try authenticate(Fixture.ecToken, at: 2030, rules)
+        }
         #expect(throws: Never.self) { try authenticate(Fixture.ecToken, at: 970, rules) }
-        #expect(throws: ServerAuthenticationError.self) { try authenticate(Fixture.ecToken, at: 969, rules) }
+        #expect(throws: ServerAuthenticationError.self) {
+            try authenticate(Fixture.ecToken, at: 969, rules)
+        }
     }
 
     @Test func `a token with the wrong issuer, audience, scopes or subject claim is rejected`() {
@@ -79,7 +89,9 @@ struct OAuthBearerTests {
         for change in changes {
             var rules = rules
             change(&rules)
-            #expect(throws: ServerAuthenticationError.self) { try authenticate(Fixture.rsaToken, rules) }
+            #expect(throws: ServerAuthenticationError.self) {
+                try authenticate(Fixture.rsaToken, rules)
+            }
         }
         var rules = rules
         rules.scopes = ["write", "read"]

@@ -7,7 +7,9 @@ import Testing
 
 @Suite("PLAIN")
 struct PlainTests {
-    private func result(of message: String) -> Result<AuthenticatedIdentity, ServerAuthenticationError> {
+    private func result(of message: String) -> Result<
+        AuthenticatedIdentity, ServerAuthenticationError
+    > {
         do throws(ServerAuthenticationError) {
             return .success(
                 try PlainSASLServer.identity(in: SharedBytes(utf8: message), ["ann": "secret"]))

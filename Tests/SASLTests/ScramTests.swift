@@ -44,10 +44,12 @@ struct ScramTests {
 
     private func server() -> SASLServerExchange {
         SASLServerExchange(
-            .scram(pencil.mechanism), passwords: [:], tokens: JWTValidationRules(), nonce: serverNonce)
+            .scram(pencil.mechanism), passwords: [:], tokens: JWTValidationRules(),
+            nonce: serverNonce)
     }
 
-    private func client(_ user: String = "user", password: String = "pencil") -> SASLClientExchange {
+    private func client(_ user: String = "user", password: String = "pencil") -> SASLClientExchange
+    {
         SASLClientExchange(
             .scram(pencil.mechanism, user: user, password: password, isToken: false),
             nonce: clientNonce, now: Timestamp(0))
@@ -68,7 +70,8 @@ struct ScramTests {
         let last = SharedBytes(utf8: "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")
         #expect(
             try server.received(proof, context)
-                == .authenticated(AuthenticatedIdentity(principal: "User:user"), serverMessage: last))
+                == .authenticated(
+                    AuthenticatedIdentity(principal: "User:user"), serverMessage: last))
         #expect(try client.received(last) == nil)
     }
 
@@ -77,7 +80,8 @@ struct ScramTests {
     {
         let context = try pencil.context
         var (client, server) = (client(password: "pen"), server())
-        guard case .challenge(let challenge) = try server.received(client.initialResponse, context) else {
+        guard case .challenge(let challenge) = try server.received(client.initialResponse, context)
+        else {
             Issue.record("the server must send a challenge")
             return
         }
@@ -92,7 +96,9 @@ struct ScramTests {
         var client = client()
         _ = try client.received(
             SharedBytes(utf8: "r=\(clientNonce)more,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"))
-        #expect(throws: ClientAuthenticationError.self) { try client.received(SharedBytes(utf8: "v=AAAA")) }
+        #expect(throws: ClientAuthenticationError.self) {
+            try client.received(SharedBytes(utf8: "v=AAAA"))
+        }
     }
 
     @Test(arguments: [
@@ -104,7 +110,9 @@ struct ScramTests {
     ])
     func `the SCRAM client rejects an invalid server-first message`(_ challenge: String) {
         var client = client()
-        #expect(throws: ClientAuthenticationError.self) { try client.received(SharedBytes(utf8: challenge)) }
+        #expect(throws: ClientAuthenticationError.self) {
+            try client.received(SharedBytes(utf8: challenge))
+        }
     }
 
     @Test func `commas and equals signs in a SCRAM user name are escaped`() throws {

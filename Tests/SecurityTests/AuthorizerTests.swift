@@ -10,7 +10,8 @@ struct AuthorizerTests {
 
     private func authorizer(_ rules: [AclBinding], isOpen: Bool = false) -> Authorizer {
         Authorizer(
-            Authorizer.Settings(superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen), rules)
+            Authorizer.Settings(superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen),
+            rules)
     }
 
     @Test func `super users may do everything and other users only what an ACL allows`() {
@@ -26,7 +27,8 @@ struct AuthorizerTests {
     @Test func `only super users are authorized before the ACLs are loaded`() {
         for isOpen in [true, false] {
             let early = Authorizer(
-                beforeAclsLoaded: .init(superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen))
+                beforeAclsLoaded: .init(
+                    superUsers: ["User:root"], allowsEveryoneIfNoAclFound: isOpen))
             #expect(early.allows("User:root", from: here, to: .delete, .topic, "t"))
             for operation in AclOperation.allCases where operation != .clusterAction {
                 #expect(!early.allows(ann, from: here, to: operation, .cluster, "kafka-cluster"))
@@ -42,7 +44,8 @@ struct AuthorizerTests {
     @Test func `a DENY takes precedence over an ALLOW regardless of its pattern`() {
         for denied in [
             AclBinding(.deny, ann, .write, on: .topic, "orders"),
-            AclBinding(.deny, AclBinding.wildcardPrincipal, .write, on: .topic, AclBinding.wildcard),
+            AclBinding(
+                .deny, AclBinding.wildcardPrincipal, .write, on: .topic, AclBinding.wildcard),
             AclBinding(.deny, ann, .all, on: .topic, "ord", pattern: .prefixed),
             AclBinding(.deny, ann, from: here, .write, on: .topic, "orders"),
         ] {

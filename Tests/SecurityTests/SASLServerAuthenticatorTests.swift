@@ -37,8 +37,9 @@ struct SASLServerAuthenticatorTests {
         login.received(SharedBytes(utf8: text), context, at: start + length)
     }
 
-    private func isServed(_ kind: SASLServerAuthenticator.RequestKind, after length: Duration = .zero) -> Bool
-    {
+    private func isServed(
+        _ kind: SASLServerAuthenticator.RequestKind, after length: Duration = .zero
+    ) -> Bool {
         login.decision(on: kind, at: start + length) == .allowed
     }
 
@@ -104,7 +105,8 @@ struct SASLServerAuthenticatorTests {
     {
         login = Self.login(sessionMax: .seconds(10))
         #expect(handshake("PLAIN") == .none)
-        #expect(sendToken("\0ann\0a") == .authenticated(serverMessage: .empty, lifetime: .seconds(10)))
+        #expect(
+            sendToken("\0ann\0a") == .authenticated(serverMessage: .empty, lifetime: .seconds(10)))
         #expect(isServed(.other, after: .seconds(10)))
         #expect(login.decision(on: .other, at: start + .milliseconds(10_001)) == .expired)
         #expect(isServed(.handshake, after: .seconds(11)))
@@ -113,7 +115,8 @@ struct SASLServerAuthenticatorTests {
         #expect(login.isReauthenticating)
         #expect(!isServed(.other, after: .seconds(9)))
         #expect(
-            sendToken("\0ann\0a", after: .seconds(9)) == .authenticated(serverMessage: .empty, lifetime: .seconds(10)))
+            sendToken("\0ann\0a", after: .seconds(9))
+                == .authenticated(serverMessage: .empty, lifetime: .seconds(10)))
         #expect(isServed(.other, after: .seconds(19)))
         // Re-authentication is limited to once per second.
         #expect(handshake("PLAIN", after: .milliseconds(9_500)) == .illegalSaslState)

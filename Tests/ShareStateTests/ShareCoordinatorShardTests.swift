@@ -190,7 +190,8 @@ struct ShareStateLogTests {
     @Test func `the state of deleted partitions is removed, even if deleted during a failover`() {
         let fixture = ShareCoordinatorFixture()
         for partition in 0..<250 as Range<Int32> { fixture.initialize(partition) }
-        fixture.deletedPartitions = Set((0..<240 as Range<Int32>).map { ShareCoordinatorFixture.key($0).partition })
+        fixture.deletedPartitions = Set(
+            (0..<240 as Range<Int32>).map { ShareCoordinatorFixture.key($0).partition })
         let next = fixture.failOver()
         next.advanceTime(.seconds(1))
         #expect(next.shard.count == 10)

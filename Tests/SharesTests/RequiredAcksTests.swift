@@ -17,7 +17,10 @@ struct AcknowledgementTests {
         #expect(fixture.inFlightRange == 0...10)
         fixture.end()
         #expect(fixture.inFlightRange == 10...10)
-        #expect(fixture.writes == [SharePartitionStateUpdate(startOffset: 10, finishedCount: 0, batches: [])])
+        #expect(
+            fixture.writes == [
+                SharePartitionStateUpdate(startOffset: 10, finishedCount: 0, batches: [])
+            ])
     }
 
     @Test

@@ -70,7 +70,8 @@ struct ShareAcquisitionTests {
         fixture.fetch("a", 10)
         fixture.acknowledge("a", 0, 9, .release)
         var claim = fixture.partition.beginAcquisition(
-            ShareAcquireParams(member: "b", recordsMax: 500, isStrict: false, batchSize: 500), now: fixture.now)
+            ShareAcquireParams(member: "b", recordsMax: 500, isStrict: false, batchSize: 500),
+            now: fixture.now)
         for batch in fixture.log { _ = fixture.partition.acquire(batch, for: &claim) }
         #expect(fixture.runs == ["0-9:b×2", "10-19:b×1"])
         fixture.partition.undoAcquisition(claim)

@@ -98,7 +98,9 @@ final class SharePartitionFixture {
         tickets += 1
         let ticket = RequestTicket(tickets)
         do {
-            if try partition.acknowledge(acknowledgement, by: member, ticket, now: now) { return "done" }
+            if try partition.acknowledge(acknowledgement, by: member, ticket, now: now) {
+                return "done"
+            }
         } catch {
             return "\(error)"
         }

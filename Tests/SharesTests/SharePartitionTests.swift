@@ -72,7 +72,10 @@ struct SharePartitionTests {
                 StateBatch(8..<12, .acknowledged, deliveryCount: 1),
                 StateBatch(15..<20, .available, deliveryCount: 1),
             ])
-        #expect(SharePartitionFixture(log: [10], from: state).runs == ["5-7:free×0", "8-9:acknowledged×1"])
+        #expect(
+            SharePartitionFixture(log: [10], from: state).runs == [
+                "5-7:free×0", "8-9:acknowledged×1",
+            ])
         #expect(SharePartitionFixture(log: [3], from: state).inFlightRange == 3...3)
         #expect(SharePartitionFixture(log: [20], from: state).partition.stateEpoch == 2)
     }
@@ -178,7 +181,8 @@ struct SharePartitionTests {
                 let last = records.end.rawValue - 1
                 // Records below the start offset are already finished, so acknowledging them has no effect.
                 let first = max(records.first, fixture.partition.startOffset).rawValue
-                guard fixture.acknowledge(member, records.first.rawValue, last, .accept) == "stored" else {
+                guard fixture.acknowledge(member, records.first.rawValue, last, .accept) == "stored"
+                else {
                     continue
                 }
                 for offset in first...last {
@@ -190,7 +194,8 @@ struct SharePartitionTests {
                 held[member] = nil
             case 10:
                 guard let records = held[member]?.popLast() else { continue }
-                fixture.acknowledge(member, records.first.rawValue, records.first.rawValue, .release)
+                fixture.acknowledge(
+                    member, records.first.rawValue, records.first.rawValue, .release)
             default: if random.below(20) == 0 { fixture = fixture.failOver() }
             }
         }

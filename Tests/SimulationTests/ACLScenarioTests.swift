@@ -121,7 +121,8 @@ struct ACLScenarioTests {
             for caller in callers {
                 for request in deletions(of: "kept", id) {
                     caller.send(request, 6) {
-                        errorCounts[$0.responses.first?.errorCode ?? .unknownServerError, default: 0] += 1
+                        errorCounts[
+                            $0.responses.first?.errorCode ?? .unknownServerError, default: 0] += 1
                     }
                 }
             }
@@ -153,7 +154,9 @@ struct ACLScenarioTests {
         #expect(node.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))
         checker.recordCorruption(of: fixture.topicPartition, on: node.id)
         #expect(
-            cluster.time.advance(atMost: .seconds(10)) { checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil })
+            cluster.time.advance(atMost: .seconds(10)) {
+                checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil
+            })
         cluster.expectNoViolation()
     }
 }

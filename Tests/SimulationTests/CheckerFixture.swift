@@ -170,7 +170,8 @@ final class CheckerFixture {
     }
 
     func observeQuorum(
-        _ node: Int32, incarnation: Int = 1, leads: Bool = true, term: Int32 = 1, highWatermark: Int64?,
+        _ node: Int32, incarnation: Int = 1, leads: Bool = true, term: Int32 = 1,
+        highWatermark: Int64?,
         votersOffset: Int64 = -1, logEnd: Int64 = .max
     ) {
         let voters = directoryIDs.enumerated().map {

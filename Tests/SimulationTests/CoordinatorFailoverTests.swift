@@ -31,7 +31,8 @@ struct CoordinatorFailoverTests {
 
         func commit(_ offset: Offset) {
             host.run { [self] in
-                driver?.commit([topicPartition: CommittedOffset(offset)], within: .seconds(20)) { [self] in
+                driver?.commit([topicPartition: CommittedOffset(offset)], within: .seconds(20)) {
+                    [self] in
                     if let error = $0 { errors.append(error) } else { committed.append(offset) }
                 }
             }

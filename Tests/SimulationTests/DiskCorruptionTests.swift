@@ -15,7 +15,8 @@ struct DiskCorruptionTests {
     /// Advances time until a file has the same content on both nodes, up to the shorter length. Returns false on
     /// timeout.
     private func becomesEqual(
-        _ path: String, on node: SimulatedNode, and other: SimulatedNode, in fixture: ScenarioFixture
+        _ path: String, on node: SimulatedNode, and other: SimulatedNode,
+        in fixture: ScenarioFixture
     ) -> Bool {
         fixture.cluster.time.advance(atMost: .seconds(10)) {
             guard let one = node.disk.bytes(of: path), let two = other.disk.bytes(of: path) else {
@@ -153,7 +154,8 @@ struct DiskCorruptionTests {
         // The leader continues alone and closes the segment in which the followers' logs end.
         time.advance(.seconds(4))
         #expect(fixture.state(of: fixture.topicPartition)?.isr == [leader.id])
-        let batch = try #require(checker.repairableBatches(fixture.topicPartition, on: leader.id).last)
+        let batch = try #require(
+            checker.repairableBatches(fixture.topicPartition, on: leader.id).last)
         let lastOffsetDelta = 23
         #expect(
             leader.disk.flipBit(
@@ -164,7 +166,9 @@ struct DiskCorruptionTests {
         for other in others { other.start() }
         try #require(fixture.waitUntilAllInSync(within: .seconds(40)))
         #expect(
-            time.advance(atMost: .seconds(10)) { checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil })
+            time.advance(atMost: .seconds(10)) {
+                checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil
+            })
         fixture.finish()
     }
 
@@ -188,7 +192,8 @@ struct DiskCorruptionTests {
         _ = fixture.closedSegmentBatches(of: leader, atLeast: 4)
         behind.kill()
         time.advance(.seconds(4))
-        let batch = try #require(checker.repairableBatches(fixture.topicPartition, on: leader.id).last)
+        let batch = try #require(
+            checker.repairableBatches(fixture.topicPartition, on: leader.id).last)
         third.kill()
         time.advance(.seconds(1))
         leader.kill()
@@ -201,7 +206,10 @@ struct DiskCorruptionTests {
         leader.start()
         #expect(time.advance(atMost: .seconds(5)) { leader.isServing })
         behind.start()
-        #expect(time.advance(atMost: .seconds(30)) { fixture.state(of: fixture.topicPartition)?.isr.count == 2 })
+        #expect(
+            time.advance(atMost: .seconds(30)) {
+                fixture.state(of: fixture.topicPartition)?.isr.count == 2
+            })
         fixture.finish()
     }
 
@@ -211,11 +219,13 @@ struct DiskCorruptionTests {
         plan.settings = [
             "log.scrub.interval.ms=20000", "log.flush.offset.checkpoint.interval.ms=1000",
         ]
-        let fixture = ScenarioFixture(520, plan, segmentBytes: 2_048, settings: [("min.insync.replicas", "1")])
+        let fixture = ScenarioFixture(
+            520, plan, segmentBytes: 2_048, settings: [("min.insync.replicas", "1")])
         let (time, checker) = (fixture.cluster.time, fixture.cluster.checker)
         let leader = try fixture.leader()
         let others = fixture.cluster.nodes.filter { $0.role.isBroker && $0 !== leader }
-        let batch = try #require(fixture.closedSegmentBatches(of: leader, atLeast: 4).dropFirst(2).first)
+        let batch = try #require(
+            fixture.closedSegmentBatches(of: leader, atLeast: 4).dropFirst(2).first)
         for other in others { other.kill() }
         #expect(leader.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))
         checker.recordCorruption(of: fixture.topicPartition, on: leader.id)
@@ -224,7 +234,10 @@ struct DiskCorruptionTests {
         }
         try #require(isLeft)
         for other in others { other.start() }
-        #expect(time.advance(atMost: .seconds(5)) { checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil })
+        #expect(
+            time.advance(atMost: .seconds(5)) {
+                checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil
+            })
         fixture.finish()
     }
 
@@ -254,7 +267,8 @@ struct DiskCorruptionTests {
         let fixture = ScenarioFixture(485, plan)
         fixture.cluster.time.advance(.seconds(3))
         let (eligible, last, third) = try fixture.killAllReplicasLeaderLast()
-        eligible.disk.remove("/data/\(fixture.topicPartition.topic)-\(fixture.topicPartition.partition)")
+        eligible.disk.remove(
+            "/data/\(fixture.topicPartition.topic)-\(fixture.topicPartition.partition)")
         fixture.cluster.checker.exempt(eligible.id)
         fixture.expectWritesResumeOnly(with: last, after: [eligible, third])
         fixture.finish()

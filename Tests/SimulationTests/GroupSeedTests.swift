@@ -7,7 +7,9 @@ import Testing
 @Suite("Consumer group seeds")
 struct GroupSeedTests {
     @Test(arguments: ConsumerGroupRun.Kind.allCases)
-    func `a group run violates no invariant with any rebalance protocol`(kind: ConsumerGroupRun.Kind) {
+    func `a group run violates no invariant with any rebalance protocol`(
+        kind: ConsumerGroupRun.Kind
+    ) {
         let run = ConsumerGroupRun(seed: 1, kind)
         run.execute()
         run.cluster.expectNoViolation()

@@ -225,7 +225,8 @@ struct PartitionInvariantTests {
         fixture.observeReplica(3, leads: false, end: 1, highWatermark: 0)
         fixture.observeReplica(3, incarnation: 2, leads: false, end: 1, highWatermark: 0)
         #expect(fixture.violated.isEmpty)
-        fixture.observeReplica(3, incarnation: 3, leads: false, end: 0, highWatermark: 0, in: "/data2")
+        fixture.observeReplica(
+            3, incarnation: 3, leads: false, end: 0, highWatermark: 0, in: "/data2")
         #expect(fixture.violated == [.replicasKeepTheirLogs])
     }
 

@@ -19,7 +19,10 @@ struct IsolatedLeaderTests {
     @Test func `the liveness rule fails if the leader does not redirect its clients`() {
         var plan = ClusterSpec.combined(3)
         plan.settings = ["leader.isolation.timeout.ms=-1"]
-        #expect(check(700, plan).cluster.checker.violations.map(\.rule) == [.clientsLeaveIsolatedLeaders])
+        #expect(
+            check(700, plan).cluster.checker.violations.map(\.rule) == [
+                .clientsLeaveIsolatedLeaders
+            ])
     }
 
     @Test func `a leader whose followers still fetch keeps serving without any controller`() {

@@ -138,7 +138,8 @@ struct LeaderFailureTests {
     ) throws {
         let fixture = ScenarioFixture(seed, .separate(controllers: 3, brokers: 4))
         let leader = try fixture.leader()
-        let id = try #require(fixture.state(of: fixture.topicPartition)?.isr.first { $0 != leader.id })
+        let id = try #require(
+            fixture.state(of: fixture.topicPartition)?.isr.first { $0 != leader.id })
         let follower = fixture.cluster[Int(id.rawValue)]
         follower.disk.isFull = true
         let isOut = fixture.cluster.time.advance(atMost: .seconds(1)) {
@@ -161,7 +162,8 @@ struct LeaderFailureTests {
     func `pending produce requests survive an epoch bump that keeps the same leader`(seed: UInt64)
         throws
     {
-        let fixture = ScenarioFixture(seed, .separate(controllers: 3, brokers: 3), kind: .atLeastOnce)
+        let fixture = ScenarioFixture(
+            seed, .separate(controllers: 3, brokers: 3), kind: .atLeastOnce)
         fixture.workload.startReading()
         let leader = try fixture.leader()
         let leaving = try fixture.followerBroker()
@@ -173,7 +175,8 @@ struct LeaderFailureTests {
         fixture.workload.admin.assign(
             before.replicas.filter { $0 != leaving.id }, to: fixture.topicPartition)
         let isRaised = fixture.cluster.time.advance(atMost: .milliseconds(500)) {
-            fixture.state(of: fixture.topicPartition).map { $0.leaderEpoch > before.leaderEpoch } ?? false
+            fixture.state(of: fixture.topicPartition).map { $0.leaderEpoch > before.leaderEpoch }
+                ?? false
         }
         #expect(isRaised)
         #expect(fixture.state(of: fixture.topicPartition)?.leader == leader.id)
@@ -185,7 +188,8 @@ struct LeaderFailureTests {
     /// The quorum cannot commit during the stall, so heartbeats get no response and leases expire. Records that the
     /// followers have replicated can be acknowledged without a lease.
     @Test func `writes with acks=1 continue without delay while all disks stall`() {
-        let fixture = ScenarioFixture(160, kind: .acksOne, settings: [("flush.before.ack", "false")])
+        let fixture = ScenarioFixture(
+            160, kind: .acksOne, settings: [("flush.before.ack", "false")])
         for node in fixture.cluster.nodes { node.disk.stall(for: .milliseconds(1_600)) }
         fixture.cluster.time.advance(.seconds(2))
         #expect(fixture.workload.history.longestGap < .milliseconds(100))

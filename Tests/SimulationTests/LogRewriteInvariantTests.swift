@@ -38,7 +38,8 @@ struct LogRewriteInvariantTests {
     {
         try commitKeys()
         try compact(to: [(1, "b"), (2, "a")])
-        fixture.observeReplica(2, leads: false, partitionEpoch: 1, end: 4, highWatermark: 4, isCompacted: true)
+        fixture.observeReplica(
+            2, leads: false, partitionEpoch: 1, end: 4, highWatermark: 4, isCompacted: true)
         #expect(fixture.violated.isEmpty)
     }
 

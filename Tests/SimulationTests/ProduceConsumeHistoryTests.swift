@@ -45,12 +45,15 @@ struct ProduceConsumeHistoryTests {
     @Test
     func `the history check allows retention at the log start but reports later missing records`() {
         let found = found
-        let history = ProduceConsumeHistory(allowsRetention: true) { rule, _ in found.rules.append(rule) }
+        let history = ProduceConsumeHistory(allowsRetention: true) { rule, _ in
+            found.rules.append(rule)
+        }
         history.registerProducer(0, .idempotent)
         for index in 0...2 {
             let value = ProduceConsumeHistory.Value(producer: 0, partition: 0, index: index)
             history.recordSent(value)
-            history.recordAcknowledged(value, at: Offset(Int64(index)), of: topicPartition, now: .zero)
+            history.recordAcknowledged(
+                value, at: Offset(Int64(index)), of: topicPartition, now: .zero)
         }
         history.verify([topicPartition: [(1, "0/0/1"), (2, "0/0/2")]])
         #expect(found.rules.isEmpty)
@@ -119,7 +122,8 @@ struct ProduceConsumeHistoryTests {
         for index in 0...2 {
             let value = ProduceConsumeHistory.Value(producer: 0, partition: 0, index: index)
             history.recordSent(value)
-            history.recordAcknowledged(value, at: Offset(Int64(index)), of: topicPartition, now: .zero)
+            history.recordAcknowledged(
+                value, at: Offset(Int64(index)), of: topicPartition, now: .zero)
             history.recordRead(value.description, at: Offset(Int64(index)), of: topicPartition)
         }
         history.verify([topicPartition: texts.map { (Offset($0.0), $0.1) }])
@@ -139,7 +143,8 @@ struct ProduceConsumeHistoryTests {
     @Test
     func `the history check allows data loss on a topic that does not fsync before acknowledging`()
     {
-        let history = ProduceConsumeHistory(isVolatile: true) { rule, _ in found.rules.append(rule) }
+        let history = ProduceConsumeHistory(isVolatile: true) { rule, _ in found.rules.append(rule)
+        }
         history.registerProducer(0, .idempotent)
         history.recordSent(.init(producer: 0, partition: 0, index: 0))
         history.recordAcknowledged(

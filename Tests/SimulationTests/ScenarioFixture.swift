@@ -49,7 +49,9 @@ struct ScenarioFixture {
         let last = try leader()
         let others = cluster.nodes.filter { $0.role.isBroker && $0 !== last }
         for other in others { other.kill() }
-        let isAlone = cluster.time.advance(atMost: .seconds(5)) { state(of: topicPartition)?.isr == [last.id] }
+        let isAlone = cluster.time.advance(atMost: .seconds(5)) {
+            state(of: topicPartition)?.isr == [last.id]
+        }
         #expect(isAlone)
         let eligible = state(of: topicPartition)?.eligibleLeaderReplicas ?? []
         last.kill()

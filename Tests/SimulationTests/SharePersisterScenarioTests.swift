@@ -89,7 +89,8 @@ struct SharePersisterScenarioTests {
     private func coordinator(_ fixture: ScenarioFixture, _ topic: UUID) throws -> SimulatedNode {
         let image = try #require(fixture.newest)
         let key: Identifier = "g:\(topic):0"
-        let topicPartition = try #require(image.coordinatorPartition(of: key, in: InternalTopics.shareState))
+        let topicPartition = try #require(
+            image.coordinatorPartition(of: key, in: InternalTopics.shareState))
         let leader = try #require(image.partition(topicPartition)?.leader)
         return try #require(fixture.cluster.nodes.first { $0.id == leader })
     }
@@ -134,7 +135,9 @@ struct SharePersisterScenarioTests {
     }
 
     /// Asks a partition leader to acquire at most one record for a member, and returns the number acquired.
-    private func acquiredCount(by node: SimulatedNode, of key: PartitionKey, _ fixture: ScenarioFixture) -> Int? {
+    private func acquiredCount(
+        by node: SimulatedNode, of key: PartitionKey, _ fixture: ScenarioFixture
+    ) -> Int? {
         acquire(by: node, of: key, fixture, recordsMax: 1)?.count
     }
 
@@ -157,7 +160,8 @@ struct SharePersisterScenarioTests {
                 let request = ShareAcquireRequest(
                     member: member, options: limits, bytesMax: 10_000,
                     minOneBatch: true, isMeasuring: false)
-                let results = shard.shares.acquire([ShareFetchPartitionEntry(index: 0, key: key)], request)
+                let results = shard.shares.acquire(
+                    [ShareFetchPartitionEntry(index: 0, key: key)], request)
                 collected.responses += results.map(\.1)
             }
         }
@@ -172,11 +176,13 @@ struct SharePersisterScenarioTests {
         let (fixture, _, topic) = try begin(291)
         let key = PartitionKey(TopicID(topic), 0)
         let former = try fixture.leader()
-        #expect(acquiredCount(by: former, of: key, fixture) == 0, "the share state is not loaded yet")
+        #expect(
+            acquiredCount(by: former, of: key, fixture) == 0, "the share state is not loaded yet")
         fixture.cluster.time.advance(.seconds(2))
         #expect(acquiredCount(by: former, of: key, fixture) == 1)
         fixture.isolate(former)
-        #expect(acquiredCount(by: former, of: key, fixture) == 1, "the leader's lease is still valid")
+        #expect(
+            acquiredCount(by: former, of: key, fixture) == 1, "the leader's lease is still valid")
         let isReplaced = fixture.cluster.time.advance(atMost: .seconds(20)) {
             fixture.state(of: fixture.topicPartition)?.leader != former.id
         }
@@ -249,7 +255,11 @@ struct SharePersisterScenarioTests {
                 "share.coordinator.cold.partition.snapshot.interval.ms=20",
             ])
         var random = PRNG(seed: seed)
-        var collected: [(part: Write.PartitionData, response: CollectedResponses<WriteShareGroupStateResponse>)] = []
+        var collected:
+            [(
+                part: Write.PartitionData,
+                response: CollectedResponses<WriteShareGroupStateResponse>
+            )] = []
         for round in 0..<400 as Range<Int64> {
             if random.next() % 40 == 0 {
                 // Fail only one broker at a time, because `min.insync.replicas` is 2.
@@ -273,7 +283,8 @@ struct SharePersisterScenarioTests {
                 ])
             let request = Write(
                 groupID: "g", topics: [.init(topicID: topic, partitions: [part])])
-            collected.append((part, send(running[Int(random.next() % UInt64(running.count))], request)))
+            collected.append(
+                (part, send(running[Int(random.next() % UInt64(running.count))], request)))
             fixture.cluster.time.advance(.milliseconds(Int64(random.next() % 20)))
         }
         fixture.finish()
@@ -285,7 +296,8 @@ struct SharePersisterScenarioTests {
             kept[number].offsets.insert(part.stateBatches[0].firstOffset)
         }
         #expect(kept.map(\.offsets.count).reduce(0, +) > 200)
-        let found = try awaitResults(fixture, brokers[0], within: .seconds(10), read(topic, leaderEpoch: 1))
+        let found = try awaitResults(
+            fixture, brokers[0], within: .seconds(10), read(topic, leaderEpoch: 1))
         for (kept, found) in zip(kept, found) {
             #expect(found.startOffset >= kept.start)
             for offset in kept.offsets where offset >= found.startOffset {

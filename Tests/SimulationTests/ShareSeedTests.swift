@@ -54,12 +54,16 @@ struct ShareGroupHistoryTests {
 
     private func at(_ milliseconds: Int64) -> Instant { .zero + .milliseconds(milliseconds) }
 
-    private func request(_ member: Identifier, _ milliseconds: Int64) -> ShareGroupHistory.ObservedRequest {
-        ShareGroupHistory.ObservedRequest(member: member, connection: 1, receivedAt: at(milliseconds))
+    private func request(_ member: Identifier, _ milliseconds: Int64)
+        -> ShareGroupHistory.ObservedRequest
+    {
+        ShareGroupHistory.ObservedRequest(
+            member: member, connection: 1, receivedAt: at(milliseconds))
     }
 
     private func acquire(
-        _ history: ShareGroupHistory, to member: Identifier, at milliseconds: Int64, deliveries: Int16,
+        _ history: ShareGroupHistory, to member: Identifier, at milliseconds: Int64,
+        deliveries: Int16,
         by reign: ShareGroupHistory.LeaderTenure?
     ) {
         history.recordAcquisition(

@@ -44,7 +44,9 @@ struct ShareStateOutageTests {
         cluster.time.advance(.seconds(10))
         fixture.finish()
         let promised = workload.partitions.flatMap { topicPartition in
-            workload.history.acknowledgedOffsets(of: topicPartition).map { "\(topicPartition)@\($0.rawValue)" }
+            workload.history.acknowledgedOffsets(of: topicPartition).map {
+                "\(topicPartition)@\($0.rawValue)"
+            }
         }
         #expect(promised.count > 100)
         _ = cluster.time.advance(atMost: .seconds(30)) { seen.records.isSuperset(of: promised) }

@@ -61,7 +61,9 @@ struct SimulatedClusterTests {
         cluster.time.advance(.seconds(1))
         #expect(cluster[failing].disk.paths.contains { $0.hasPrefix("/data2/orders-") })
         cluster[failing].disk.failingDirectories = ["/data2"]
-        let isNoticed = cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil }
+        let isNoticed = cluster.time.advance(atMost: .seconds(5)) {
+            cluster.checker.unhealthyReason != nil
+        }
         #expect(isNoticed)
         #expect(cluster[failing].isServing)
         let before = workload.history.acknowledgedCount
@@ -71,7 +73,8 @@ struct SimulatedClusterTests {
         cluster[failing].kill()
         cluster[failing].start()
         #expect(cluster.waitUntilAllServing(within: .seconds(10)))
-        #expect(cluster.time.advance(atMost: .seconds(20)) { cluster.checker.unhealthyReason == nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(20)) { cluster.checker.unhealthyReason == nil })
         #expect(workload.stop())
         workload.check()
         cluster.expectNoViolation()
@@ -94,7 +97,8 @@ struct SimulatedClusterTests {
         let before = node.disk.paths.filter { $0.hasPrefix("/data2/orders-") }
         #expect(!before.isEmpty)
         node.disk.deadDirectories = ["/data2"]
-        #expect(cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil })
         node.kill()
         node.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(10)))
@@ -103,7 +107,8 @@ struct SimulatedClusterTests {
         node.kill()
         node.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(10)))
-        #expect(cluster.time.advance(atMost: .seconds(20)) { cluster.checker.unhealthyReason == nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(20)) { cluster.checker.unhealthyReason == nil })
         #expect(workload.stop())
         workload.check()
         cluster.expectNoViolation()
@@ -123,7 +128,8 @@ struct SimulatedClusterTests {
         #expect(former.stop())
         let node = cluster[2]
         node.disk.deadDirectories = ["/data2"]
-        #expect(cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil })
         former.admin.deleteTopic(former.topic)
         #expect(cluster.time.advance(atMost: .seconds(5)) { former.admin.isIdle })
         let next = Workload(on: cluster, partitionCount: 6)
@@ -138,7 +144,8 @@ struct SimulatedClusterTests {
         #expect(Set(places).count < places.count, "a partition has two logs")
         node.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(10)))
-        #expect(cluster.time.advance(atMost: .seconds(20)) { cluster.checker.unhealthyReason == nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(20)) { cluster.checker.unhealthyReason == nil })
         #expect(next.stop())
         next.check()
         cluster.expectNoViolation()
@@ -176,7 +183,10 @@ struct SimulatedClusterTests {
         fixture.move(of: node, to: "/data3")
         #expect(fixture.waitUntilAllInSync(within: .seconds(5)))
         for other in others { other.kill() }
-        #expect(time.advance(atMost: .seconds(5)) { fixture.state(of: fixture.topicPartition)?.isr == [node.id] })
+        #expect(
+            time.advance(atMost: .seconds(5)) {
+                fixture.state(of: fixture.topicPartition)?.isr == [node.id]
+            })
         node.kill()
         node.disk.deadDirectories = ["/data3"]
         node.start()
@@ -184,8 +194,12 @@ struct SimulatedClusterTests {
         // Moving the old log to another directory must not make it count as current.
         fixture.move(of: node, to: "/data")
         fixture.workload.admin.electPreferredLeaders()
-        #expect(!time.advance(atMost: .seconds(3)) { fixture.state(of: fixture.topicPartition)?.leader != nil })
-        #expect(fixture.state(of: fixture.topicPartition)?.directory(on: node.id) != node.directoryID)
+        #expect(
+            !time.advance(atMost: .seconds(3)) {
+                fixture.state(of: fixture.topicPartition)?.leader != nil
+            })
+        #expect(
+            fixture.state(of: fixture.topicPartition)?.directory(on: node.id) != node.directoryID)
         #expect(!fixture.cluster.timeline.last(.max) { $0.contains("WaitsForDirectory") }.isEmpty)
         node.kill()
         node.disk.recover()
@@ -220,7 +234,8 @@ struct SimulatedClusterTests {
             node.disk.paths.contains { $0.hasPrefix(moved) }
         }
         #expect(isMoved)
-        #expect(!fixture.cluster.timeline.last(.max) { $0.contains("replicaMoveAwaitsRepair") }.isEmpty)
+        #expect(
+            !fixture.cluster.timeline.last(.max) { $0.contains("replicaMoveAwaitsRepair") }.isEmpty)
         #expect(fixture.cluster.timeline.last(.max) { $0.contains("logDirectoryFailed") }.isEmpty)
         fixture.finish()
     }
@@ -315,11 +330,14 @@ struct SimulatedClusterTests {
         cluster.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(5)))
         #expect(Workload(on: cluster).createTopic())
-        #expect(cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason == nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason == nil })
         cluster[3].kill()
-        #expect(cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason != nil })
         cluster[3].start()
-        #expect(cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason == nil })
+        #expect(
+            cluster.time.advance(atMost: .seconds(5)) { cluster.checker.unhealthyReason == nil })
         cluster.expectNoViolation()
     }
 }

@@ -22,7 +22,10 @@ struct SimulatorOptionsTests {
 
     @Test func `the --nodes and --seconds options set the size of a fault run`() {
         let order = SimulatorOptions(["5", "--nodes", "7", "--seconds", "60"])
-        #expect(order?.configs == [SimulationConfig(5, .faults, .init(nodeCount: 7, faultTime: .seconds(60)))])
+        #expect(
+            order?.configs == [
+                SimulationConfig(5, .faults, .init(nodeCount: 7, faultTime: .seconds(60)))
+            ])
         #expect(SimulatorOptions(["5"])?.configs.first?.size == FaultRun.Size())
     }
 
@@ -53,6 +56,8 @@ struct SimulatorOptionsTests {
 
     @Test func `the arguments printed for a failed seed reproduce the same run`() {
         #expect(SimulationConfig(17).arguments == ["17"])
-        for (play, _) in RegressionSeeds.found { #expect(SimulatorOptions(play.arguments)?.configs == [play]) }
+        for (play, _) in RegressionSeeds.found {
+            #expect(SimulatorOptions(play.arguments)?.configs == [play])
+        }
     }
 }

@@ -12,7 +12,9 @@ struct SlownessTests {
         .links(roundTrip: .seconds(2)), .nameServer(lookup: .seconds(5)),
         .stalledDisks(.seconds(8)),
     ])
-    func `the cluster stays available and fails over while all nodes are slow`(slowness: SlowdownCondition) {
+    func `the cluster stays available and fails over while all nodes are slow`(
+        slowness: SlowdownCondition
+    ) {
         let run = SlowClusterRun(seed: 1, slowness)
         run.execute()
         run.cluster.expectNoViolation()

@@ -65,7 +65,8 @@ struct MetricsTests {
 
     @Test func `special characters in metric label values are escaped`() {
         let sample = MetricSample(MetricCatalog.fetcherMaxLag, ["a\"b\\c\nd"], 1)
-        #expect((PrometheusEncoder.render([sample]).utf8 ?? "").contains(#"{clientId="a\"b\\c\nd"} 1"#))
+        #expect(
+            (PrometheusEncoder.render([sample]).utf8 ?? "").contains(#"{clientId="a\"b\\c\nd"} 1"#))
     }
 
     @Test func `durations are exported in milliseconds, as in Kafka`() {

@@ -181,7 +181,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         guard let directory = directories[Self.parent(from)],
             let node = directory.entries[Self.name(from)]
         else { throw fail(.notFound, "rename", from) }
-        precondition(Self.parent(from) == Self.parent(to), "files cannot be renamed across directories")
+        precondition(
+            Self.parent(from) == Self.parent(to), "files cannot be renamed across directories")
         try takeStep("rename", from)
         directory.change(
             EntryChange(node: node, removed: Self.name(from), added: Self.name(to)))

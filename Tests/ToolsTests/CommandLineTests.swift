@@ -28,11 +28,13 @@ struct SuggestionTests {
         ("--brokerlist", "--bootstrap-server"), ("--factor", "--replication-factor"),
     ])
     func `a mistyped flag is followed by the similar flags`(_ word: String, _ expected: String) {
-        #expect(usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
+        #expect(
+            usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
     }
 
     @Test func `removed and dissimilar flags are not suggested`() {
-        #expect(usageError(TopicCommand.self, "--zookeper") == "zookeper is not a recognized option")
+        #expect(
+            usageError(TopicCommand.self, "--zookeper") == "zookeper is not a recognized option")
         #expect(usageError(TopicCommand.self, "--banana") == "banana is not a recognized option")
     }
 

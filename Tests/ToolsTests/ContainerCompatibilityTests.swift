@@ -245,7 +245,8 @@ struct ContainerCompatibilityTests {
         #expect(try mayStart("1", holder: nil))
         #expect(try !mayStart("0", holder: nil) && !mayStart("2", holder: nil))
         #expect(try mayStart("2", holder: nil, isFormatted: true))
-        let chrooted = try ZooKeeperSingleBrokerGuard(connect: "a:1, b/x/y", brokerID: nil, hostName: "a")
+        let chrooted = try ZooKeeperSingleBrokerGuard(
+            connect: "a:1, b/x/y", brokerID: nil, hostName: "a")
         #expect(chrooted.path == "/martlet-standalone-x-y" && chrooted.servers.count == 2)
     }
 

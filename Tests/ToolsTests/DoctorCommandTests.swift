@@ -76,9 +76,13 @@ struct DoctorTests {
     @Test func `doctor reports advertised addresses that do not reach their brokers`() {
         let found = ClusterChecks.listeners(
             Self.snapshot {
-                $0.reachability = [1: .advertisedAddressUnreachable(reason: "refused"), 2: .otherCluster("x"), 3: .otherNode]
+                $0.reachability = [
+                    1: .advertisedAddressUnreachable(reason: "refused"), 2: .otherCluster("x"),
+                    3: .otherNode,
+                ]
             })
-        let hanging = ClusterChecks.listeners(Self.snapshot { $0.reachability = [2: .unresponsive(reason: "mute")] })
+        let hanging = ClusterChecks.listeners(
+            Self.snapshot { $0.reachability = [2: .unresponsive(reason: "mute")] })
         #expect(hanging.map(\.check) == ["silent-broker"])
         #expect(hanging[0].remedy.contains("process of broker 2"))
         #expect(found.map(\.check) == Array(repeating: "advertised-listener", count: 3))
@@ -193,9 +197,13 @@ struct DoctorTests {
             snapshot.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1,
                 nodes: [Self.node(1), Self.node(2), Self.node(3, isFenced: true)])
-            snapshot.replicationConfigs = [.init(broker: 1, settings: ["default.replication.factor": 3])]
+            snapshot.replicationConfigs = [
+                .init(broker: 1, settings: ["default.replication.factor": 3])
+            ]
         }
-        #expect(checks(away) == ["error fenced-broker"], "a fenced broker counts toward the replication factor")
+        #expect(
+            checks(away) == ["error fenced-broker"],
+            "a fenced broker counts toward the replication factor")
         #expect(
             checks(Self.snapshot { $0.topics = [Self.topic(minInSync: 3)] })
                 == ["warning min-insync-replicas"])
@@ -222,7 +230,9 @@ struct DoctorTests {
             ]
         }
         #expect(
-            checks(snapshot) == ["warning disk-space", "error disk-space", "error failed-directory"])
+            checks(snapshot) == [
+                "warning disk-space", "error disk-space", "error failed-directory",
+            ])
     }
 
     @Test func `doctor warns about clock skew`() {
@@ -302,6 +312,8 @@ struct NodeConfigChecksTests {
             "controller.quorum.voters=1@a:9093,2@b:9093", "min.insync.replicas=2",
             "transaction.state.log.min.isr=1")
         #expect(
-            NodeConfigChecks.checkReplicaCounts(even).map(\.check) == ["quorum-size", "replication-factor"])
+            NodeConfigChecks.checkReplicaCounts(even).map(\.check) == [
+                "quorum-size", "replication-factor",
+            ])
     }
 }

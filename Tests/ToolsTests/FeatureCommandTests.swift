@@ -52,7 +52,8 @@ struct FeaturesTests {
             try FeatureCommand.updates(.disable, arguments("disable", "--feature", "x", "--unsafe"))
                 == [FeatureUpdate("x", to: 0, .unsafeDowngrade)])
         let elr = FeatureName.eligibleLeaderReplicas
-        let up = try FeatureCommand.updates(.upgrade, arguments("upgrade", "--release-version", "4.3"))
+        let up = try FeatureCommand.updates(
+            .upgrade, arguments("upgrade", "--release-version", "4.3"))
         #expect(up.contains(FeatureUpdate("metadata.version", to: 30, .upgrade)))
         #expect(up.contains(FeatureUpdate(elr, to: 1, .upgrade)))
         let down = try FeatureCommand.updates(

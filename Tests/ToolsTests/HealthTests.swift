@@ -37,7 +37,8 @@ struct ProbeRoundTests {
         return round
     }
 
-    func findings(_ round: ProbeRound, failingFor: Duration = .seconds(2)) throws -> [HealthFinding] {
+    func findings(_ round: ProbeRound, failingFor: Duration = .seconds(2)) throws -> [HealthFinding]
+    {
         let durations = Dictionary(uniqueKeysWithValues: round.addresses.map { ($0, failingFor) })
         let snapshot = try #require(round.snapshot(failingFor: durations, now: 100_000))
         return HealthAssessment(.snapshot(snapshot)).all
@@ -66,8 +67,10 @@ struct ProbeRoundTests {
         throws
     {
         let round = Self.round(
-            failures: [2: Self.connectionError, 3: Self.connectionError], quorum: .failure(Self.timeout))
-        let found = ClusterChecks.findings(try #require(round.snapshot(failingFor: [:], now: 100_000)))
+            failures: [2: Self.connectionError, 3: Self.connectionError],
+            quorum: .failure(Self.timeout))
+        let found = ClusterChecks.findings(
+            try #require(round.snapshot(failingFor: [:], now: 100_000)))
         #expect(found.map(\.check) == ["quorum-majority", "broker-down", "broker-down"])
         #expect(!found.contains { $0.remedy.contains("advertised.listeners") })
     }
@@ -279,6 +282,8 @@ struct ClusterChangeTrackerTests {
     @Test func `a relative directory becomes absolute and one with a comma is rejected`() throws {
         #expect(try LocalClusterLayout.absolutePath("./data/", in: "/a") == "/a/data")
         #expect(try LocalClusterLayout.absolutePath("/b", in: "/a") == "/b")
-        #expect(throws: ToolFailure.self) { try LocalClusterLayout.absolutePath("data", in: "/a,b") }
+        #expect(throws: ToolFailure.self) {
+            try LocalClusterLayout.absolutePath("data", in: "/a,b")
+        }
     }
 }

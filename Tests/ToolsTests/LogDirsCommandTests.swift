@@ -39,7 +39,9 @@ struct LogDirsTests {
         #expect(try LogDirsCommand.brokers("3,1,3", of: "broker-list") == [1, 3])
         #expect(try LogDirsCommand.brokers(nil, of: "broker-list") == [])
         for wrong in ["x", "-1", "1;2"] {
-            #expect(throws: ToolFailure.self) { try LogDirsCommand.brokers(wrong, of: "broker-list") }
+            #expect(throws: ToolFailure.self) {
+                try LogDirsCommand.brokers(wrong, of: "broker-list")
+            }
         }
     }
 }

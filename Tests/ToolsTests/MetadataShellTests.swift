@@ -143,7 +143,9 @@ struct LineEditorTests {
     ) -> LineEditor.Event? {
         var last: LineEditor.Event?
         for byte in text.utf8 {
-            if let event = editor.handleInput(byte, completing: { _ in completions }) { last = event }
+            if let event = editor.handleInput(byte, completing: { _ in completions }) {
+                last = event
+            }
         }
         return last
     }

@@ -43,13 +43,15 @@ struct ReassignPartitionsTests {
             #expect((11...13).contains(spread.filter { $0.contains(id) }.count))
         }
         #expect(throws: ToolFailure.self) {
-            try ReplicaAssignmentGenerator.replicas(of: 1, factor: 3, on: brokers([nil, nil]), start: 0)
+            try ReplicaAssignmentGenerator.replicas(
+                of: 1, factor: 3, on: brokers([nil, nil]), start: 0)
         }
     }
 
     @Test func `a generated assignment puts a partition's replicas on different racks`() throws {
         let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
-        let spread = try ReplicaAssignmentGenerator.replicas(of: 12, factor: 3, on: brokers(racks), start: 5)
+        let spread = try ReplicaAssignmentGenerator.replicas(
+            of: 12, factor: 3, on: brokers(racks), start: 5)
         for replicas in spread {
             #expect(Set(replicas.map { racks[Int($0.rawValue)] }).count == 3)
         }

@@ -35,7 +35,8 @@ struct CoordinatorRecordTests {
         group.members = [member, member]
         let (key, value) = try GroupRecord.classicGroup(GroupMetadataKey(group: "g"), group)
             .framed()
-        let read = try CoordinatorRecord(.groups, key: key, value: value, decodesMemberMetadata: true)
+        let read = try CoordinatorRecord(
+            .groups, key: key, value: value, decodesMemberMetadata: true)
         let members = try #require(read.value).json.split(separator: "[{", maxSplits: 1)[1]
         #expect(
             members.contains(
@@ -74,6 +75,8 @@ struct FieldDeserializerTests {
 
     @Test func `an unknown deserializer or formatter class is rejected`() {
         #expect(throws: ToolFailure.self) { try FieldDeserializer("com.example.Avro") }
-        #expect(throws: ToolFailure.self) { try ConsoleRecordFormat.Formatter("com.example.Pretty") }
+        #expect(throws: ToolFailure.self) {
+            try ConsoleRecordFormat.Formatter("com.example.Pretty")
+        }
     }
 }

@@ -15,7 +15,9 @@ struct ReplicaComparisonTests {
         ReplicaComparison(of: [1, 2], range: range, isCompacted: isCompacted)
     }
 
-    func batch(_ offsets: ClosedRange<Offset>, epoch: LeaderEpoch = 3, crc: UInt32 = 9) -> Fingerprint {
+    func batch(_ offsets: ClosedRange<Offset>, epoch: LeaderEpoch = 3, crc: UInt32 = 9)
+        -> Fingerprint
+    {
         Fingerprint(offsets: offsets, epoch: epoch, checksums: [crc])
     }
 
@@ -113,6 +115,7 @@ struct ReplicaVerificationOutputTests {
         #expect(
             ProgressIndicator.line(5, of: 20, "partitions", after: .seconds(10))
                 == "5 of 20 partitions, 0.5 per second, 30 s left")
-        #expect(ProgressIndicator.line(0, of: 20, "partitions", after: .zero) == "0 of 20 partitions")
+        #expect(
+            ProgressIndicator.line(0, of: 20, "partitions", after: .zero) == "0 of 20 partitions")
     }
 }

@@ -41,7 +41,9 @@ struct ScramConfigsTests {
         #expect(try !ScramConfigs.areCredentialChanges([.set("producer_byte_rate", "1")]))
         #expect(try ScramConfigs.areCredentialChanges([.delete("SCRAM-SHA-512")]))
         #expect(throws: ToolFailure.self) {
-            try ScramConfigs.areCredentialChanges([.delete("SCRAM-SHA-512"), .delete("producer_byte_rate")])
+            try ScramConfigs.areCredentialChanges([
+                .delete("SCRAM-SHA-512"), .delete("producer_byte_rate"),
+            ])
         }
     }
 }

@@ -125,9 +125,11 @@ struct ShareToolTests {
                 + #"[{"topic":"letters","partition":0,"count":3,"offsets":[3,4,5]}],"success":true,"#
                 + #""ackTypeCounts":{"ACCEPT":2,"RELEASE":1}}"#)
         let failed = AcknowledgementOutcome(
-            partition: letters, ranges: [], failure: .rejected(.invalidRecordState, message: "late"))
+            partition: letters, ranges: [], failure: .rejected(.invalidRecordState, message: "late")
+        )
         let members = VerifiableShareConsumerRun.acknowledged(failed, countsTypes: true).members
-        #expect(JSONOutputValue.object(members).rendered.hasSuffix(#""success":false,"error":"late"}"#))
+        #expect(
+            JSONOutputValue.object(members).rendered.hasSuffix(#""success":false,"error":"late"}"#))
         let record = ConsumerRecord(
             partition: letters, offset: 7, timestamp: .none, timestampType: .createTime,
             leaderEpoch: .none, key: nil, value: nil, headers: [])
@@ -195,7 +197,9 @@ struct StreamsResetTests {
         #expect(plan.map(\.partition) == partitions)
         #expect(plan.map(\.offset) == [5, 9])
         for text in ["", "t,0,5", "t,0,5\nt,1,9\nu,0,1", "t,0"] {
-            #expect(throws: ToolFailure.self) { try StreamsOffsetResetter.plan(text, for: partitions) }
+            #expect(throws: ToolFailure.self) {
+                try StreamsOffsetResetter.plan(text, for: partitions)
+            }
         }
     }
 }

@@ -49,7 +49,8 @@ final class TransactionCoordinatorFixture {
 
     @discardableResult
     func submit(
-        _ body: (inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp) -> [TransactionEffect]
+        _ body: (inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp) ->
+            [TransactionEffect]
     ) -> TransactionReply? {
         var id: ProducerID?
         while true {
@@ -64,11 +65,13 @@ final class TransactionCoordinatorFixture {
 
     @discardableResult
     func initProducerID(
-        _ former: TransactionalProducerIdentity? = nil, id: Identifier = "t", timeout: Duration = .seconds(60)
+        _ former: TransactionalProducerIdentity? = nil, id: Identifier = "t",
+        timeout: Duration = .seconds(60)
     ) -> TransactionReply? {
         submit { shard, fresh, ticket, time in
             shard.initialize(
-                InitProducerIDParams(id, timeout: timeout, currentProducer: former), newProducerID: fresh, ticket,
+                InitProducerIDParams(id, timeout: timeout, currentProducer: former),
+                newProducerID: fresh, ticket,
                 time: time)
         }
     }
@@ -105,7 +108,8 @@ final class TransactionCoordinatorFixture {
         submit { shard, fresh, ticket, time in
             shard.end(
                 EndTransactionParams(
-                    "t", TransactionalProducerIdentity(ProducerID(producer), epoch: epoch), isCommit: commit,
+                    "t", TransactionalProducerIdentity(ProducerID(producer), epoch: epoch),
+                    isCommit: commit,
                     bumpsEpoch: bumpsEpoch), newProducerID: fresh, ticket, time: time)
         }
     }

@@ -22,7 +22,9 @@ struct TransactionLifecycleTests {
         fixture.commitAll()
         #expect(fixture.markerRequests.map(\.isCommit) == [true])
         #expect(
-            fixture.markerRequests[0].partitions == [TopicPartition("orders", 0), TopicPartition("orders", 2)])
+            fixture.markerRequests[0].partitions == [
+                TopicPartition("orders", 0), TopicPartition("orders", 2),
+            ])
         fixture.completeMarkers([2])
         #expect(fixture.state == .prepareCommit)
         fixture.completeMarkers()
@@ -152,7 +154,9 @@ struct TransactionalProducerTests {
         #expect(fixture.initProducerID(former) == .producer(ProducerID(100), epoch: 1))
         #expect(fixture.initProducerID() == .producer(ProducerID(100), epoch: 2))
         #expect(fixture.initProducerID(former) == .error(.producerFenced))
-        #expect(fixture.initProducerID(TransactionalProducerIdentity(ProducerID(7), epoch: 2)) == .error(.producerFenced))
+        #expect(
+            fixture.initProducerID(TransactionalProducerIdentity(ProducerID(7), epoch: 2))
+                == .error(.producerFenced))
     }
 
     @Test func `confirm rewrites the unchanged state, except while the transaction is completing`()
@@ -184,7 +188,8 @@ struct TransactionalProducerTests {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         for _ in 0..<Int(TransactionMetadata.epochMax) { fixture.initProducerID() }
-        let last = TransactionalProducerIdentity(ProducerID(100), epoch: TransactionMetadata.epochMax)
+        let last = TransactionalProducerIdentity(
+            ProducerID(100), epoch: TransactionMetadata.epochMax)
         fixture.add([0], 100, last.epoch)
         #expect(fixture.initProducerID(last) == .error(.concurrentTransactions))
         #expect(fixture.completeMarkers()?.epoch == .max)
@@ -245,7 +250,9 @@ struct TransactionalProducerTests {
         let count = 2 * TransactionCoordinatorShard.expiredIDsPerWriteMax + 1
         for number in 0..<count { fixture.initProducerID(id: "t\(number)") }
         fixture.advanceTime(.hours(168))
-        #expect(fixture.shard.transactions.count == count - TransactionCoordinatorShard.expiredIDsPerWriteMax)
+        #expect(
+            fixture.shard.transactions.count == count
+                - TransactionCoordinatorShard.expiredIDsPerWriteMax)
         fixture.advanceTime(TransactionCoordinatorShard.retryBackoff)
         fixture.advanceTime(TransactionCoordinatorShard.retryBackoff)
         #expect(fixture.shard.transactions.isEmpty)
@@ -274,10 +281,12 @@ struct EpochBumpTests {
         fixture.initProducerID()
         fixture.add([0], version: 2)
         fixture.end(commit: true, bumpsEpoch: true)
-        #expect(fixture.end(commit: false, 100, 1, bumpsEpoch: true) == .error(.concurrentTransactions))
+        #expect(
+            fixture.end(commit: false, 100, 1, bumpsEpoch: true) == .error(.concurrentTransactions))
         fixture.completeMarkers()
         #expect(
-            fixture.end(commit: false, 100, 1, bumpsEpoch: true) == .producer(ProducerID(100), epoch: 2))
+            fixture.end(commit: false, 100, 1, bumpsEpoch: true)
+                == .producer(ProducerID(100), epoch: 2))
     }
 
     @Test(arguments: [0, TransactionMetadata.epochMax])
@@ -290,8 +299,10 @@ struct EpochBumpTests {
         fixture.advanceTime(.seconds(20))
         for isMarked in [false, true] {
             if isMarked { #expect(fixture.completeMarkers()?.epoch == (epoch == 0 ? 2 : .max)) }
-            #expect(fixture.end(commit: true, 100, epoch, bumpsEpoch: true) == .error(.producerFenced))
-            #expect(fixture.end(commit: false, 100, epoch, bumpsEpoch: true) == .error(.producerFenced))
+            #expect(
+                fixture.end(commit: true, 100, epoch, bumpsEpoch: true) == .error(.producerFenced))
+            #expect(
+                fixture.end(commit: false, 100, epoch, bumpsEpoch: true) == .error(.producerFenced))
         }
     }
 
@@ -299,11 +310,13 @@ struct EpochBumpTests {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         #expect(fixture.end(commit: true, bumpsEpoch: true) == .error(.invalidTxnState))
-        #expect(fixture.end(commit: false, bumpsEpoch: true) == .producer(ProducerID(100), epoch: 1))
+        #expect(
+            fixture.end(commit: false, bumpsEpoch: true) == .producer(ProducerID(100), epoch: 1))
         #expect(fixture.markerRequests.isEmpty)
         #expect(fixture.state == .completeAbort)
         #expect(
-            fixture.end(commit: false, 100, 1, bumpsEpoch: true) == .producer(ProducerID(100), epoch: 2))
+            fixture.end(commit: false, 100, 1, bumpsEpoch: true)
+                == .producer(ProducerID(100), epoch: 2))
     }
 
     @Test func `EndTxn returns a new producer ID when the epoch is exhausted`() {
@@ -315,14 +328,16 @@ struct EpochBumpTests {
         let last = TransactionMetadata.epochMax
         fixture.add([0], 100, last, version: 2)
         #expect(
-            fixture.end(commit: true, 100, last, bumpsEpoch: true) == .producer(ProducerID(101), epoch: 0))
+            fixture.end(commit: true, 100, last, bumpsEpoch: true)
+                == .producer(ProducerID(101), epoch: 0))
         let next = fixture.failOver()
         // The producer uses its new ID before the markers are written (KAFKA-18660).
         let busy = TransactionReply.error(.concurrentTransactions)
         #expect(next.add([0], 101, 0, version: 2) == busy)
         #expect(next.verify([0], 101, 0) == busy)
         #expect(next.end(commit: false, 101, 0, bumpsEpoch: true) == busy)
-        #expect(next.initProducerID(TransactionalProducerIdentity(ProducerID(101), epoch: 0)) == busy)
+        #expect(
+            next.initProducerID(TransactionalProducerIdentity(ProducerID(101), epoch: 0)) == busy)
         #expect(next.completeMarkers()?.epoch == .max)
         for side in [next, next.failOver()] {
             #expect(side.shard.transactions["t"]?.producerID == ProducerID(101))

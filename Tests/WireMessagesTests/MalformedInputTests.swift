@@ -29,7 +29,8 @@ struct MalformedInputTests {
     @Test func `decoding mutated input returns a message or throws a typed error`() {
         var generator = PRNG(seed: 7)
         for it in GeneratedMessageTypes.cases {
-            let bytes = GeneratedMessageTypes.random(it.schema, it.version, seed: generator.next()).array
+            let bytes = GeneratedMessageTypes.random(it.schema, it.version, seed: generator.next())
+                .array
             for _ in 0..<20 {
                 let hostile = mutated(bytes, &generator)
                 let survives = survive(it.type, SharedBytes(hostile), it.version)
@@ -65,7 +66,9 @@ struct MalformedInputTests {
         case 0:
             bytes = Array(bytes.prefix(generator.below(bytes.count + 1)))
         case 1:
-            bytes = (0..<generator.below(200)).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
+            bytes = (0..<generator.below(200)).map { _ in
+                UInt8(truncatingIfNeeded: generator.next())
+            }
         case 2 where !bytes.isEmpty:
             for _ in 0...generator.below(4) {
                 bytes[generator.below(bytes.count)] = UInt8(truncatingIfNeeded: generator.next())

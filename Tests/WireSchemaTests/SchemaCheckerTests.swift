@@ -15,7 +15,10 @@ struct SchemaCheckerTests {
             "data A v0\n    B: C\n        D: int8\n    E: C\n        F: int8", 4,
             "struct C is already defined at f:2"
         ),
-        ("data A v0\n    B: A\n        D: int8", 2, "a struct must not have the name of its message"),
+        (
+            "data A v0\n    B: A\n        D: int8", 2,
+            "a struct must not have the name of its message"
+        ),
         ("data A v0\n    B: [C]\n    struct C\n        D: [C]", 3, "struct C contains itself"),
         (
             "data A v0-2\n    B: C\n    struct C v1+\n        D: int8", 2,

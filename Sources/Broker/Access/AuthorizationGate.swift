@@ -31,7 +31,8 @@ struct AuthorizationGate: Sendable {
     static func checking<Request: RequestMessage>(
         _ type: Request.Type,
         _ check:
-            @escaping @Sendable (inout Request, RequestScope, RequestAuthorizer) -> AuthorizationResult<
+            @escaping @Sendable (inout Request, RequestScope, RequestAuthorizer) ->
+            AuthorizationResult<
                 Request.Response
             >
     ) -> AuthorizationGate {
@@ -75,7 +76,8 @@ struct AuthorizationGate: Sendable {
     /// Returns a gate that requires `operation` on the cluster and reports a denial with an error code and a message.
     static func cluster<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AclOperation,
-        _ code: FieldPath<Request.Response, ErrorCode>, _ message: FieldPath<Request.Response, String?>
+        _ code: FieldPath<Request.Response, ErrorCode>,
+        _ message: FieldPath<Request.Response, String?>
     ) -> AuthorizationGate {
         cluster(type, operation) {
             $0[keyPath: code] = .clusterAuthorizationFailed
@@ -120,7 +122,8 @@ extension RequestScope {
             // Check this first, because every request runs this code and most clusters have no authorizer.
             guard let access else { return self }
             let api = context.header.apiKey
-            let isForwarded = context.listener.kind == .broker && api.descriptor?.isForwarded == true
+            let isForwarded =
+                context.listener.kind == .broker && api.descriptor?.isForwarded == true
             guard !isForwarded else { return self }
             guard access.isReady || AuthorizationGate.servedBeforeAclsLoad.contains(api) else {
                 rejectDuringStartup()

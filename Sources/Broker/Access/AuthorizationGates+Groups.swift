@@ -119,7 +119,9 @@ extension AuthorizationGate {
         _ request: inout OffsetFetchRequest, _ scope: RequestScope, _ access: RequestAuthorizer
     ) -> AuthorizationResult<OffsetFetchResponse> {
         guard scope.context.version < OffsetFetchHandler.groupsFrom else {
-            let denied = request.groups.extractDenied { access.authorize(.describe, .group, $0.groupID) }
+            let denied = request.groups.extractDenied {
+                access.authorize(.describe, .group, $0.groupID)
+            }
             return .partiallyDenied { response in
                 response.groups += denied.map {
                     .init(groupID: $0.groupID, errorCode: .groupAuthorizationFailed)

@@ -30,7 +30,9 @@ extension AuthorizationGate {
             guard access.authorize(.read, .group, request.groupID) else {
                 return .denied(.init(errorCode: .groupAuthorizationFailed))
             }
-            let denied = request.topics.extractDenied { access.authorize(.read, .topic, $0.topicName) }
+            let denied = request.topics.extractDenied {
+                access.authorize(.read, .topic, $0.topicName)
+            }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied { response in
                 response.responses += denied.map { topic in
@@ -50,7 +52,9 @@ extension AuthorizationGate {
             guard access.authorize(.delete, .group, request.groupID) else {
                 return .denied(.init(errorCode: .groupAuthorizationFailed))
             }
-            let denied = request.topics.extractDenied { access.authorize(.read, .topic, $0.topicName) }
+            let denied = request.topics.extractDenied {
+                access.authorize(.read, .topic, $0.topicName)
+            }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied { response in
                 response.responses += denied.map {

@@ -29,7 +29,8 @@ extension AuthorizationGate {
         // On a broker the handler authorizes each partition, because incremental fetches omit the partitions of their
         // session. On a controller only nodes may fetch.
         .fetch: AuthorizationGate { scope, access in
-            guard scope.context.listener.kind == .controller, !access.authorize(.clusterAction) else {
+            guard scope.context.listener.kind == .controller, !access.authorize(.clusterAction)
+            else {
                 return scope
             }
             var response = FetchResponse()

@@ -31,7 +31,9 @@ extension AuthorizationGate {
                 ? .allowed : .denied(.init(errorCode: .transactionalIdAuthorizationFailed))
         },
         .writeTxnMarkers: .checking(WriteTxnMarkersRequest.self) { request, _, access in
-            guard !access.isAllowed(.alter), !access.authorize(.clusterAction) else { return .allowed }
+            guard !access.isAllowed(.alter), !access.authorize(.clusterAction) else {
+                return .allowed
+            }
             var response = WriteTxnMarkersResponse()
             response.markers = request.markers.map { marker in
                 .init(
@@ -53,7 +55,9 @@ extension AuthorizationGate {
             } else if !access.authorize(.read, .group, request.groupID) {
                 requestError = .groupAuthorizationFailed
             }
-            if let requestError { return .denied(.init(topics: request.topics.map { .init($0, requestError) })) }
+            if let requestError {
+                return .denied(.init(topics: request.topics.map { .init($0, requestError) }))
+            }
             let denied = request.topics.extractDenied { access.authorize(.read, .topic, $0.name) }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied { response in
@@ -70,7 +74,8 @@ extension AuthorizationGate {
 
     /// Authorizes AddPartitionsToTxn. If any topic is unauthorized, no partition is added.
     @Sendable private static func authorizeAddPartitionsToTxn(
-        _ request: inout AddPartitionsToTxnRequest, _ scope: RequestScope, _ access: RequestAuthorizer
+        _ request: inout AddPartitionsToTxnRequest, _ scope: RequestScope,
+        _ access: RequestAuthorizer
     ) -> AuthorizationResult<AddPartitionsToTxnResponse> {
         // Only brokers send v4 and later, on behalf of producers that they have already authorized.
         guard scope.context.version < 4 else {
@@ -78,7 +83,9 @@ extension AuthorizationGate {
                 ? .allowed : .denied(.init(errorCode: .clusterAuthorizationFailed))
         }
         typealias Topic = AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult
-        func deny(_ error: (Identifier) -> ErrorCode) -> AuthorizationResult<AddPartitionsToTxnResponse> {
+        func deny(_ error: (Identifier) -> ErrorCode) -> AuthorizationResult<
+            AddPartitionsToTxnResponse
+        > {
             let topics = request.v3AndBelowTopics.map { topic in
                 let code = error(topic.name).rawValue
                 return Topic(

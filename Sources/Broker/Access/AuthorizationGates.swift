@@ -11,7 +11,8 @@ extension AuthorizationGate {
         // The share fetch handlers authorize each partition, because requests omit the partitions of their session. The
         // delegation token handlers first check how the client authenticated.
         var all: [ApiKey: AuthorizationGate] = [
-            .apiVersions: .passThrough, .saslHandshake: .passThrough, .saslAuthenticate: .passThrough,
+            .apiVersions: .passThrough, .saslHandshake: .passThrough,
+            .saslAuthenticate: .passThrough,
             .shareFetch: .passThrough, .shareAcknowledge: .passThrough,
             .createDelegationToken: .passThrough, .renewDelegationToken: .passThrough,
             .expireDelegationToken: .passThrough, .describeDelegationToken: .passThrough,
@@ -93,7 +94,8 @@ extension AuthorizationGate {
             request, _, access in
             guard !access.authorize(.alter) else { return .allowed }
             return .denied(
-                AlterUserScramCredentialsHandler.errorResponse(request, .clusterAuthorizationFailed, nil))
+                AlterUserScramCredentialsHandler.errorResponse(
+                    request, .clusterAuthorizationFailed, nil))
         },
         .describeQuorum: .cluster(
             DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
@@ -118,7 +120,8 @@ extension AuthorizationGate {
             allowIf: { $2.authorize(.describeConfigs, ofKind: $0.resourceType, $0.resourceName) },
             else: {
                 .init(
-                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType), errorMessage: nil,
+                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType),
+                    errorMessage: nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
             }),
         .alterConfigs: .perEntry(
@@ -126,7 +129,8 @@ extension AuthorizationGate {
             allowIf: { $2.authorize(.alterConfigs, ofKind: $0.resourceType, $0.resourceName) },
             else: {
                 .init(
-                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType), errorMessage: nil,
+                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType),
+                    errorMessage: nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
             }),
         .incrementalAlterConfigs: .perEntry(
@@ -134,7 +138,8 @@ extension AuthorizationGate {
             allowIf: { $2.authorize(.alterConfigs, ofKind: $0.resourceType, $0.resourceName) },
             else: {
                 .init(
-                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType), errorMessage: nil,
+                    errorCode: RequestAuthorizer.authorizationError(ofKind: $0.resourceType),
+                    errorMessage: nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
             }),
     ]

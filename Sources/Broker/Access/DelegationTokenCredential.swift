@@ -28,7 +28,8 @@ extension Shard {
         else { return nil }
         return DelegationTokenCredential(
             owner: token.owner, expiry: Timestamp(token.expirationTimestamp),
-            keys: try keyCache.keys(ofToken: id, mechanism), salt: DelegationTokenSecret.salt(ofToken: id.text),
+            keys: try keyCache.keys(ofToken: id, mechanism),
+            salt: DelegationTokenSecret.salt(ofToken: id.text),
             iterations: DelegationTokenSecret.iterations)
     }
 }

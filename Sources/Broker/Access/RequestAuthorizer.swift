@@ -69,7 +69,9 @@ extension RequestAuthorizer? {
     }
 
     /// Whether the client may describe a topic that it named. A denial is logged.
-    func mayDescribe(topic name: Identifier) -> Bool { self?.authorize(.describe, .topic, name) ?? true }
+    func mayDescribe(topic name: Identifier) -> Bool {
+        self?.authorize(.describe, .topic, name) ?? true
+    }
 
     /// Whether the client may learn of all of `topics`.
     func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {

@@ -24,7 +24,8 @@ final class LogCleaner {
         let began: Instant
 
         init(
-            _ partition: Partition, _ job: SegmentRewriteJob, _ dirtiness: LogToClean, memory: Int, now: Instant
+            _ partition: Partition, _ job: SegmentRewriteJob, _ dirtiness: LogToClean, memory: Int,
+            now: Instant
         ) {
             self.partition = partition
             directory = partition.directory
@@ -155,7 +156,9 @@ final class LogCleaner {
         }
     }
 
-    private func handleStepResult(_ run: Compaction, _ outcome: Result<SegmentRewriteJob.Progress, LogError>) {
+    private func handleStepResult(
+        _ run: Compaction, _ outcome: Result<SegmentRewriteJob.Progress, LogError>
+    ) {
         guard !shard.isClosed else { return }
         switch outcome {
         case .success(.inProgress(let bytes)): scheduleNextStep(run, after: bytes)
@@ -196,7 +199,8 @@ final class LogCleaner {
             return false
         }
         do throws(LogError) {
-            let removal = try partition.log.replaceSegments(group, of: run.job, now: shard.loop.wallTime)
+            let removal = try partition.log.replaceSegments(
+                group, of: run.job, now: shard.loop.wallTime)
             guard let removal else {
                 abort(run)
                 return false
@@ -253,7 +257,8 @@ final class LogCleaner {
     }
 
     /// - Parameter offset: The offset up to which the log was read without error.
-    private func handleFailure(_ partition: Partition, _ error: LogError, at offset: Offset? = nil) {
+    private func handleFailure(_ partition: Partition, _ error: LogError, at offset: Offset? = nil)
+    {
         switch error {
         case .closed: break
         case .file where error.isNoSpace:

@@ -83,7 +83,8 @@ extension ControllerDriver {
             // Crash, because the controller's state would otherwise diverge from the log.
             log.error(
                 "metadataReplayFailed", ["offset": position.lastOffset.rawValue, "cause": error])
-            preconditionFailure("metadata replay failed at \(position.lastOffset.rawValue): \(error)")
+            preconditionFailure(
+                "metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         metrics.committed(records, controller)
         for respond in deferred.removeCommitted(through: position.lastOffset) { respond(nil) }
@@ -148,7 +149,8 @@ extension ControllerDriver {
     private func append(_ list: [MetadataRecord]) throws(ControllerError) {
         guard !list.isEmpty else { return }
         let versions = controller.image.recordVersions
-        let validated = try validate(controller.wrappedInTransactionIfNeeded(list.map(versions.strippingUnsupportedFields)))
+        let validated = try validate(
+            controller.wrappedInTransactionIfNeeded(list.map(versions.strippingUnsupportedFields)))
         guard let term,
             let last = records?.append(validated.records, versions: versions, in: term),
             controller.isActive, self.term == term
@@ -163,11 +165,14 @@ extension ControllerDriver {
             now: loop.now)
     }
 
-    private func validate(_ list: [MetadataRecord]) throws(ControllerError) -> ValidatedMetadataRecords {
+    private func validate(_ list: [MetadataRecord]) throws(ControllerError)
+        -> ValidatedMetadataRecords
+    {
         do throws(ControllerError) {
             return try controller.check(list)
         } catch {
-            log.error("recordValidationFailed", ["records": list.count, "cause": error.message ?? ""])
+            log.error(
+                "recordValidationFailed", ["records": list.count, "cause": error.message ?? ""])
             metrics.recordValidationError()
             lastValidationError = error
             throw error
@@ -188,7 +193,8 @@ extension ControllerDriver {
     ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a timeout
     ///     fails the whole request.
     func execute<Value>(
-        commitTimeout: Duration = commitTimeout, onTimeout: ((Value, ControllerError) -> Value)? = nil,
+        commitTimeout: Duration = commitTimeout,
+        onTimeout: ((Value, ControllerError) -> Value)? = nil,
         _ operation: Operation<Value>,
         completion: @escaping (Result<Value, ControllerError>) -> Void
     ) {
@@ -238,7 +244,8 @@ extension ControllerDriver {
         } completion: { [weak self] outcome in
             isComplete = true
             if isDelayed, let self {
-                self.controller.delayedHeartbeatResponseSent(to: heartbeatRequest.broker, now: self.loop.now)
+                self.controller.delayedHeartbeatResponseSent(
+                    to: heartbeatRequest.broker, now: self.loop.now)
                 self.scheduleDeadline()
             }
             completion(outcome)
@@ -267,7 +274,8 @@ extension ControllerDriver {
         }
         switch records.raiseKRaftVersion(to: level) {
         case .failure(let error): completion(error)
-        case .success(let offset): deferResponse(until: offset, commitTimeout: commitTimeout, completion)
+        case .success(let offset):
+            deferResponse(until: offset, commitTimeout: commitTimeout, completion)
         }
     }
 
@@ -285,7 +293,8 @@ extension ControllerDriver {
     }
 
     private func deferResponse(
-        until offset: Offset, commitTimeout: Duration, _ respond: @escaping (ControllerError?) -> Void
+        until offset: Offset, commitTimeout: Duration,
+        _ respond: @escaping (ControllerError?) -> Void
     ) {
         let deadline = loop.now + min(commitTimeout, Self.commitTimeout)
         deferred.add(until: offset, deadline: deadline, respond)
@@ -305,7 +314,8 @@ extension ControllerDriver {
         deferredTimer = nil
         for respond in deferred.removeExpired(at: loop.now) {
             metrics.operationTimedOut()
-            respond(ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
+            respond(
+                ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
         }
         if let next = deferred.nextDeadline { scheduleExpiry(at: next) }
     }

@@ -21,5 +21,6 @@ protocol MetadataLogWriter: AnyObject {
     ///
     /// - Parameter versions: The record versions that every node of the cluster can read.
     /// - Returns: The offset of the last record, or nil if this node is not the leader in `term` or cannot write.
-    func append(_ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term) -> Offset?
+    func append(_ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term)
+        -> Offset?
 }

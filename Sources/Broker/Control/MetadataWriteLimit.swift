@@ -21,8 +21,10 @@ enum MetadataWriteLimit {
         for record in records {
             if case .partitionChange = record { continue }
             do throws(EncodeError) {
-                bytes += try versions.strippingUnsupportedFields(record).framed(version: versions.version(of: record))
-                    .count
+                bytes += try versions.strippingUnsupportedFields(record).framed(
+                    version: versions.version(of: record)
+                )
+                .count
             } catch {
                 throw ControllerError(
                     .invalidRequest, "The change cannot be stored in the metadata log: \(error).")

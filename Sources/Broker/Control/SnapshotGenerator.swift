@@ -72,7 +72,8 @@ final class SnapshotGenerator {
         let isLate = interval.map { loop.now - lastTaken >= $0 } ?? false
         guard isLate || store.committedBytes(from: newest) >= bytesMax else { return }
         isWriting = true
-        store.writeSnapshot(of: image) { [weak self] isWritten in self?.handleWriteResult(isWritten) }
+        store.writeSnapshot(of: image) { [weak self] isWritten in self?.handleWriteResult(isWritten)
+        }
     }
 
     private func handleWriteResult(_ isWritten: Bool) {

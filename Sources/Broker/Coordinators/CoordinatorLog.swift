@@ -210,7 +210,8 @@ final class CoordinatorLog {
         switch partition.append(part, acknowledgement: .all, version: 13) {
         case .appended(_, let required): return .success(required)
         case .rejected(let outcome): return .failure(CoordinatorError(ofAppend: outcome.error))
-        case .needsBackgroundValidation: return .failure(CoordinatorError(ofAppend: .messageTooLarge))
+        case .needsBackgroundValidation:
+            return .failure(CoordinatorError(ofAppend: .messageTooLarge))
         }
     }
 }

@@ -138,7 +138,8 @@ final class CoordinatorRuntime<Reply> {
 
     /// Sends `reply` immediately, or an error response if `error` is set.
     func complete(_ ticket: RequestTicket, _ reply: Reply, unless error: ErrorCode = .none) {
-        pendingRequests.removeValue(forKey: ticket)?.respond(error == .none ? reply : makeErrorReply(error))
+        pendingRequests.removeValue(forKey: ticket)?.respond(
+            error == .none ? reply : makeErrorReply(error))
     }
 
     // MARK: Time

@@ -56,7 +56,8 @@ final class DeferredEventQueue {
         var position = waiting.count
         while position > 0, waiting[position - 1].required > required { position -= 1 }
         waiting.insert(
-            Entry(required: required, since: loop.now, deadline: deadline, done: done), at: position)
+            Entry(required: required, since: loop.now, deadline: deadline, done: done), at: position
+        )
         armTimer()
         if required <= log.highWatermark { highWatermarkMoved() }
     }

@@ -29,12 +29,14 @@ final class EndOffsetClient {
 
     /// Calls `done` once, on this loop, with each partition's end offset as consumers see it, or with an error.
     func find(
-        _ partitions: [PartitionKey], failures: Int = 0, _ done: @escaping (OffsetsByPartition) -> Void
+        _ partitions: [PartitionKey], failures: Int = 0,
+        _ done: @escaping (OffsetsByPartition) -> Void
     ) {
         let byLeader = Dictionary(grouping: partitions) {
             shard.image.partition($0)?.leader ?? .none
         }
-        let gather = ResultCollector<OffsetsByPartition>(count: byLeader.count) { [weak self] found in
+        let gather = ResultCollector<OffsetsByPartition>(count: byLeader.count) {
+            [weak self] found in
             let all = found.reduce(into: [:]) { $0.merge($1) { first, _ in first } }
             let retriable = partitions.filter { all[$0]?.isRetriable ?? false }
             guard let self, !retriable.isEmpty, failures + 1 < Self.attemptsMax else {
@@ -53,7 +55,8 @@ final class EndOffsetClient {
     }
 
     private func queryLeader(
-        _ leader: BrokerID, _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
+        _ leader: BrokerID, _ partitions: [PartitionKey],
+        _ done: @escaping (OffsetsByPartition) -> Void
     ) {
         if leader == shard.nodeID { return queryLocal(partitions, done) }
         guard let channel = channels.channel(to: leader) else {
@@ -72,9 +75,13 @@ final class EndOffsetClient {
     }
 
     /// Looks up the partitions that this broker leads.
-    private func queryLocal(_ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void) {
+    private func queryLocal(
+        _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
+    ) {
         let items = partitions.map { key in
-            PartitionQuery<ListOffsetsHandler.PartitionLookup, ListOffsetsHandler.PartitionLookupResult>.Item(
+            PartitionQuery<
+                ListOffsetsHandler.PartitionLookup, ListOffsetsHandler.PartitionLookupResult
+            >.Item(
                 key: key,
                 query: .init(
                     index: key.partition, timestamp: ListOffsetsHandler.SpecialTimestamp.latest,

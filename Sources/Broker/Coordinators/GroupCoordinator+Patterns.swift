@@ -36,7 +36,9 @@ extension GroupCoordinator {
         if !isQueued { onRejection(.coordinatorNotAvailable) }
     }
 
-    private static func validationError(of pattern: Identifier, _ image: MetadataImage) -> PatternError? {
+    private static func validationError(of pattern: Identifier, _ image: MetadataImage)
+        -> PatternError?
+    {
         do throws(PatternError) {
             _ = try TopicPattern.compile(pattern.text).matching(names(in: image))
             return nil
@@ -55,7 +57,9 @@ extension GroupCoordinator {
     }
 
     /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
-    func recordHeartbeat(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
+    func recordHeartbeat(
+        from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool
+    ) {
         guard isSubscribing || subscribers.isAwaitingPrincipal(group) else { return }
         if subscribers.record(principal, in: group) { resolve(group) }
     }
@@ -89,7 +93,9 @@ extension GroupCoordinator {
             loop.post { home.take().handleMatches(group, done.0, done.1, image) }
         }
         guard !isQueued else { return }
-        shard.loop.scheduleTimer(at: shard.loop.now + Self.retryBackoff) { [weak self] in self?.match(group) }
+        shard.loop.scheduleTimer(at: shard.loop.now + Self.retryBackoff) { [weak self] in
+            self?.match(group)
+        }
     }
 
     private func handleMatches(
@@ -140,7 +146,9 @@ struct PatternSubscribers {
     /// The groups whose pattern matching waits for a member's heartbeat to supply a principal.
     private var awaitingPrincipal: Set<Identifier> = []
 
-    func isAwaitingPrincipal(_ group: Identifier) -> Bool { !awaitingPrincipal.isEmpty && awaitingPrincipal.contains(group) }
+    func isAwaitingPrincipal(_ group: Identifier) -> Bool {
+        !awaitingPrincipal.isEmpty && awaitingPrincipal.contains(group)
+    }
 
     /// Stores the group's principal. Returns true if pattern matching was waiting for it.
     mutating func record(_ principal: Identifier, in group: Identifier) -> Bool {

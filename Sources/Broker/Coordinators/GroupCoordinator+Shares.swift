@@ -21,10 +21,13 @@ extension GroupCoordinator {
     }
 
     private func send(_ request: some ShareStateRequest, _ task: ShareStateTask) {
-        shard.sharePersister.send(request) { [weak self] in self?.handleShareStateResponse(task, $0) }
+        shard.sharePersister.send(request) { [weak self] in self?.handleShareStateResponse(task, $0)
+        }
     }
 
-    private func handleShareStateResponse(_ task: ShareStateTask, _ response: some ShareStateResponse) {
+    private func handleShareStateResponse(
+        _ task: ShareStateTask, _ response: some ShareStateResponse
+    ) {
         var failures: [PartitionKey: ErrorCode] = [:]
         for topic in response.results {
             for partition in topic.partitions where partition.errorCode != .none {
@@ -38,6 +41,8 @@ extension GroupCoordinator {
                 ["group": task.group, "partition": "\(key)", "cause": error.name])
         }
         let failed = failures
-        handle { stateMachine, now, time in stateMachine.shareStateChanged(task, failed, now: now, time: time) }
+        handle { stateMachine, now, time in
+            stateMachine.shareStateChanged(task, failed, now: now, time: time)
+        }
     }
 }

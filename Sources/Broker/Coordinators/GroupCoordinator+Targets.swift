@@ -23,6 +23,8 @@ extension GroupCoordinator {
 
     private func applyTargetAssignment(_ target: ComputedTargetAssignment) {
         shard.groupMetrics.recordTargetAssignment()
-        handle { stateMachine, now, time in stateMachine.targetComputed(target, now: now, time: time) }
+        handle { stateMachine, now, time in
+            stateMachine.targetComputed(target, now: now, time: time)
+        }
     }
 }

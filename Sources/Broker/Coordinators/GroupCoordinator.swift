@@ -97,7 +97,9 @@ final class GroupCoordinator: Coordinator {
 
     /// Calls `body` once the transaction coordinator confirms that this offsets partition is part of the transaction
     /// (KIP-890), or with the error.
-    func verifyTransaction(_ verification: TransactionVerificationRequest, _ body: @escaping (ErrorCode) -> Void) {
+    func verifyTransaction(
+        _ verification: TransactionVerificationRequest, _ body: @escaping (ErrorCode) -> Void
+    ) {
         guard let partition = shard.partitions[key] else {
             body(.notCoordinator)
             return
@@ -112,7 +114,8 @@ final class GroupCoordinator: Coordinator {
     /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
     func handle(
         _ group: Identifier, _ respond: @escaping (GroupReply) -> Void,
-        _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) -> [GroupEffect]
+        _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) ->
+            [GroupEffect]
     ) {
         guard let ticket = runtime.register(group, respond) else { return }
         perform(operation(&stateMachine, ticket, shard.loop.now, shard.loop.wallTime))
@@ -156,12 +159,14 @@ final class GroupCoordinator: Coordinator {
             }
         }
         runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
-            self?.handle { stateMachine, now, time in stateMachine.timePassed(now: now, time: time) }
+            self?.handle { stateMachine, now, time in stateMachine.timePassed(now: now, time: time)
+            }
         }
     }
 
     private func write(
-        _ records: [GroupRecord], by producer: TransactionalOffsetProducer?, _ then: GroupWriteCompletion
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer?,
+        _ then: GroupWriteCompletion
     ) {
         guard !records.isEmpty else {
             preconditionFailure("a write must contain records")
@@ -171,7 +176,9 @@ final class GroupCoordinator: Coordinator {
             stateMachine.appended(records, by: producer)
             shard.groupMetrics.wrote(records)
             runtime.commits.recordWrite(records[0].groupID, upTo: required)
-            runtime.commits.wait(for: required) { [weak self] error in self?.completeWrite(then, error) }
+            runtime.commits.wait(for: required) { [weak self] error in
+                self?.completeWrite(then, error)
+            }
         case .failure(let error):
             shard.node.log.write(
                 .warn, "groupWriteFailed", peer: "\(key.partition)",

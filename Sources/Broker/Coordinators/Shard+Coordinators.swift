@@ -65,7 +65,9 @@ extension Shard {
     func updateAuthorizer(_ authorizer: Authorizer) {
         self.authorizer = authorizer
         for coordinator in coordinatorsInOrder {
-            coordinator.handle { stateMachine, now, time in stateMachine.aclsChanged(now: now, time: time) }
+            coordinator.handle { stateMachine, now, time in
+                stateMachine.aclsChanged(now: now, time: time)
+            }
         }
     }
 
@@ -84,17 +86,22 @@ extension Shard {
         _ group: Identifier, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void
     ) {
-        withCoordinator(group, in: InternalTopics.offsets, onRejection, body) { $0.groupCoordinators[$1] }
+        withCoordinator(group, in: InternalTopics.offsets, onRejection, body) {
+            $0.groupCoordinators[$1]
+        }
     }
 
     /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a transactional ID.
     ///
     /// - Parameter waitsForLoad: Whether the request waits while the coordinator loads its log.
     func withTransactionCoordinator(
-        _ id: Identifier, waitsForLoad: Bool = true, onRejection: @escaping @Sendable (ErrorCode) -> Void,
+        _ id: Identifier, waitsForLoad: Bool = true,
+        onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator) -> Void
     ) {
-        withCoordinator(id, in: InternalTopics.transactions, waitsForLoad: waitsForLoad, onRejection, body) {
+        withCoordinator(
+            id, in: InternalTopics.transactions, waitsForLoad: waitsForLoad, onRejection, body
+        ) {
             $0.transactions.coordinators[$1]
         }
     }

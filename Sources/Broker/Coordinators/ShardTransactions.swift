@@ -29,7 +29,9 @@ final class ShardTransactions {
     }
 
     /// Called once a second.
-    func updateGauges() { metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount) }
+    func updateGauges() {
+        metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount)
+    }
 
     func settingsChanged() {
         guard !coordinators.isEmpty else { return }
@@ -66,7 +68,9 @@ final class ShardTransactions {
         _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
         precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
-        guard let partitionKey = shard.image.coordinatorPartition(of: request.id, in: InternalTopics.transactions),
+        guard
+            let partitionKey = shard.image.coordinatorPartition(
+                of: request.id, in: InternalTopics.transactions),
             let leader = shard.image.partition(partitionKey)?.leader
         else {
             done(.coordinatorNotAvailable)
@@ -74,7 +78,8 @@ final class ShardTransactions {
         }
         if leader == shard.nodeID {
             let home = LoopBound(done, on: shard.loop)
-            shard.addPartitionsToTransaction(request, verifyOnly: verifyOnly, isByLeader: true) { codes in
+            shard.addPartitionsToTransaction(request, verifyOnly: verifyOnly, isByLeader: true) {
+                codes in
                 home.run { done in done(codes[0]) }
             }
         } else if let channel = channels.channel(to: leader) {
@@ -103,7 +108,8 @@ extension Shard {
         let all: @Sendable (ErrorCode) -> Void = { code in
             done(request.partitions.map { _ in code })
         }
-        withTransactionCoordinator(request.id, waitsForLoad: !isByLeader, onRejection: all) { coordinator in
+        withTransactionCoordinator(request.id, waitsForLoad: !isByLeader, onRejection: all) {
+            coordinator in
             coordinator.handle(request.id, waitsForCompletion: !isByLeader) { reply in
                 switch reply {
                 case .partitions(let codes): done(codes)
@@ -113,7 +119,8 @@ extension Shard {
                 }
             } _: { stateMachine, ticket, time in
                 verifyOnly
-                    ? stateMachine.verify(request, ticket) : stateMachine.addPartitions(request, ticket, time: time)
+                    ? stateMachine.verify(request, ticket)
+                    : stateMachine.addPartitions(request, ticket, time: time)
             }
         }
     }
@@ -143,7 +150,9 @@ extension Result<AddPartitionsToTxnResponse, PeerError> {
     fileprivate var code: ErrorCode {
         guard case .success(let response) = self else { return .networkException }
         guard response.errorCode == .none else { return response.errorCode }
-        let partitionResult = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
-        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
+        let partitionResult = response.resultsByTransaction.first?.topicResults.first?
+            .resultsByPartition.first
+        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) }
+            ?? .unknownServerError
     }
 }

@@ -122,7 +122,9 @@ final class ShareStateCoordinator: Coordinator {
         case .success(let end):
             stateMachine.appended(changes, upTo: end)
             shard.shareState.metrics.wrote(changes.count)
-            for change in changes { runtime.commits.recordWrite(change.key.coordinatorKey, upTo: end) }
+            for change in changes {
+                runtime.commits.recordWrite(change.key.coordinatorKey, upTo: end)
+            }
             guard let pendingReply else { return }
             let began = shard.loop.now
             runtime.commits.wait(for: end) { [weak self] error in
@@ -135,7 +137,9 @@ final class ShareStateCoordinator: Coordinator {
             shard.node.log.write(
                 .warn, "shareStateWriteFailed", peer: "\(key.partition)",
                 ["key": changes[0].key, "cause": error.code.name])
-            if let pendingReply { runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code) }
+            if let pendingReply {
+                runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code)
+            }
         }
     }
 

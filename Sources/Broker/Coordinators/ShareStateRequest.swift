@@ -14,7 +14,8 @@ protocol ShareStateRequest: RequestMessage where Response: ShareStateResponse {
     static var needsPartition: Bool { get }
     /// Passes one partition of the request to the coordinator's state machine.
     static func apply(
-        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: Topic.Part, _ ticket: RequestTicket,
+        _ stateMachine: inout ShareCoordinatorShard, _ key: ShareStateKey, _ part: Topic.Part,
+        _ ticket: RequestTicket,
         _ time: Timestamp
     ) -> [ShareStateEffect]
     /// Copies a partition's stored state into its result.

@@ -72,18 +72,26 @@ extension CreateTopicsRequest.CreatableTopic {
 extension GroupCoordinator {
     /// Creates a streams group's missing internal topics if `access` authorizes the member to do so; nil allows
     /// everything. Appends authorization and creation errors to the status in the response.
-    func creatingMissingTopics(_ reply: GroupReply, of group: Identifier, _ access: RequestAuthorizer?) -> GroupReply {
+    func creatingMissingTopics(
+        _ reply: GroupReply, of group: Identifier, _ access: RequestAuthorizer?
+    ) -> GroupReply {
         guard case .streams(var heartbeatReply) = reply, !heartbeatReply.missingTopics.isEmpty,
-            let position = heartbeatReply.statuses.firstIndex(where: { $0.kind == .missingInternalTopics })
+            let position = heartbeatReply.statuses.firstIndex(where: {
+                $0.kind == .missingInternalTopics
+            })
         else { return reply }
         let unauthorized =
             access.map { access in
                 access.isAllowed(.create)
-                    ? [] : heartbeatReply.missingTopics.filter { !access.authorize(.create, .topic, $0.name) }
+                    ? []
+                    : heartbeatReply.missingTopics.filter {
+                        !access.authorize(.create, .topic, $0.name)
+                    }
             } ?? []
         if !unauthorized.isEmpty {
             let names = unauthorized.map(\.name).joined(separator: ", ")
-            heartbeatReply.statuses[position].detail += "; Unauthorized to CREATE on topics \(names)."
+            heartbeatReply.statuses[position].detail +=
+                "; Unauthorized to CREATE on topics \(names)."
         } else if let failure = streamsTopics.create(heartbeatReply.missingTopics, for: group) {
             heartbeatReply.statuses[position].detail += "; Creation failed: \(failure)."
         }

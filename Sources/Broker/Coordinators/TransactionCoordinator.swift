@@ -32,7 +32,8 @@ final class TransactionCoordinator: Coordinator {
         self.shard = shard
         key = partition.key
         runtime = CoordinatorRuntime(
-            partition, epoch: epoch, writeTimeout: shard.brokerSettings.duration("request.timeout.ms")
+            partition, epoch: epoch,
+            writeTimeout: shard.brokerSettings.duration("request.timeout.ms")
         ) { .error($0) }
         stateMachine = TransactionCoordinatorShard(settings: shard.transactions.settings)
     }
@@ -87,15 +88,20 @@ final class TransactionCoordinator: Coordinator {
     ///
     /// - Parameter isPatient: Whether the request waits for a completing transaction to finish.
     func handle(
-        _ id: Identifier, waitsForCompletion: Bool = true, _ respond: @escaping (TransactionReply) -> Void,
-        _ operation: @escaping (inout TransactionCoordinatorShard, RequestTicket, Timestamp) -> [TransactionEffect]
+        _ id: Identifier, waitsForCompletion: Bool = true,
+        _ respond: @escaping (TransactionReply) -> Void,
+        _ operation:
+            @escaping (inout TransactionCoordinatorShard, RequestTicket, Timestamp) ->
+            [TransactionEffect]
     ) {
         guard let ticket = runtime.register(id, respond) else { return }
         let begin = { [weak self] in
             guard let self else { return }
             self.perform(operation(&self.stateMachine, ticket, self.shard.loop.wallTime))
         }
-        guard waitsForCompletion, held[id] != nil || stateMachine.isCompleting(id) else { return begin() }
+        guard waitsForCompletion, held[id] != nil || stateMachine.isCompleting(id) else {
+            return begin()
+        }
         let deadline = shard.loop.now + Self.markerTimeout
         held[id, default: []].append(HeldRequest(deadline: deadline, begin: begin))
         shard.loop.scheduleTimer(at: deadline) { [weak self] in self?.resumeHeldRequests(id) }
@@ -121,7 +127,9 @@ final class TransactionCoordinator: Coordinator {
         _ id: Identifier, fresh: ProducerID? = nil,
         _ respond: @escaping @Sendable (TransactionReply) -> Void,
         _ operation:
-            @escaping @Sendable (inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp) ->
+            @escaping @Sendable (
+                inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp
+            ) ->
             [TransactionEffect]
     ) {
         handle(id) { [weak self] reply in
@@ -168,7 +176,8 @@ final class TransactionCoordinator: Coordinator {
         runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
             guard let self, self.runtime.isActive else { return }
             self.perform(
-                self.stateMachine.timePassed(now: self.shard.loop.now, time: self.shard.loop.wallTime))
+                self.stateMachine.timePassed(
+                    now: self.shard.loop.now, time: self.shard.loop.wallTime))
         }
     }
 
@@ -177,7 +186,9 @@ final class TransactionCoordinator: Coordinator {
     /// replaced coordinator cannot commit. Transactions thus keep working without a controller.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
         guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
-        if let id = runtime.requestKey(of: ticket), let write = stateMachine.confirmOwnership(id, ticket, reply) {
+        if let id = runtime.requestKey(of: ticket),
+            let write = stateMachine.confirmOwnership(id, ticket, reply)
+        {
             return perform([write])
         }
         whenLeaseIsValid { [weak self] error in
@@ -193,7 +204,9 @@ final class TransactionCoordinator: Coordinator {
             stateMachine.appended(changes)
             for change in changes {
                 runtime.commits.recordWrite(change.id, upTo: required)
-                guard held[change.id] != nil, !stateMachine.isCompleting(change.id) else { continue }
+                guard held[change.id] != nil, !stateMachine.isCompleting(change.id) else {
+                    continue
+                }
                 shard.loop.atEndOfTurn { [weak self] in self?.resumeHeldRequests(change.id) }
             }
             if let pendingReply {
@@ -211,7 +224,9 @@ final class TransactionCoordinator: Coordinator {
                 .warn, "transactionWriteFailed", peer: "\(key.partition)",
                 ["id": changes[0].id, "cause": error.code.name])
             stateMachine.failed(changes, now: shard.loop.now)
-            if let pendingReply { runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code) }
+            if let pendingReply {
+                runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code)
+            }
         }
     }
 

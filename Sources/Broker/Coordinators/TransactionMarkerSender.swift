@@ -69,7 +69,9 @@ final class TransactionMarkerSender {
         for marker in markers where marker.transaction.isCurrent {
             let place = marker.partition
             let topic = shard.image.topic(named: place.topic)
-            if topic?.partition(place.partition) == nil, marker.attempts >= Self.unknownPartitionAttemptsMax {
+            if topic?.partition(place.partition) == nil,
+                marker.attempts >= Self.unknownPartitionAttemptsMax
+            {
                 deleted.append(marker)
             } else if let leader = topic?.partition(place.partition)?.leader {
                 queues[leader, default: []].append(marker)
@@ -84,7 +86,9 @@ final class TransactionMarkerSender {
     }
 
     private func flush(_ leader: BrokerID) {
-        guard !brokersInFlight.contains(leader), let queue = queues[leader], !queue.isEmpty else { return }
+        guard !brokersInFlight.contains(leader), let queue = queues[leader], !queue.isEmpty else {
+            return
+        }
         let markers = Array(queue.prefix(Self.requestMax)).filter(\.transaction.isCurrent)
         queues[leader] = queue.count > Self.requestMax ? Array(queue[Self.requestMax...]) : nil
         guard !markers.isEmpty else {

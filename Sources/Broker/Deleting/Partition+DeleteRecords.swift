@@ -42,7 +42,8 @@ extension Shard {
 extension Partition {
     /// Advances the log start offset. Returns nil if the request must wait for the followers to do the same.
     func deleteRecords(
-        _ part: DeleteRecordsPartition, until deadline: Instant, _ operation: LoopBound<DeleteRecordsOperation>
+        _ part: DeleteRecordsPartition, until deadline: Instant,
+        _ operation: LoopBound<DeleteRecordsOperation>
     ) -> DeleteRecordsResult? {
         if let rejection = rejection(currentLeaderEpoch: .none) {
             return DeleteRecordsResult(error: rejection.error)

@@ -29,7 +29,8 @@ final class IsolationMonitor {
         self.image = image
         loop = node.world.metadataLoop
         detector = LeaderIsolationDetector(
-            timeout: max(.milliseconds(timeout), node.fetchSettings.waitMax * Self.fetchIntervalsMin),
+            timeout: max(
+                .milliseconds(timeout), node.fetchSettings.waitMax * Self.fetchIntervalsMin),
             timeoutMax: configuration.replicaLagTimeMax)
     }
 

@@ -41,7 +41,8 @@ extension Shard {
 
     /// Replaces OUT_OF_ORDER_SEQUENCE_NUMBER with a retriable error while the broker has no lease. The missing
     /// sequence numbers may have gone to a new leader, and the original error is fatal for some producers.
-    func maskingSequenceError(_ outcome: ProducePartitionResult, of partition: Partition) -> ProducePartitionResult
+    func maskingSequenceError(_ outcome: ProducePartitionResult, of partition: Partition)
+        -> ProducePartitionResult
     {
         guard outcome.error == .outOfOrderSequenceNumber, partition.assigned.replicas.count > 1,
             !node.lease.isHeld(at: loop.clock)

@@ -119,12 +119,14 @@ final class FetchOperation: ParkedFetch {
         let limit = params.maxBytes
         for (shard, parts) in partsByShard {
             guard shard != home.index else {
-                handleReadResults(home.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead))
+                handleReadResults(
+                    home.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead))
                 continue
             }
             let me = LoopBound(self, on: home.loop)
             home.peers[shard].runCoalesced { shard in
-                let indexedResults = shard.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead)
+                let indexedResults = shard.read(
+                    parts, for: reader, limit: limit, isFirstRead: isFirstRead)
                 me.runCoalesced { $0.handleReadResults(indexedResults) }
             }
         }

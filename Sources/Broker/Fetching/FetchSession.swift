@@ -82,7 +82,8 @@ final class FetchSession {
     /// Returns the positions of the active partitions, or of all partitions if `readsAll` is true, starting at `cursor`.
     func order(readsAll: Bool = false) -> [Int] {
         let listed =
-            readsAll || activePositions.count == targets.count ? Array(targets.indices) : activePositions.sorted()
+            readsAll || activePositions.count == targets.count
+            ? Array(targets.indices) : activePositions.sorted()
         let first = listed.firstIndexAfter { $0 >= cursor }
         guard first > 0, first < listed.count else { return listed }
         return Array(listed[first...]) + listed[..<first]
@@ -94,7 +95,8 @@ final class FetchSession {
     func beginFetch(by reader: FetchClient, readsAll: Bool, now: Instant) -> FetchContext {
         // A partition that was idle for the previous reader may have data for this one.
         if reader != self.reader { targets.indices.forEach(wake) }
-        let context = FetchContext(self, order(readsAll: readsAll), isIncremental: self.reader != nil)
+        let context = FetchContext(
+            self, order(readsAll: readsAll), isIncremental: self.reader != nil)
         self.reader = reader
         if !context.isPartial { lastFullRead = now }
         inFlight.append(context)

@@ -93,7 +93,9 @@ extension ReplicaFetcher {
         }
         // Also discard the records of any response that is in flight.
         if partition.areAppendsBlocked { member.sentRequestNumber = .max }
-        guard !partition.areAppendsBlocked, !partition.isOverReplicationQuota, !partition.isBeingRepaired else {
+        guard !partition.areAppendsBlocked, !partition.isOverReplicationQuota,
+            !partition.isBeingRepaired
+        else {
             exclude(member, for: Self.recheckDelay)
             return nil
         }

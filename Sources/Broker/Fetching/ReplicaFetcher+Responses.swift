@@ -181,7 +181,8 @@ extension ReplicaFetcher {
             guard self.members[partition.key]?.partition === partition else { return }
             guard partition.follower?.leaderEpoch == epoch,
                 case .success(let response) = result,
-                let partitionResponse = response.topics.first?.partitions.first, partitionResponse.errorCode == .none
+                let partitionResponse = response.topics.first?.partitions.first,
+                partitionResponse.errorCode == .none
             else {
                 self.delayPartition(partition.key)
                 return

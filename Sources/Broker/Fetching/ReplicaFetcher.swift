@@ -174,7 +174,9 @@ final class ReplicaFetcher {
 
     /// False if a log was truncated below the offset that the fetch session would repeat.
     private var areSessionOffsetsValid: Bool {
-        members.values.allSatisfy { !$0.isInSession || $0.sentFetchOffset <= $0.partition.log.logEndOffset }
+        members.values.allSatisfy {
+            !$0.isInSession || $0.sentFetchOffset <= $0.partition.log.logEndOffset
+        }
     }
 
     private func sendFetchIfReady() {

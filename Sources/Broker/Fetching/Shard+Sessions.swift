@@ -135,7 +135,8 @@ extension Shard {
         for (result, position) in zip(results, context.positions) {
             let known = session.watch(at: position)
             assert(
-                result.records.isEmpty || known?.isDead != false, "new records must wake an idle partition")
+                result.records.isEmpty || known?.isDead != false,
+                "new records must wake an idle partition")
             guard let caughtUpState = result.caughtUpState else {
                 session.wake(position)
                 continue
@@ -203,7 +204,8 @@ extension Shard {
     }
 
     /// Returns true if a partition's result belongs in the response, and records it as sent in the session.
-    func recordSent(_ result: FetchPartitionResult, of index: Int, in context: FetchContext) -> Bool {
+    func recordSent(_ result: FetchPartitionResult, of index: Int, in context: FetchContext) -> Bool
+    {
         guard context.sessionID != 0 else { return true }
         let position = context.positions[index]
         // The session may have been evicted, or changed by a later request, in the meantime.
@@ -212,7 +214,9 @@ extension Shard {
         else { return true }
         // Trimmed records may be unusable for the client, so that partition keeps its turn.
         if !result.records.isEmpty, !result.isTrimmed { session.recordLastServed(position) }
-        if result.divergingEpoch != nil { session.markDiverged(context.targets[index], at: position) }
+        if result.divergingEpoch != nil {
+            session.markDiverged(context.targets[index], at: position)
+        }
         return session.recordSent(result, at: position) || !context.isIncremental
     }
 }

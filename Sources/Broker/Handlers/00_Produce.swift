@@ -36,7 +36,8 @@ enum ProduceHandler {
                 connection?.firstBatches.acknowledged(first)
             }
             let remainingThrottle = max(throttleEnd - shard.loop.now, .zero)
-            respond(context, shard, plan, outcomes, acknowledgement, throttleTime: remainingThrottle)
+            respond(
+                context, shard, plan, outcomes, acknowledgement, throttleTime: remainingThrottle)
         }
         guard let acknowledgement else {
             operation.finished(
@@ -51,7 +52,8 @@ enum ProduceHandler {
     }
 
     private static func respond(
-        _ context: RequestContext, _ shard: Shard, _ plan: ProducePlan, _ outcomes: [ProducePartitionResult],
+        _ context: RequestContext, _ shard: Shard, _ plan: ProducePlan,
+        _ outcomes: [ProducePartitionResult],
         _ acknowledgement: RequiredAcks?, throttleTime: Duration
     ) {
         guard acknowledgement != RequiredAcks.none else {
@@ -101,7 +103,8 @@ private struct ProducePlan {
                 let header = RecordBatchHeader.idempotentHeader(records)
                 var requiresProducerState = false
                 if let header {
-                    requiresProducerState = trackFirstBatch(position, topic, partition.index, header, connection)
+                    requiresProducerState = trackFirstBatch(
+                        position, topic, partition.index, header, connection)
                 }
                 guard let known else {
                     let error =
@@ -123,11 +126,14 @@ private struct ProducePlan {
                     }
                     part.verification = TransactionVerificationRequest(
                         transactionalID: id,
-                        producer: TransactionalProducerIdentity(header.producerID, epoch: header.producerEpoch),
+                        producer: TransactionalProducerIdentity(
+                            header.producerID, epoch: header.producerEpoch),
                         addsPartition: version >= Shard.implicitAddProduceVersion)
                     // From v12 the producer epoch distinguishes a new transaction from one whose first batches were
                     // lost.
-                    if version >= Shard.implicitAddProduceVersion { part.requiresProducerState = true }
+                    if version >= Shard.implicitAddProduceVersion {
+                        part.requiresProducerState = true
+                    }
                 }
                 parts.append(part)
             }

@@ -146,7 +146,8 @@ enum FetchHandler {
 
     /// Sends the response and returns the client's throttle time.
     private static func respond(
-        _ context: RequestContext, _ shard: Shard, _ use: FetchContext, _ results: [FetchPartitionResult],
+        _ context: RequestContext, _ shard: Shard, _ use: FetchContext,
+        _ results: [FetchPartitionResult],
         isFollower: Bool
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.image, listener: context.listener.name)

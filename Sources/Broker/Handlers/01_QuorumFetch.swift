@@ -15,7 +15,8 @@ enum QuorumFetchHandler {
         let version = scope.context.version
         scope.countFetch(isFollower: true)
         let raft = request.quorumRequest(version: scope.context.version)
-        scope.handleQuorumRequest(raft, clusterID: request.clusterID) { (response, bytes) -> FetchResponse? in
+        scope.handleQuorumRequest(raft, clusterID: request.clusterID) {
+            (response, bytes) -> FetchResponse? in
             guard case .fetch(let raftResponse) = response else { return nil }
             return FetchResponse(raftResponse, records: bytes, version: version)
         } errorResponse: {

@@ -140,7 +140,10 @@ enum ListOffsetsHandler {
                 var lookupResult = PartitionLookupResult(index: lookup.index)
                 // The log may have been truncated since the batch was read.
                 guard let partition = shard.partitions[key], partition.assigned.leaderEpoch == epoch
-                else { return reply(PartitionLookupResult(index: lookup.index, error: .notLeaderOrFollower)) }
+                else {
+                    return reply(
+                        PartitionLookupResult(index: lookup.index, error: .notLeaderOrFollower))
+                }
                 switch result {
                 case .failure(let error): lookupResult.error = partition.errorCode(reading: error)
                 case .success(let found?): setResult(found, of: partition, lookup, &lookupResult)
@@ -185,7 +188,8 @@ enum ListOffsetsHandler {
         large: inout BatchTimestampSearch?
     ) -> PartitionLookupResult {
         var lookupResult = PartitionLookupResult(index: lookup.index)
-        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp), lookup.version >= first
+        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp),
+            lookup.version >= first
         else {
             lookupResult.error = .unsupportedVersion
             return lookupResult
@@ -215,7 +219,8 @@ enum ListOffsetsHandler {
     }
 
     private static func findOffset(
-        in partition: Partition, _ lookup: PartitionLookup, _ lookupResult: inout PartitionLookupResult
+        in partition: Partition, _ lookup: PartitionLookup,
+        _ lookupResult: inout PartitionLookupResult
     ) throws(LogError) -> BatchTimestampSearch? {
         let log = partition.log
         switch lookup.timestamp {
@@ -237,7 +242,8 @@ enum ListOffsetsHandler {
             var result = TimestampSearch.finished(nil)
             if let target {
                 result = try log.search(
-                    target, from: lookup.searchStart, decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
+                    target, from: lookup.searchStart,
+                    decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
             }
             switch result {
             case .finished(let found): setResult(found, of: partition, lookup, &lookupResult)
@@ -251,7 +257,8 @@ enum ListOffsetsHandler {
 
     /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
     /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
-    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup) -> ErrorCode?
+    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup)
+        -> ErrorCode?
     {
         let isCurrent =
             lookup.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
@@ -270,7 +277,9 @@ enum ListOffsetsHandler {
         setResult(found.offset, of: partition, &lookupResult)
     }
 
-    private static func setResult(_ offset: Offset, of partition: Partition, _ lookupResult: inout PartitionLookupResult) {
+    private static func setResult(
+        _ offset: Offset, of partition: Partition, _ lookupResult: inout PartitionLookupResult
+    ) {
         lookupResult.offset = offset.rawValue
         lookupResult.epoch = (partition.log.epoch(at: offset) ?? .none).rawValue
     }

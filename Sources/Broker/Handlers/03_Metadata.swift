@@ -72,7 +72,8 @@ enum MetadataHandler {
     }
 
     private static func response(
-        _ request: MetadataRequest, _ context: RequestContext, _ shard: Shard, _ access: RequestAuthorizer?,
+        _ request: MetadataRequest, _ context: RequestContext, _ shard: Shard,
+        _ access: RequestAuthorizer?,
         _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse {
         let listener = context.listener.name
@@ -151,7 +152,9 @@ private struct TopicMetadataBuilder {
             failures[name]
             ?? (TopicNameValidator.validationError(in: name) == nil
                 ? .unknownTopicOrPartition : .invalidTopicException)
-        if includesOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
+        if includesOperations {
+            missing.topicAuthorizedOperations = access.operations(onTopic: name)
+        }
         missing.isInternal = InternalTopics.contains(name)
         return missing
     }

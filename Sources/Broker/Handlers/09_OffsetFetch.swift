@@ -31,15 +31,19 @@ enum OffsetFetchHandler {
         let requests =
             version >= groupsFrom
             ? groups.map {
-                GroupOffsetFetchRequest($0, requiresStable: wire.requireStable, version, image, access)
+                GroupOffsetFetchRequest(
+                    $0, requiresStable: wire.requireStable, version, image, access)
             }
             : [GroupOffsetFetchRequest(wire, image, access)]
-        GroupCoordinatorQuery<GroupOffsetFetchResult>.run(on: scope.shard, requests.map(\.group)) { index, error in
+        GroupCoordinatorQuery<GroupOffsetFetchResult>.run(on: scope.shard, requests.map(\.group)) {
+            index, error in
             GroupOffsetFetchResult(failing: requests[index], error)
         } query: { coordinator, index, reply in
             let request = requests[index]
             coordinator.whenLeaseIsValid { error in
-                guard error == .none else { return reply(GroupOffsetFetchResult(failing: request, error)) }
+                guard error == .none else {
+                    return reply(GroupOffsetFetchResult(failing: request, error))
+                }
                 coordinator.whenCommitted(request.group) { error in
                     reply(coordinator.fetchOffsets(request, error))
                 }
@@ -159,7 +163,9 @@ struct GroupOffsetFetchResult: Sendable {
 
 extension GroupCoordinator {
     /// Returns the requested offsets of a group. `error` is set if the group's pending writes failed to commit.
-    fileprivate func fetchOffsets(_ request: GroupOffsetFetchRequest, _ error: ErrorCode) -> GroupOffsetFetchResult {
+    fileprivate func fetchOffsets(_ request: GroupOffsetFetchRequest, _ error: ErrorCode)
+        -> GroupOffsetFetchResult
+    {
         let fault = error == .none ? fetchError(request) : error
         if let fault, fault != .none { return GroupOffsetFetchResult(failing: request, fault) }
         var result = GroupOffsetFetchResult(request.group)
@@ -186,7 +192,8 @@ extension GroupCoordinator {
 
     /// Returns the result for a partition whose committed offset is `found`.
     private func partition(
-        _ index: Int32, of topic: Identifier, _ request: GroupOffsetFetchRequest, _ found: CommittedOffset?
+        _ index: Int32, of topic: Identifier, _ request: GroupOffsetFetchRequest,
+        _ found: CommittedOffset?
     ) -> GroupOffsetFetchResult.Partition {
         guard request.requiresStable, stateMachine.isUnstable(request.group, topic, index) else {
             return GroupOffsetFetchResult.Partition(index: index, found: found)
@@ -203,7 +210,8 @@ extension GroupCoordinator {
     private func allOffsets(_ request: GroupOffsetFetchRequest) -> [GroupOffsetFetchResult.Topic] {
         var topics: [GroupOffsetFetchResult.Topic] = []
         var hidden: Identifier?
-        for (topic, partition, offset) in stateMachine.offsets(of: request.group) where topic != hidden {
+        for (topic, partition, offset) in stateMachine.offsets(of: request.group)
+        where topic != hidden {
             if topics.last?.name != topic {
                 guard request.access.canSee(.topic, topic) else {
                     hidden = topic
@@ -234,7 +242,8 @@ extension OffsetFetchResponse {
                 partitionEntry.partitionIndex = partition.index
                 partitionEntry.errorCode = partition.error
                 partitionEntry.committedOffset = (partition.found?.offset ?? .none).rawValue
-                partitionEntry.committedLeaderEpoch = (partition.found?.leaderEpoch ?? .none).rawValue
+                partitionEntry.committedLeaderEpoch =
+                    (partition.found?.leaderEpoch ?? .none).rawValue
                 partitionEntry.metadata = partition.found?.metadata ?? ""
                 return partitionEntry
             }
@@ -258,7 +267,8 @@ extension OffsetFetchResponse {
                     partitionEntry.partitionIndex = partition.index
                     partitionEntry.errorCode = partition.error
                     partitionEntry.committedOffset = (partition.found?.offset ?? .none).rawValue
-                    partitionEntry.committedLeaderEpoch = (partition.found?.leaderEpoch ?? .none).rawValue
+                    partitionEntry.committedLeaderEpoch =
+                        (partition.found?.leaderEpoch ?? .none).rawValue
                     partitionEntry.metadata = partition.found?.metadata ?? ""
                     return partitionEntry
                 }

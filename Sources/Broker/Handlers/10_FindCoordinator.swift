@@ -60,7 +60,9 @@ enum FindCoordinatorHandler {
     private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard)
         -> BrokerID?
     {
-        shard.image.coordinatorPartition(of: key, in: topic).flatMap { shard.image.partition($0)?.leader }
+        shard.image.coordinatorPartition(of: key, in: topic).flatMap {
+            shard.image.partition($0)?.leader
+        }
     }
 
     private static func response(

@@ -33,7 +33,8 @@ enum DescribeGroupsHandler {
                 described.groupID = group
                 described.errorCode = error
                 if error == .none {
-                    described.populate(coordinator.stateMachine.describeClassic(group), context.version)
+                    described.populate(
+                        coordinator.stateMachine.describeClassic(group), context.version)
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)
                     }
@@ -49,7 +50,9 @@ enum DescribeGroupsHandler {
         }
     }
 
-    fileprivate static func groupNotFoundError(_ group: Identifier, _ version: Int16) -> (ErrorCode, String?) {
+    fileprivate static func groupNotFoundError(_ group: Identifier, _ version: Int16) -> (
+        ErrorCode, String?
+    ) {
         guard version >= groupNotFoundFrom else { return (.none, nil) }
         return (.groupIdNotFound, "Group \(group) not found.")
     }

@@ -14,7 +14,8 @@ enum ListGroupsHandler {
         let context = scope.context
         // DESCRIBE on the cluster allows listing every group.
         let access = scope.access?.isAllowed(.describe) == true ? nil : scope.access
-        let collector = GroupListingCollector(pendingCount: scope.shard.peers.count) { error, groups in
+        let collector = GroupListingCollector(pendingCount: scope.shard.peers.count) {
+            error, groups in
             context.respond(response(error, groups, wire))
         }
         let bound = LoopBound(collector, on: scope.shard.loop)
@@ -25,7 +26,9 @@ enum ListGroupsHandler {
                 for coordinator in shard.coordinatorsInOrder {
                     switch coordinator.rejection {
                     case nil:
-                        groups += coordinator.stateMachine.listing.filter { access.canSee(.group, $0.id) }
+                        groups += coordinator.stateMachine.listing.filter {
+                            access.canSee(.group, $0.id)
+                        }
                     case .coordinatorLoadInProgress?: error = .coordinatorLoadInProgress
                     default: break
                     }

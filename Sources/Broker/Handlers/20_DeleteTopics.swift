@@ -79,7 +79,8 @@ enum DeleteTopicsHandler {
         return ControllerError(.invalidRequest, error.message)
     }
 
-    private static func makeEntry(_ result: TopicDeletionResult) -> DeleteTopicsResponse.DeletableTopicResult
+    private static func makeEntry(_ result: TopicDeletionResult)
+        -> DeleteTopicsResponse.DeletableTopicResult
     {
         var entry = DeleteTopicsResponse.DeletableTopicResult()
         entry.name = result.name

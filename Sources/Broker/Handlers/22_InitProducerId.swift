@@ -44,10 +44,13 @@ enum InitProducerIdHandler {
         }
         let former =
             request.producerID < 0
-            ? nil : TransactionalProducerIdentity(ProducerID(request.producerID), epoch: request.producerEpoch)
+            ? nil
+            : TransactionalProducerIdentity(
+                ProducerID(request.producerID), epoch: request.producerEpoch)
         let initRequest = InitProducerIDParams(
             id, timeout: .milliseconds(request.transactionTimeoutMs), currentProducer: former)
-        shard.withTransactionCoordinator(id, onRejection: { completion(.error($0)) }) { coordinator in
+        shard.withTransactionCoordinator(id, onRejection: { completion(.error($0)) }) {
+            coordinator in
             coordinator.handle(id, completion) { stateMachine, fresh, ticket, time in
                 stateMachine.initialize(initRequest, newProducerID: fresh, ticket, time: time)
             }

@@ -49,7 +49,8 @@ enum OffsetForLeaderEpochHandler {
         }
     }
 
-    private static func resolve(_ shard: Shard, _ key: PartitionKey, _ lookup: PartitionLookup) -> PartitionLookupResult
+    private static func resolve(_ shard: Shard, _ key: PartitionKey, _ lookup: PartitionLookup)
+        -> PartitionLookupResult
     {
         var result = PartitionLookupResult(index: lookup.index)
         guard let partition = shard.partitions[key] else {

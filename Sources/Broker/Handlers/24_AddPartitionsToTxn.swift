@@ -65,9 +65,11 @@ enum AddPartitionsToTxnHandler {
         }
         let request = AddPartitionsParams(
             wire.transactionalID,
-            TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch), partitions,
+            TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            partitions,
             clientVersion: version >= 4 ? 2 : 0)
-        shard.addPartitionsToTransaction(request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, done)
+        shard.addPartitionsToTransaction(
+            request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, done)
     }
 
     private static func topics(
@@ -80,7 +82,8 @@ enum AddPartitionsToTxnHandler {
             entry.resultsByPartition = topic.partitions.map { partition in
                 var result = AddPartitionsToTxnResponse.AddPartitionsToTxnPartitionResult()
                 result.partitionIndex = partition
-                let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(before: 2, in: version)
+                let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(
+                    before: 2, in: version)
                 result.partitionErrorCode = code.rawValue
                 return result
             }

@@ -19,15 +19,21 @@ enum AddOffsetsToTxnHandler {
             context.respond(response)
         }
         scope.shard.ensureInternalTopic(InternalTopics.offsets) { shard in
-            guard let offsetsPartition = shard.image.coordinatorPartition(of: wire.groupID, in: InternalTopics.offsets) else {
+            guard
+                let offsetsPartition = shard.image.coordinatorPartition(
+                    of: wire.groupID, in: InternalTopics.offsets)
+            else {
                 respond(.coordinatorNotAvailable)
                 return
             }
             let request = AddPartitionsParams(
                 wire.transactionalID,
-                TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+                TransactionalProducerIdentity(
+                    ProducerID(wire.producerID), epoch: wire.producerEpoch),
                 [TopicPartition(InternalTopics.offsets, offsetsPartition.partition)])
-            shard.addPartitionsToTransaction(request, verifyOnly: false, isByLeader: false) { respond($0[0]) }
+            shard.addPartitionsToTransaction(request, verifyOnly: false, isByLeader: false) {
+                respond($0[0])
+            }
         }
     }
 }

@@ -25,9 +25,11 @@ enum TxnOffsetCommitHandler {
         let request = commit(wire, scope.shard.image)
         let verification = TransactionVerificationRequest(
             transactionalID: wire.transactionalID,
-            producer: TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            producer: TransactionalProducerIdentity(
+                ProducerID(wire.producerID), epoch: wire.producerEpoch),
             addsPartition: context.version >= implicitAddVersion)
-        let producer = TransactionalOffsetProducer(id: verification.producer.id, epoch: verification.producer.epoch)
+        let producer = TransactionalOffsetProducer(
+            id: verification.producer.id, epoch: verification.producer.epoch)
         @Sendable func respond(_ reply: GroupReply) { context.respond(response(reply, wire)) }
         @Sendable func reject(_ error: ErrorCode) {
             respond(.error(clientError(error, to: context.version)))

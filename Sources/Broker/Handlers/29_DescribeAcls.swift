@@ -21,7 +21,8 @@ enum DescribeAclsHandler {
         scope.respondFromImage { response(filter, $0) }
     }
 
-    private static func errorResponse(_ error: ErrorCode, _ message: String) -> DescribeAclsResponse {
+    private static func errorResponse(_ error: ErrorCode, _ message: String) -> DescribeAclsResponse
+    {
         .init(errorCode: error, errorMessage: message)
     }
 

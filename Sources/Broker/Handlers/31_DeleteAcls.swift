@@ -27,18 +27,21 @@ enum DeleteAclsHandler {
             let results = filters.map { filter -> Result in
                 guard filter != nil else {
                     return Result(
-                        errorCode: .invalidRequest, errorMessage: AclBindingFilter.unknownCodeMessage)
+                        errorCode: .invalidRequest,
+                        errorMessage: AclBindingFilter.unknownCodeMessage)
                 }
                 if let error = outcome.rejection {
                     return Result(errorCode: error.code, errorMessage: error.message)
                 }
-                return Result(errorMessage: nil, matchingAcls: (removed?.next() ?? []).map(matchingAcl))
+                return Result(
+                    errorMessage: nil, matchingAcls: (removed?.next() ?? []).map(matchingAcl))
             }
             completion(.init(filterResults: results))
         }
     }
 
-    private static func matchingAcl(_ rule: AclBinding) -> DeleteAclsResponse.DeleteAclsMatchingAcl {
+    private static func matchingAcl(_ rule: AclBinding) -> DeleteAclsResponse.DeleteAclsMatchingAcl
+    {
         .init(
             errorMessage: nil, resourceType: rule.kind.rawValue, resourceName: rule.name,
             patternType: rule.pattern.rawValue, principal: rule.principal, host: rule.host,

@@ -46,7 +46,9 @@ enum AlterReplicaLogDirsHandler {
     }
 
     private static func prefer(_ move: Move, on shard: Shard) {
-        guard let target = move.target, TopicNameValidator.validationError(in: move.name.topic) == nil else { return }
+        guard let target = move.target,
+            TopicNameValidator.validationError(in: move.name.topic) == nil
+        else { return }
         shard.storage.prefer(target, for: move.name)
     }
 

@@ -19,7 +19,8 @@ enum CreatePartitionsHandler {
 
     static func handle(
         _ request: CreatePartitionsRequest, version: Int16, _ driver: ControllerDriver,
-        _ quota: ControllerMutationQuota? = nil, completion: @escaping (CreatePartitionsResponse) -> Void
+        _ quota: ControllerMutationQuota? = nil,
+        completion: @escaping (CreatePartitionsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
             PartitionIncrease(

@@ -27,7 +27,8 @@ enum CreateDelegationTokenHandler {
             return principals.errorResponse(.delegationTokenAuthorizationFailed)
         }
         let types = [principals.owner.type] + request.renewers.map(\.principalType)
-        return types.allSatisfy { $0 == "User" } ? nil : principals.errorResponse(.invalidPrincipalType)
+        return types.allSatisfy { $0 == "User" }
+            ? nil : principals.errorResponse(.invalidPrincipalType)
     }
 
     @Sendable static func handler(for scope: RequestScope) -> ControllerAPIs.Handler<Request> {

@@ -44,7 +44,8 @@ enum AlterPartitionReassignmentsHandler {
             entry.name = topic.name
             for _ in topic.partitions {
                 guard let result = next.next() else { break }
-                var partitionEntry = AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
+                var partitionEntry =
+                    AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
                 partitionEntry.partitionIndex = result.partition.partition
                 partitionEntry.errorCode = result.error?.code ?? .none
                 partitionEntry.errorMessage = result.error?.message

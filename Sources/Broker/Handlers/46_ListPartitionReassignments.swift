@@ -14,7 +14,8 @@ enum ListPartitionReassignmentsHandler {
             topic.partitionIndexes.map { TopicPartition(topic.name, $0) }
         }
         driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
-            ControllerResult([], controller.image.reassignments(of: wanted).map(ReassignmentEntry.init))
+            ControllerResult(
+                [], controller.image.reassignments(of: wanted).map(ReassignmentEntry.init))
         } completion: { outcome in
             var response = ListPartitionReassignmentsResponse()
             switch outcome {

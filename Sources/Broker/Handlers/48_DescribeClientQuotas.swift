@@ -41,7 +41,9 @@ private struct QuotaFilter {
     private var matches: [String: Match] = [:]
     private let isStrict: Bool
 
-    static func read(_ request: DescribeClientQuotasRequest) -> Result<QuotaFilter, InvalidFilterError> {
+    static func read(_ request: DescribeClientQuotasRequest) -> Result<
+        QuotaFilter, InvalidFilterError
+    > {
         do throws(InvalidFilterError) {
             return .success(try QuotaFilter(request))
         } catch {
@@ -55,7 +57,8 @@ private struct QuotaFilter {
             let type = component.entityType
             guard QuotaEntity.types.contains(type) else {
                 throw type.isEmpty
-                    ? InvalidFilterError(code: .invalidRequest, message: "Invalid empty entity type.")
+                    ? InvalidFilterError(
+                        code: .invalidRequest, message: "Invalid empty entity type.")
                     : InvalidFilterError(
                         code: .unsupportedVersion, message: "Unsupported entity type \(type)")
             }

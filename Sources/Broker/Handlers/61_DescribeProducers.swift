@@ -51,7 +51,9 @@ enum DescribeProducersHandler {
         return limited
     }
 
-    private static func resolve(_ shard: Shard, _ key: PartitionKey, _ index: Int32) -> PartitionLookupResult {
+    private static func resolve(_ shard: Shard, _ key: PartitionKey, _ index: Int32)
+        -> PartitionLookupResult
+    {
         var result = PartitionLookupResult(index: index)
         guard let partition = shard.partitions[key] else {
             result.error = shard.missingPartitionResult(of: key).error
@@ -65,7 +67,9 @@ enum DescribeProducersHandler {
         return result
     }
 
-    private static func producerState(_ entry: ProducerStateEntry) -> DescribeProducersResponse.ProducerState {
+    private static func producerState(_ entry: ProducerStateEntry)
+        -> DescribeProducersResponse.ProducerState
+    {
         var state = DescribeProducersResponse.ProducerState()
         state.producerID = entry.producerID.rawValue
         state.producerEpoch = Int32(entry.epoch)

@@ -20,7 +20,8 @@ enum ListTransactionsHandler {
         let node = scope.shard.node
         let names = Set(TransactionMetadata.State.allCases.map(\.name))
         let peers = scope.shard.peers
-        let collector = ResultCollector<([TransactionEntry], isWhole: Bool)>(count: peers.count) { results in
+        let collector = ResultCollector<([TransactionEntry], isWhole: Bool)>(count: peers.count) {
+            results in
             var response = ListTransactionsResponse()
             response.unknownStateFilters = request.stateFilters.filter { !names.contains($0) }
             if results.allSatisfy(\.isWhole) {

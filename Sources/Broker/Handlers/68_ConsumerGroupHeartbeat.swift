@@ -102,7 +102,8 @@ extension ConsumerHeartbeat {
         // Most heartbeats are only keep-alives, so skip the remaining fields.
         guard wire.hasStateChange else { return }
         rackID = wire.rackID
-        rebalanceTimeout = wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
+        rebalanceTimeout =
+            wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
         topics = wire.subscribedTopicNames
         pattern = wire.subscribedTopicRegex
         assignor = wire.serverAssignor

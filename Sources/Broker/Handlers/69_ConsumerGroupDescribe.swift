@@ -36,7 +36,8 @@ enum ConsumerGroupDescribeHandler {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
+                        )
                     }
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)

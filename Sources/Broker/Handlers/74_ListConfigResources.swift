@@ -51,7 +51,8 @@ enum ListConfigResourcesHandler {
             return response
         }
         let wanted: [ConfigResourceKind] =
-            version == 0 ? [.clientMetrics] : requested.isEmpty ? kinds : kinds.filter(requested.contains)
+            version == 0
+            ? [.clientMetrics] : requested.isEmpty ? kinds : kinds.filter(requested.contains)
         for kind in wanted {
             for name in names(of: kind, image, nodes) {
                 var resource = ListConfigResourcesResponse.ConfigResource()

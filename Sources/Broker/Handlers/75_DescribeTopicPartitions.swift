@@ -16,7 +16,8 @@ enum DescribeTopicPartitionsHandler {
             shard.brokerSettings.int("max.request.partition.size.limit"))
         let access = scope.access
         var page = Page(
-            shard: shard, listener: scope.context.listener.name, access: access, remainingPartitions: limit)
+            shard: shard, listener: scope.context.listener.name, access: access,
+            remainingPartitions: limit)
         var denied: [DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic] = []
         let start = request.cursor
         if request.topics.isEmpty {
@@ -54,7 +55,8 @@ enum DescribeTopicPartitionsHandler {
             var missing = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
             missing.name = name
             missing.errorCode =
-                TopicNameValidator.validationError(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
+                TopicNameValidator.validationError(in: name) == nil
+                ? .unknownTopicOrPartition : .invalidTopicException
             missing.topicAuthorizedOperations = access.operations(onTopic: name)
             response.topics.append(missing)
         }

@@ -38,7 +38,8 @@ enum ShareGroupDescribeHandler {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
+                        )
                     }
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)
@@ -78,7 +79,8 @@ extension ShareGroupDescribeResponse.DescribedGroup {
             described.clientID = member.client.id
             described.clientHost = member.client.host
             described.subscribedTopicNames = member.topics
-            described.assignment.topicPartitions = member.assigned.sortedByTopic.compactMap { topic in
+            described.assignment.topicPartitions = member.assigned.sortedByTopic.compactMap {
+                topic in
                 guard let name = image.topic(topic.id)?.name else { return nil }
                 return .init(
                     topicID: topic.id.uuid, topicName: name, partitions: topic.partitions)

@@ -29,7 +29,8 @@ enum ShareFetchHandler {
         let acknowledgements = request.acknowledgements
         let partitions: [PartitionKey]
         do throws(ShareSessionError) {
-            partitions = try session(of: member, request, hasAcknowledgements: !acknowledgements.isEmpty, scope)
+            partitions = try session(
+                of: member, request, hasAcknowledgements: !acknowledgements.isEmpty, scope)
         } catch .tooMany {
             // The share session cache is full. Delay the error, because the client retries immediately.
             let wait = Duration.milliseconds(max(Int64(request.maxWaitMs), 0))
@@ -55,7 +56,8 @@ enum ShareFetchHandler {
     /// Opens or updates the member's share session and returns the partitions to fetch. Returns no partitions if the
     /// request closes the session.
     private static func session(
-        of member: ShareSessionKey, _ request: ShareFetchRequest, hasAcknowledgements: Bool, _ scope: RequestScope
+        of member: ShareSessionKey, _ request: ShareFetchRequest, hasAcknowledgements: Bool,
+        _ scope: RequestScope
     ) throws(ShareSessionError) -> [PartitionKey] {
         let shard = scope.shard
         let sessions = shard.node.shareSessions
@@ -96,7 +98,8 @@ enum ShareFetchHandler {
         let access = scope.access
         var collected = ShareFetchResponsePartitions(named: request.named)
         for key in request.named where shard.image.partition(key) == nil {
-            collected.record(key, SharePartitionResult(error: shard.shareAccessError(of: key, access) ?? .none))
+            collected.record(
+                key, SharePartitionResult(error: shard.shareAccessError(of: key, access) ?? .none))
         }
         var allowed: [PartitionKey] = []
         for key in partitions {
@@ -108,7 +111,9 @@ enum ShareFetchHandler {
         }
         let isLast = request.shareSessionEpoch == ShareSessionCache.lastEpoch
         let parts = ResultCollector<[SharePartitionResult]>(count: 2) { results in
-            for (entry, result) in zip(acknowledgements, results[0]) { collected.record(entry.key, acknowledgement: result) }
+            for (entry, result) in zip(acknowledgements, results[0]) {
+                collected.record(entry.key, acknowledgement: result)
+            }
             for (key, result) in zip(allowed, results[1]) { collected.record(key, result) }
             let throttleTime = respond(context, shard, member, collected)
             connection?.mute(for: throttleTime)
@@ -143,7 +148,8 @@ enum ShareFetchHandler {
 
     /// Sends the response and returns the client's throttle time.
     private static func respond(
-        _ context: RequestContext, _ shard: Shard, _ member: ShareSessionKey, _ collected: ShareFetchResponsePartitions
+        _ context: RequestContext, _ shard: Shard, _ member: ShareSessionKey,
+        _ collected: ShareFetchResponsePartitions
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.image, listener: context.listener.name)
         let partitions = collected.partitions
@@ -161,7 +167,8 @@ enum ShareFetchHandler {
             try ShareFetchResponseRenderer.render(
                 .init(
                     correlationID: context.header.correlationID,
-                    lockTimeout: shard.shares.settings(of: member.group).lockDuration, throttleTime: throttleTime),
+                    lockTimeout: shard.shares.settings(of: member.group).lockDuration,
+                    throttleTime: throttleTime),
                 partitions, nodes: leaders.endpoints)
         }
         return throttleTime
@@ -196,7 +203,9 @@ private struct ShareFetchResponsePartitions {
     /// The partition results, grouped by topic.
     var partitions: [ShareFetchResponseRenderer.Partition] {
         var topicOrder: [TopicID: Int] = [:]
-        for key in order where topicOrder[key.topicID] == nil { topicOrder[key.topicID] = topicOrder.count }
+        for key in order where topicOrder[key.topicID] == nil {
+            topicOrder[key.topicID] = topicOrder.count
+        }
         return order.enumerated().sorted {
             (topicOrder[$0.element.topicID] ?? 0, $0.offset) < (
                 topicOrder[$1.element.topicID] ?? 0, $1.offset

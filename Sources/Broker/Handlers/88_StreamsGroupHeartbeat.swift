@@ -41,7 +41,8 @@ enum StreamsGroupHeartbeatHandler {
                 return
             }
             coordinator.handle(request.groupID) { [weak coordinator] reply in
-                let reply = coordinator?.creatingMissingTopics(reply, of: request.groupID, access) ?? reply
+                let reply =
+                    coordinator?.creatingMissingTopics(reply, of: request.groupID, access) ?? reply
                 context.respond(response(reply))
             } _: { stateMachine, ticket, now, time in
                 stateMachine.heartbeat(request, ticket, now: now, time: time)

@@ -36,7 +36,8 @@ enum StreamsGroupDescribeHandler {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
+                        )
                     }
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)
@@ -96,7 +97,9 @@ extension StreamsGroupDescribeResponse.Member {
 extension StreamsGroupDescribeResponse.Assignment {
     fileprivate init(_ tasks: StreamsTasks) {
         func taskIDs(_ tasks: Set<TaskID>) -> [StreamsGroupDescribeResponse.TaskIds] {
-            tasks.sortedBySubtopology.map { .init(subtopologyID: $0.subtopology, partitions: $0.partitions) }
+            tasks.sortedBySubtopology.map {
+                .init(subtopologyID: $0.subtopology, partitions: $0.partitions)
+            }
         }
         self.init(
             activeTasks: taskIDs(tasks.active), standbyTasks: taskIDs(tasks.standby),

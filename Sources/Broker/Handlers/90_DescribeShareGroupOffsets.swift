@@ -8,14 +8,17 @@ internal import WireMessages
 ///
 /// - v1: returns the lag of each partition (KIP-1226).
 enum DescribeShareGroupOffsetsHandler {
-    typealias RequestedGroup = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
+    typealias RequestedGroup = DescribeShareGroupOffsetsRequest
+        .DescribeShareGroupOffsetsRequestGroup
     typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
     typealias Topic = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DescribeShareGroupOffsetsRequest = try scope.request()
         let context = scope.context
-        let requestedGroups = scope.limitingRepeats(wire.groups) { $0.topics == nil ? $0.groupID : nil }
+        let requestedGroups = scope.limitingRepeats(wire.groups) {
+            $0.topics == nil ? $0.groupID : nil
+        }
         let access = scope.access
         let finish = { (groups: [Group]) in
             var response = DescribeShareGroupOffsetsResponse()
@@ -26,7 +29,8 @@ enum DescribeShareGroupOffsetsHandler {
             finish(requestedGroups.map { errorEntry($0, .unsupportedVersion) })
             return
         }
-        GroupCoordinatorQuery<Group>.run(on: scope.shard, requestedGroups.map(\.groupID)) { index, error in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard, requestedGroups.map(\.groupID)) {
+            index, error in
             errorEntry(requestedGroups[index], error)
         } query: { coordinator, index, reply in
             let requestedGroup = requestedGroups[index]
@@ -47,7 +51,8 @@ enum DescribeShareGroupOffsetsHandler {
     }
 
     private static func describe(
-        _ requestedGroup: RequestedGroup, _ coordinator: GroupCoordinator, _ access: RequestAuthorizer?,
+        _ requestedGroup: RequestedGroup, _ coordinator: GroupCoordinator,
+        _ access: RequestAuthorizer?,
         _ reply: @escaping (Group) -> Void
     ) {
         let shard = coordinator.shard
@@ -59,7 +64,10 @@ enum DescribeShareGroupOffsetsHandler {
                     id: isAllowed ? shard.image.topicID(named: topic.topicName) : nil,
                     partitions: topic.partitions,
                     error: isAllowed ? .none : .topicAuthorizationFailed)
-            } ?? initializedTopics(to: coordinator, requestedGroup.groupID).filter { access.canSee(.topic, $0.name) }
+            }
+            ?? initializedTopics(to: coordinator, requestedGroup.groupID).filter {
+                access.canSee(.topic, $0.name)
+            }
         let keys = topics.flatMap { topic in
             topic.id.map { id in topic.partitions.map { PartitionKey(id, $0) } } ?? []
         }
@@ -72,7 +80,9 @@ enum DescribeShareGroupOffsetsHandler {
     }
 
     /// Returns all partitions for which the group has initialized share state.
-    private static func initializedTopics(to coordinator: GroupCoordinator, _ group: Identifier) -> [RequestedTopic] {
+    private static func initializedTopics(to coordinator: GroupCoordinator, _ group: Identifier)
+        -> [RequestedTopic]
+    {
         let image = coordinator.shard.image
         let partitions = coordinator.stateMachine.initializedPartitions(of: group) ?? PartitionSet()
         return partitions.sortedByTopic.compactMap { topic in

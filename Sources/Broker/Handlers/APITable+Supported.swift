@@ -13,7 +13,8 @@ extension APITable {
         @Sendable func table() -> APITable { APITable.supported }
         entries += [
             APIEntry(
-                .produce, 3...13, advertisedMinVersion: ApiVersionsHandler.advertisedMinProduceVersion, on: broker,
+                .produce, 3...13,
+                advertisedMinVersion: ApiVersionsHandler.advertisedMinProduceVersion, on: broker,
                 ProduceHandler.handle),
             APIEntry(.fetch, 4...18, on: both) { (scope) throws(DecodeError) in
                 switch scope.context.listener.kind {
@@ -112,7 +113,9 @@ extension APITable {
         [
             // Like Kafka, advertise v2 as the minimum (KIP-896). `OffsetCommitHandler` explains why v0 and v1 are
             // accepted.
-            APIEntry(.offsetCommit, 0...10, advertisedMinVersion: 2, on: broker, OffsetCommitHandler.handle),
+            APIEntry(
+                .offsetCommit, 0...10, advertisedMinVersion: 2, on: broker,
+                OffsetCommitHandler.handle),
             APIEntry(.offsetFetch, 1...10, on: broker, OffsetFetchHandler.handle),
             APIEntry(.joinGroup, 0...9, on: broker, JoinGroupHandler.handle),
             APIEntry(.heartbeat, 0...4, on: broker, HeartbeatHandler.handle),

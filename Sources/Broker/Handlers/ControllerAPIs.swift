@@ -71,7 +71,8 @@ enum ControllerAPIs {
     /// response without involving the controller.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>,
-        localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
+        localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in
+            nil
         },
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {
@@ -82,7 +83,8 @@ enum ControllerAPIs {
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>,
         by handler: @escaping @Sendable (RequestScope) -> Handler<Request>,
-        localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
+        localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in
+            nil
         },
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {

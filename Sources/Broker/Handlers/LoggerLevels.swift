@@ -67,7 +67,8 @@ enum LoggerLevels {
                 reason: "A request that changes log levels cannot change other resources.")
         }
         guard mayAlter else {
-            throw LevelChangeError(code: .clusterAuthorizationFailed, reason: "Authorization failed.")
+            throw LevelChangeError(
+                code: .clusterAuthorizationFailed, reason: "Authorization failed.")
         }
         guard resource.resourceName == id else {
             throw LevelChangeError(
@@ -79,7 +80,8 @@ enum LoggerLevels {
         var levels: [(name: String, level: LogLevel?)] = []
         for config in resource.configs {
             guard known.contains(config.name) else {
-                throw LevelChangeError(code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
+                throw LevelChangeError(
+                    code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
             }
             switch config.configOperation {
             case 0:

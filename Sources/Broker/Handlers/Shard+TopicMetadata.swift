@@ -48,7 +48,8 @@ extension Shard {
         controlPlane?.run { cluster in
             cluster.topicCreation.create([topic]) { failures in
                 let isCreated = failures.isEmpty
-                bound.run { shard in shard.whenTopicsExist(isCreated ? [topic] : []) { body(shard) } }
+                bound.run { shard in shard.whenTopicsExist(isCreated ? [topic] : []) { body(shard) }
+                }
             }
         }
     }

@@ -17,7 +17,8 @@ extension StreamsHeartbeat {
         requestsShutdown = wire.shutdownApplication
         instanceID = wire.instanceID
         rackID = wire.rackID
-        rebalanceTimeout = wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
+        rebalanceTimeout =
+            wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
         topology = wire.topology.map { StreamsGroupTopologyValue($0) }
         processID = wire.processID
         endpoint = wire.userEndpoint.map { StreamsEndpoint(host: $0.host, port: $0.port) }

@@ -75,7 +75,8 @@ final class AutoTopicCreationManager {
         request.timeoutMs = 5_000
         request.topics = topics
         channel.send(
-            request, versions: 5...7, timeout: .seconds(5), discoveryTimeout: Self.controllerDiscoveryTimeout
+            request, versions: 5...7, timeout: .seconds(5),
+            discoveryTimeout: Self.controllerDiscoveryTimeout
         ) { [weak self] result in
             var errors: [Identifier: ErrorCode] = [:]
             if case .success(let response) = result {

@@ -157,7 +157,8 @@ final class BrokerLifecycleManager {
         ) { [weak self] in self?.handleRegistrationResponse($0) }
     }
 
-    private func handleRegistrationResponse(_ result: Result<BrokerRegistrationResponse, PeerError>) {
+    private func handleRegistrationResponse(_ result: Result<BrokerRegistrationResponse, PeerError>)
+    {
         guard !isStopped else { return }
         switch result {
         case .success(let response) where response.errorCode == .none:
@@ -252,7 +253,11 @@ final class BrokerLifecycleManager {
         case .none:
             failedAttempts = 0
             lease.heartbeatTook(loop.now - sentAt, now: loop.now)
-            if response.isFenced { lease.revoke() } else { lease.heartbeatSucceeded(sentAt: sentAt) }
+            if response.isFenced {
+                lease.revoke()
+            } else {
+                lease.heartbeatSucceeded(sentAt: sentAt)
+            }
             applyHeartbeatResponse(response)
             if mustRepeat { sendHeartbeat() }
         case .staleBrokerEpoch, .brokerIdNotRegistered:
@@ -264,7 +269,8 @@ final class BrokerLifecycleManager {
             if response.errorCode == .notController { lease.controllerChanged(at: loop.now) }
             // Retry before the next interval. Once the controller is active, it soon fences brokers without a
             // heartbeat.
-            loop.scheduleTimer(at: loop.now + nextBackoff()) { [weak self] in self?.sendHeartbeat() }
+            loop.scheduleTimer(at: loop.now + nextBackoff()) { [weak self] in self?.sendHeartbeat()
+            }
             node.log.write(
                 .info, "heartbeatRejected", peer: "controller", ["cause": response.errorCode])
         }
@@ -292,7 +298,8 @@ final class BrokerLifecycleManager {
         lease.connectionLost(at: loop.now)
         if case .failed(let error) = reason, error.kind == .refused { lease.controllerIsDown() }
         guard !isStopped else { return }
-        let backoff = Self.reconnectBackoff.doubled(connectionLosses, upTo: Self.reconnectBackoffMax)
+        let backoff = Self.reconnectBackoff.doubled(
+            connectionLosses, upTo: Self.reconnectBackoffMax)
         connectionLosses += 1
         loop.scheduleTimer(at: loop.now + backoff) { [weak self] in self?.sendHeartbeat() }
     }

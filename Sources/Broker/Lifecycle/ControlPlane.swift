@@ -115,7 +115,8 @@ final class ControlPlane {
     func logsLoaded(after run: PreviousBrokerRun) {
         guard !isShuttingDown, let lifecycle else { return }
         let incarnationID = run.pendingIncarnationID ?? lifecycle.incarnationID
-        persistRegistration(StoredRegistration(run.epoch, pendingIncarnationID: incarnationID)) { [weak self] in
+        persistRegistration(StoredRegistration(run.epoch, pendingIncarnationID: incarnationID)) {
+            [weak self] in
             guard self?.isShuttingDown == false else { return }
             lifecycle.start(previousEpoch: run.epoch, as: incarnationID)
         }
@@ -141,7 +142,9 @@ final class ControlPlane {
 
     private func registered(_ epoch: BrokerEpoch) {
         alterPartitionManager.brokerEpoch = epoch
-        persistRegistration(StoredRegistration(epoch)) { [weak self] in self?.lifecycle?.registrationPersisted(epoch) }
+        persistRegistration(StoredRegistration(epoch)) { [weak self] in
+            self?.lifecycle?.registrationPersisted(epoch)
+        }
         producerIDs.brokerEpoch = epoch
         directoryAssignments.brokerEpoch = epoch
         publisher.registered(at: epoch)
@@ -155,7 +158,9 @@ final class ControlPlane {
 
     /// Writes the registration to every online directory and then calls `done`. If a restart finds it in all
     /// directories, the broker still has all data acknowledged under that registration, even after a crash.
-    private func persistRegistration(_ registration: StoredRegistration, then done: @escaping () -> Void) {
+    private func persistRegistration(
+        _ registration: StoredRegistration, then done: @escaping () -> Void
+    ) {
         let fileSystem = node.world.fileSystem
         let all = storage.directories
         let online = all.filter { !$0.isOffline }
@@ -176,7 +181,9 @@ final class ControlPlane {
                 let cause = failure
                 me.post { controlPlane in
                     if let cause { controlPlane.registrationWriteFailed(in: handle, cause) }
-                    if controlPlane.persistGeneration == number { controlPlane.registrationWritten(handle.id) }
+                    if controlPlane.persistGeneration == number {
+                        controlPlane.registrationWritten(handle.id)
+                    }
                 }
             }
         }

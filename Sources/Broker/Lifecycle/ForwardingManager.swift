@@ -48,7 +48,8 @@ final class ForwardingManager {
         }
         var request = EnvelopeRequest()
         request.requestData = context.frame
-        let principal = Principal(context.principal, isTokenAuthenticated: context.isTokenAuthenticated)
+        let principal = Principal(
+            context.principal, isTokenAuthenticated: context.isTokenAuthenticated)
         do throws(EncodeError) {
             request.requestPrincipal = try principal.serialized()
         } catch {
@@ -63,7 +64,8 @@ final class ForwardingManager {
     }
 
     private func handleResponse(
-        _ result: Result<EnvelopeResponse, PeerError>, _ context: RequestContext, _ deadline: Instant
+        _ result: Result<EnvelopeResponse, PeerError>, _ context: RequestContext,
+        _ deadline: Instant
     ) {
         switch result {
         case .success(let response) where response.errorCode == .none:

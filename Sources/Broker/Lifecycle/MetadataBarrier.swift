@@ -28,7 +28,8 @@ final class MetadataBarrier {
     ///   - logEndOffset: The end of the local metadata log, including uncommitted records.
     ///   - appliedOffset: The last offset that all shards have applied.
     init(
-        loop: any EventLoop, logEndOffset: @escaping () -> Offset, appliedOffset: @escaping () -> Offset
+        loop: any EventLoop, logEndOffset: @escaping () -> Offset,
+        appliedOffset: @escaping () -> Offset
     ) {
         self.loop = loop
         self.logEndOffset = logEndOffset

@@ -82,7 +82,8 @@ final class MetadataPublisher {
             node.log.error(
                 "metadataReplayFailed",
                 ["offset": position.lastOffset.rawValue, "cause": "\(error)"])
-            preconditionFailure("metadata replay failed at \(position.lastOffset.rawValue): \(error)")
+            preconditionFailure(
+                "metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         replayedOffset = position.lastOffset
         hasACLChanges = hasACLChanges || records.contains(where: \.changesAcls)

@@ -34,10 +34,12 @@ extension ClientConnection {
     /// Applies the request size limit and the timeout for unauthenticated clients. Called on SASL listeners only.
     func awaitAuthentication() {
         connection.setFrameLimit(server.shard.node.authConfig.requestMaxBytes)
-        connection.loop.scheduleTimer(at: connection.loop.now + Self.authenticationTimeout) { [weak self] in
+        connection.loop.scheduleTimer(at: connection.loop.now + Self.authenticationTimeout) {
+            [weak self] in
             guard let self, self.isUnauthenticated else { return }
             self.closeUnauthenticated(
-                "The client did not authenticate within \(Self.authenticationTimeout.inMilliseconds) ms.")
+                "The client did not authenticate within \(Self.authenticationTimeout.inMilliseconds) ms."
+            )
         }
     }
 
@@ -49,7 +51,9 @@ extension ClientConnection {
             process(rawToken: frame)
             return false
         }
-        switch login.decision(on: SASLServerAuthenticator.RequestKind(frame), at: connection.loop.now) {
+        switch login.decision(
+            on: SASLServerAuthenticator.RequestKind(frame), at: connection.loop.now)
+        {
         case .allowed: return true
         case .expired:
             server.listenerMetrics.sessionExpired()
@@ -67,7 +71,8 @@ extension ClientConnection {
     private func recordAuthenticationFailure(_ cause: String) {
         let host = PeerAddress.host(of: peer)
         let login = identity.login
-        server.listenerMetrics.authenticationFailed(isReauthentication: login?.isReauthenticating ?? false)
+        server.listenerMetrics.authenticationFailed(
+            isReauthentication: login?.isReauthenticating ?? false)
         server.shard.node.log.write(
             .warn, "authenticationFailed", peer: host,
             [

@@ -37,7 +37,9 @@ final class JWKSFile: Sendable {
     /// Returns the current keys. If a reload fails, the previous keys stay in use.
     func keys(at now: Instant) -> JWKS {
         let (keys, newError) = state.withLock { state -> (JWKS, String?) in
-            if let readAt = state.readAt, now - readAt < Self.reloadInterval { return (state.keys, nil) }
+            if let readAt = state.readAt, now - readAt < Self.reloadInterval {
+                return (state.keys, nil)
+            }
             let before = state.loadError
             Self.read(path, fileSystem, into: &state)
             state.readAt = now

@@ -29,7 +29,8 @@ final class NodeAuthConfig: Sendable {
         where listener.securityProtocol.usesSASL {
             let name = listener.listener
             let keys = settings.jwksPath(of: name).map { JWKSFile($0, world.fileSystem, log) }
-            inbound[name] = ListenerAuthConfig(saslSettings: SASLListenerConfig(settings, listener: name), keys: keys)
+            inbound[name] = ListenerAuthConfig(
+                saslSettings: SASLListenerConfig(settings, listener: name), keys: keys)
         }
         for listener in configuration.nodeListeners
         where configuration.securityProtocols[listener]?.usesSASL == true {
@@ -51,14 +52,18 @@ final class NodeAuthConfig: Sendable {
     /// True if any listener enables SCRAM, whose credentials are stored in the metadata log.
     var needsCredentials: Bool {
         inbound.values.contains { authConfig in
-            authConfig.saslSettings.mechanisms.contains { if case .scram = $0 { true } else { false } }
+            authConfig.saslSettings.mechanisms.contains {
+                if case .scram = $0 { true } else { false }
+            }
         }
     }
 
     /// The error of the first listener whose JWKS file cannot be loaded, or nil if there is none.
     var loadError: String? {
         for (listener, authConfig) in inbound.sorted(by: { $0.key < $1.key }) {
-            if let loadError = authConfig.keys?.loadError { return "listener \(listener): \(loadError)" }
+            if let loadError = authConfig.keys?.loadError {
+                return "listener \(listener): \(loadError)"
+            }
         }
         return nil
     }
@@ -76,7 +81,8 @@ extension SASLListenerConfig {
         }
         self.init(
             mechanisms: mechanisms, passwords: settings.passwords(of: listener),
-            tokens: JWTValidationRules(settings, listener: listener), sessionLifetimeMax: sessionMax)
+            tokens: JWTValidationRules(settings, listener: listener), sessionLifetimeMax: sessionMax
+        )
     }
 }
 

@@ -13,7 +13,8 @@ final class SASLClientConfig: Sendable {
     private let world: NodeEnvironment
     private let log: Log
 
-    init(_ configuration: NodeConfiguration, listener: String, _ world: NodeEnvironment, _ log: Log) {
+    init(_ configuration: NodeConfiguration, listener: String, _ world: NodeEnvironment, _ log: Log)
+    {
         let settings = configuration.settings
         guard let mechanism = configuration.interNodeMechanism(on: listener) else {
             preconditionFailure("Startup validation requires a SASL mechanism for this listener.")

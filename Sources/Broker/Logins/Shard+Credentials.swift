@@ -13,7 +13,9 @@ typealias ScramCredentials = PersistentMap<ScramCredentialKey, UserScramCredenti
 
 extension Shard {
     /// Returns the credentials, token keys and current time that the SASL server needs to verify a client.
-    func authenticationContext(of authConfig: NodeAuthConfig.ListenerAuthConfig) -> SASLServerContext {
+    func authenticationContext(of authConfig: NodeAuthConfig.ListenerAuthConfig)
+        -> SASLServerContext
+    {
         SASLServerContext(
             credential: { [self] in credential($0) ?? fakeCredential(for: $0) },
             tokenKeys: authConfig.keys?.keys(at: loop.now) ?? JWKS(), now: loop.wallTime)

@@ -141,7 +141,9 @@ extension BrokerServer {
 
     /// The error of the last operation whose records failed the controller's validation, or nil if none has failed. Use
     /// only on the metadata loop.
-    public var controllerValidationError: String? { cluster.take().controller?.lastValidationError?.message }
+    public var controllerValidationError: String? {
+        cluster.take().controller?.lastValidationError?.message
+    }
 
     /// Returns the state of the shard on `loop`, or nil if `loop` has no shard. Call only on that loop.
     public func shardStatus(on loop: any EventLoop) -> ShardStatus? {

@@ -38,7 +38,8 @@ public final class BrokerServer: Sendable {
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
-        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging, metrics: Metrics,
+        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging,
+        metrics: Metrics,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
@@ -81,14 +82,16 @@ public final class BrokerServer: Sendable {
         do throws(StartError) {
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
-            controlPlane = try Self.makeControlPlane(node, storage, shards, listenerShard, brokerStorage)
+            controlPlane = try Self.makeControlPlane(
+                node, storage, shards, listenerShard, brokerStorage)
         } catch {
             for listener in listeners { listener.close() }
             throw error
         }
         cluster = LoopBound(controlPlane, on: node.world.metadataLoop)
         logMaintenance = LoopBound(
-            LogMaintenanceScheduler(node: node, shards: shards, directories: checked.replicaDirectories),
+            LogMaintenanceScheduler(
+                node: node, shards: shards, directories: checked.replicaDirectories),
             on: node.world.metadataLoop)
         connectComponents(checked.replicaDirectories, serving: serving, failed: failed)
     }
@@ -183,7 +186,8 @@ public final class BrokerServer: Sendable {
         var registration: BrokerLifecycleManager.Registration?
         if configuration.isBroker {
             let isDurable = configuration.settings.flag("log.flush.before.ack")
-            let markerFeatures = [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
+            let markerFeatures =
+                [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
             registration = BrokerLifecycleManager.Registration(
                 brokerID: configuration.nodeID, clusterID: storage.clusterID,
                 incarnationID: UUID.random { node.world.entropy.next() },

@@ -71,7 +71,8 @@ public final class Node: Sendable {
     }
 
     init(
-        configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String, logging: Logging,
+        configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String,
+        logging: Logging,
         metrics: Metrics, security: NodeSecurity,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil }
     ) {

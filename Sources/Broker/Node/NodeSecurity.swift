@@ -70,7 +70,9 @@ final class NodeSecurity: Sendable {
     /// Fails startup if the node's own principal is not a super user. Nodes would otherwise deny each other's requests,
     /// and the cluster would fail to form without a clear error.
     private func checkNodeIsSuperUser() throws(StartError) {
-        guard let authorization = configuration.authorization, !authorization.allowsEveryoneIfNoAclFound else { return }
+        guard let authorization = configuration.authorization,
+            !authorization.allowsEveryoneIfNoAclFound
+        else { return }
         for listener in [configuration.interBrokerListener] + configuration.controllerListenerNames
         {
             guard configuration.securityProtocols[listener] == .ssl,
@@ -120,7 +122,8 @@ final class NodeSecurity: Sendable {
         do throws(ConfigError) {
             for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
                 let wanted = try configuration.tlsSettings(of: listener, settings)
-                validations.append(PendingValidation(listener: listener, context: context, settings: wanted))
+                validations.append(
+                    PendingValidation(listener: listener, context: context, settings: wanted))
             }
         } catch {
             return done("\(error)")
@@ -139,7 +142,9 @@ final class NodeSecurity: Sendable {
     ) {
         guard let validation = validations.first else { return done(nil) }
         validation.context.reload(validation.settings, validateOnly: true) { outcome in
-            guard case .rejected(let error) = outcome else { return runValidations(validations.dropFirst(), done) }
+            guard case .rejected(let error) = outcome else {
+                return runValidations(validations.dropFirst(), done)
+            }
             done("listener \(validation.listener): \(error)")
         }
     }

@@ -24,12 +24,14 @@ final class MetricsServer {
 
     /// Starts to listen. Throws if the address cannot be bound.
     static func listen(
-        host: String, port: UInt16, on loop: any EventLoop, transport: any Transport, source: ResponseProviders
+        host: String, port: UInt16, on loop: any EventLoop, transport: any Transport,
+        source: ResponseProviders
     ) throws(NetworkError) -> any Listener {
         try transport.listen(
             host: host, port: port,
             options: SocketOptions(
-                framing: .none, idleTimeout: idleTimeout, rejectionThreshold: .rejectingAllConnections),
+                framing: .none, idleTimeout: idleTimeout,
+                rejectionThreshold: .rejectingAllConnections),
             loops: [loop]
         ) { _ in MetricsConnection(source) }
     }
@@ -134,7 +136,8 @@ extension MetricsServer.ResponseProviders {
                 "no controller responds: the quorum may have no leader"
             case .running: nil
             case .starting where node.remainingLogCount == .max: "scanning the log directories"
-            case .starting where node.remainingLogCount > 0: "opening logs, \(node.remainingLogCount) left"
+            case .starting where node.remainingLogCount > 0:
+                "opening logs, \(node.remainingLogCount) left"
             case .notRunning, .starting: "not registered with a controller yet"
             case .recovery: "catching up with the metadata, or fenced"
             case .pendingControlledShutdown, .shuttingDown: "shutting down"

@@ -111,7 +111,11 @@ final class ListenerMetrics {
 
     func requestRejected() { rejectedFrames.add() }
     func connectionRejected(_ reason: ConnectionRejection) { rejectedConnections[reason]?.add() }
-    func authenticationSucceeded(isReauthentication: Bool) { (isReauthentication ? reauthentications : authentications).add() }
-    func authenticationFailed(isReauthentication: Bool) { (isReauthentication ? failedReauthentications : failedAuthentications).add() }
+    func authenticationSucceeded(isReauthentication: Bool) {
+        (isReauthentication ? reauthentications : authentications).add()
+    }
+    func authenticationFailed(isReauthentication: Bool) {
+        (isReauthentication ? failedReauthentications : failedAuthentications).add()
+    }
     func sessionExpired() { sessionsExpired.add() }
 }

@@ -77,7 +77,8 @@ final class PartitionGauges {
     private func updateLogSizes(_ shard: Shard) {
         for (key, size) in sizes where shard.partitions[key] == nil {
             registry.retire(
-                size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)")
+                size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)"
+            )
             sizes[key] = nil
         }
         for (key, partition) in shard.partitions {
@@ -104,7 +105,9 @@ final class PartitionGauges {
             guard let leader = partition.leader else { return }
             let inSync = leader.inSyncReplicas.count
             leaders += 1
-            if inSync < leader.replicas.count, inSync < leader.replicas.count - partition.addingReplicaCount {
+            if inSync < leader.replicas.count,
+                inSync < leader.replicas.count - partition.addingReplicaCount
+            {
                 underReplicated += 1
             }
             if inSync < leader.effectiveMinInSync { underMinISR += 1 }

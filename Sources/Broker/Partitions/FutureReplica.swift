@@ -94,7 +94,9 @@ final class FutureReplica {
                 // The copy holds four open files per segment until its next checkpoint, and each chunk may roll a
                 // segment.
                 source.releaseFiles()
-                if let ticket = try log.prepareCheckpoint() { return sync(ticket, coversSource: false) }
+                if let ticket = try log.prepareCheckpoint() {
+                    return sync(ticket, coversSource: false)
+                }
             }
             if let resync, !hasFetchedLeaderRange { return fetch(resync) }
             guard next < source.logEndOffset else { return try syncBeforeSwap() }
@@ -170,7 +172,9 @@ final class FutureReplica {
             guard let self, self.state == .copying, !self.partition.isOffline else { return }
             switch result {
             case .success(let bytes):
-                self.attempt { () throws(LogError) in try self.appendFromLeader(bytes, below: resync.end) }
+                self.attempt { () throws(LogError) in
+                    try self.appendFromLeader(bytes, below: resync.end)
+                }
             case .failure(let rejection) where rejection.isRetriable:
                 self.scheduleStep(after: Self.retryBackoff)
             case .failure: self.partition.endResync()
@@ -216,7 +220,9 @@ final class FutureReplica {
         }
     }
 
-    private func synced(_ ticket: FlushRequest, _ failure: FileError?, _ began: Int, coversSource: Bool) {
+    private func synced(
+        _ ticket: FlushRequest, _ failure: FileError?, _ began: Int, coversSource: Bool
+    ) {
         guard state != .stopped, !partition.isOffline else { return }
         attempt { () throws(LogError) in
             if let failure { throw .file(failure.asSyncFailure) }

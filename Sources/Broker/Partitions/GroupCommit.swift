@@ -63,7 +63,8 @@ final class GroupCommit {
     }
 
     private func complete(
-        _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?, began: Instant
+        _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?,
+        began: Instant
     ) {
         metrics.synced(files: group.count, latency: loop.now - began, at: loop.now)
         for request in group where request.partition.directory === directory {
@@ -98,7 +99,8 @@ final class GroupCommit {
         do throws(LogError) {
             guard let ticket = try partition.log.prepareCheckpoint() else { return }
             let directory = partition.directory
-            let bound = LoopBound((self, PartitionSyncRequest(partition, ticket), directory), on: loop)
+            let bound = LoopBound(
+                (self, PartitionSyncRequest(partition, ticket), directory), on: loop)
             checkpointCounts[directory.id, default: 0] += 1
             directory.flusher.sync([ticket], on: loop) { failure in
                 let (commit, request, directory) = bound.take()

@@ -17,7 +17,9 @@ extension Partition {
     }
 
     /// Validates a producer's records, assigns their offsets and appends them. Does not wait for them to be committed.
-    func append(_ part: PartitionProduceRequest, acknowledgement: RequiredAcks, version: Int16) -> AppendOutcome {
+    func append(_ part: PartitionProduceRequest, acknowledgement: RequiredAcks, version: Int16)
+        -> AppendOutcome
+    {
         shard.appendAllowance.work += AppendWorkBudget.workPerBatch
         guard !isOffline, !directory.isOffline else {
             return .rejected(.failure(.kafkaStorageError))
@@ -52,7 +54,9 @@ extension Partition {
                 var rules = settings.validation(produceVersion: version)
                 // A coordinator's batch is uncompressed and must be appended in this loop iteration.
                 if !part.isFromCoordinator {
-                    rules.maxDecompressedBytes = min(rules.maxDecompressedBytes, OffloadedValidationQueue.inlineDecompressedBytesMax)
+                    rules.maxDecompressedBytes = min(
+                        rules.maxDecompressedBytes,
+                        OffloadedValidationQueue.inlineDecompressedBytesMax)
                 }
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: shard.loop.wallTime)
@@ -63,19 +67,26 @@ extension Partition {
         } catch {
             // A rejection does not report how much was decompressed.
             let isCompressed = part.weight > part.records.count
-            shard.appendAllowance.work += isCompressed ? OffloadedValidationQueue.inlineDecompressedBytesMax : part.weight
-            if part.validationResult == nil, error.exceedsDecompressionLimit { return .needsBackgroundValidation }
+            shard.appendAllowance.work +=
+                isCompressed ? OffloadedValidationQueue.inlineDecompressedBytesMax : part.weight
+            if part.validationResult == nil, error.exceedsDecompressionLimit {
+                return .needsBackgroundValidation
+            }
             shard.metrics.rejected(error)
             return .rejected(ProducePartitionResult(error))
         }
-        guard part.isFromCoordinator || !validated.batch.header.isTransactional || part.verification != nil
+        guard
+            part.isFromCoordinator || !validated.batch.header.isTransactional
+                || part.verification != nil
         else {
             // No coordinator could ever commit or abort this transaction.
-            return .rejected(.failure(.invalidTxnState, "A transactional batch requires a producer ID."))
+            return .rejected(
+                .failure(.invalidTxnState, "A transactional batch requires a producer ID."))
         }
         return append(
             validated.batch, epoch: leader.leaderEpoch,
-            origin: part.isFromCoordinator ? .coordinator : .client, mustStartAtZero: part.requiresProducerState)
+            origin: part.isFromCoordinator ? .coordinator : .client,
+            mustStartAtZero: part.requiresProducerState)
     }
 
     /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The
@@ -88,7 +99,8 @@ extension Partition {
         if end.isEpochBumped,
             log.producers?.hasOpenTransaction(end.producerID, epoch: end.producerEpoch) == true
         {
-            return .rejected(.failure(.invalidProducerEpoch, "The marker belongs to an earlier transaction."))
+            return .rejected(
+                .failure(.invalidProducerEpoch, "The marker belongs to an earlier transaction."))
         }
         let bytes = RecordBatchBuilder.endTransaction(
             end.marker, producerID: end.producerID, producerEpoch: end.producerEpoch,
@@ -155,7 +167,8 @@ extension Partition {
         case .batchTooLarge: return .failure(.recordListTooLarge, error.description)
         case .producer(let fault): return .failure(fault.errorCode, error.description)
         case .corruptBatch: return .failure(.corruptMessage, error.description)
-        case .file, .partialWrite, .midLogCorruption, .corruptFile, .oldFormat, .topicIDMismatch, .closed:
+        case .file, .partialWrite, .midLogCorruption, .corruptFile, .oldFormat, .topicIDMismatch,
+            .closed:
             storageFailed(error)
             return .failure(.kafkaStorageError, error.description)
         case .offsetOutOfRange, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch:

@@ -29,12 +29,15 @@ extension Partition {
 
     /// Has the scrubber retry the unrepaired ranges. Called when the leader changes or a replica comes back.
     func retryUnrepairedRanges() {
-        for corruptRange in corruptRanges where corruptRange.isUnrepaired { shard.reportCorruption(in: key, corruptRange.from..<corruptRange.to) }
+        for corruptRange in corruptRanges where corruptRange.isUnrepaired {
+            shard.reportCorruption(in: key, corruptRange.from..<corruptRange.to)
+        }
     }
 
     /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
     var isBeingRepaired: Bool {
-        guard !corruptRanges.isEmpty, corruptRanges.contains(where: { !$0.isUnrepaired && !$0.isSuspected })
+        guard !corruptRanges.isEmpty,
+            corruptRanges.contains(where: { !$0.isUnrepaired && !$0.isSuspected })
         else { return false }
         return !assigned.inSyncReplicas.contains(shard.nodeID)
     }
@@ -43,11 +46,15 @@ extension Partition {
 
     /// Marks the range that starts at `offset` as unrepaired because no replica could supply its records.
     func markUnrepaired(at offset: Offset) {
-        for index in corruptRanges.indices where corruptRanges[index].from == offset { corruptRanges[index].isUnrepaired = true }
+        for index in corruptRanges.indices where corruptRanges[index].from == offset {
+            corruptRanges[index].isUnrepaired = true
+        }
     }
 
     /// Marks all ranges as unrepaired after a resync from the leader was abandoned.
-    func markAllUnrepaired() { for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true } }
+    func markAllUnrepaired() {
+        for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
+    }
 
     /// Removes the suspected ranges in `range` once the scrubber has checked it or it is no longer part of the log.
     func clearSuspectedRanges(in range: Range<Offset>) {

@@ -88,7 +88,11 @@ extension Partition {
         } catch {
             shard.node.log.error(
                 "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
-            if error.isNoSpace { target.markFull() } else { shard.failDirectory(target, error, name) }
+            if error.isNoSpace {
+                target.markFull()
+            } else {
+                shard.failDirectory(target, error, name)
+            }
         }
     }
 
@@ -214,7 +218,8 @@ extension Partition {
                 recoveryPoint: end, logStartOffset: log.logStartOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: shard.loop.wallTime)
-        precondition(opened.logEndOffset == end, "a synced log must reopen with the same end offset")
+        precondition(
+            opened.logEndOffset == end, "a synced log must reopen with the same end offset")
         return opened
     }
 

@@ -52,7 +52,8 @@ extension Partition {
     func caughtUpState(
         after result: FetchPartitionResult, to target: FetchTarget, of reader: FetchClient
     ) -> CaughtUpState? {
-        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty else {
+        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty
+        else {
             return nil
         }
         if case .follower(let id, _) = reader {
@@ -72,7 +73,8 @@ extension Partition {
         guard
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,
-                isEligible: !target.isFollowerDiskFull && shard.isEligibleForISR(follower, brokerEpoch),
+                isEligible: !target.isFollowerDiskFull
+                    && shard.isEligibleForISR(follower, brokerEpoch),
                 now: shard.loop.now)
         else { return nil }
         switch outcome {

@@ -119,7 +119,8 @@ final class Partition {
     /// replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
     func apply(_ state: ReplicaAssignmentState, isFromResponse: Bool = false) {
         let isAlreadyApplied =
-            state.replicas == assigned.replicas && (isFromResponse || leader?.pendingRemovals.isEmpty != false)
+            state.replicas == assigned.replicas
+            && (isFromResponse || leader?.pendingRemovals.isEmpty != false)
         guard
             state.partitionEpoch > assigned.partitionEpoch
                 || (state.partitionEpoch == assigned.partitionEpoch && !isAlreadyApplied)
@@ -166,7 +167,8 @@ final class Partition {
     private func becomeLeader(_ state: ReplicaAssignmentState, isFromResponse: Bool) {
         if leader?.leaderEpoch == state.leaderEpoch {
             let moved =
-                leader?.stateChanged(state, isResponse: isFromResponse, now: shard.loop.now) ?? false
+                leader?.stateChanged(state, isResponse: isFromResponse, now: shard.loop.now)
+                ?? false
             if moved { highWatermarkMoved() }
             // Another state change has superseded the pending proposal, so propose it again.
             if let change = leader?.recoveryFinished() { shard.propose(change, for: self) }
@@ -188,7 +190,8 @@ final class Partition {
         // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
         if leader == nil { stepDown() }
         leader = LeaderReplica(
-            id: shard.nodeID, state: state, logEnd: log.logEndOffset, durableEnd: acknowledgeableEnd,
+            id: shard.nodeID, state: state, logEnd: log.logEndOffset,
+            durableEnd: acknowledgeableEnd,
             highWatermark: known, minInSync: settings.minInSync, now: shard.loop.now)
         shard.leadershipBegan(self, state.leaderEpoch)
         fetchWatches.fireAll()

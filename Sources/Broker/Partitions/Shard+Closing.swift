@@ -14,7 +14,8 @@ extension Shard {
 
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close. The writes block the event loop.
-    func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void) {
+    func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void)
+    {
         isClosed = true
         let highWatermarks = offsets(.highWatermark)
         let partitions = partitionsInOrder + duplicateLogs

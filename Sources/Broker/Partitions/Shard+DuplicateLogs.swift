@@ -48,8 +48,11 @@ extension Shard {
     /// must not become leader.
     func waitsForOfflineDuplicate(_ partition: Partition, _ state: PartitionImage) -> Bool {
         guard partition.isUnconfirmed, state.reliesOnData(of: nodeID),
-            let assignedDirectory = state.directory(on: nodeID), assignedDirectory != partition.directory.id,
-            let offline = storage.directories.first(where: { $0.id == assignedDirectory && $0.isOffline })
+            let assignedDirectory = state.directory(on: nodeID),
+            assignedDirectory != partition.directory.id,
+            let offline = storage.directories.first(where: {
+                $0.id == assignedDirectory && $0.isOffline
+            })
         else { return false }
         node.log.write(
             .warn, "replicaWaitsForDirectory", peer: partition.name.description,

@@ -125,7 +125,9 @@ extension Shard {
 
     /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
     /// replica belongs in a directory that is unavailable.
-    private func chooseDirectory(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
+    private func chooseDirectory(
+        of key: PartitionKey, in topic: Identifier, _ state: PartitionImage
+    )
         -> LogDirectoryHandle?
     {
         let assignedDirectory = state.directory(on: nodeID) ?? .unassigned
@@ -138,11 +140,14 @@ extension Shard {
             storage.addReplica(directory)
             return directory
         }
-        guard !storage.hasOffline || assignedDirectory != .lost && !isFirstImage, !unplaceable.contains(key)
+        guard !storage.hasOffline || assignedDirectory != .lost && !isFirstImage,
+            !unplaceable.contains(key)
         else {
             // The log may be in the offline directory, so it must not be replaced with an empty one.
             unplaceable.insert(key)
-            if assignedDirectory != .lost { controlPlane?.run { $0.directoryAssignments.assign(key, to: .lost) } }
+            if assignedDirectory != .lost {
+                controlPlane?.run { $0.directoryAssignments.assign(key, to: .lost) }
+            }
             return nil
         }
         // The last in-sync replica waits for its lost log instead of starting empty.
@@ -235,7 +240,11 @@ extension Shard {
         let partition = Partition(
             key: found.key, name: name, log: found.log, directory: found.directory,
             settings: settings(of: name.topic), highWatermark: found.highWatermark, shard: self)
-        if found.isDuplicate { duplicateLogs.append(partition) } else { partitions[found.key] = partition }
+        if found.isDuplicate {
+            duplicateLogs.append(partition)
+        } else {
+            partitions[found.key] = partition
+        }
     }
 
     private func remove(_ topic: TopicImage) {
@@ -327,7 +336,9 @@ extension Shard {
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
         let round = directory.round
-        loop.scheduleTimer(at: loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
+        loop.scheduleTimer(at: loop.now + delay) {
+            self.removeDeleted([path], in: directory, since: round)
+        }
     }
 
     /// Renames a log and schedules a sync of its parent directory. Returns the new path, or nil if the log has no files
@@ -390,7 +401,11 @@ extension Shard {
             TopicConfiguration(overrides: texts, broker: brokerSettings),
             producerExpiration: brokerSettings.duration("producer.id.expiration.ms"))
         // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
-        if overrides.isEmpty { defaultTopicSettings = topicSettings } else { settingsByTopic[topic] = topicSettings }
+        if overrides.isEmpty {
+            defaultTopicSettings = topicSettings
+        } else {
+            settingsByTopic[topic] = topicSettings
+        }
         return topicSettings
     }
 
@@ -405,7 +420,8 @@ extension Shard {
 
     private func brokerSettingsChanged() {
         let problems = brokerSettings.replaceDynamic(
-            clusterDefault: dynamicConfigs(of: ""), perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
+            clusterDefault: dynamicConfigs(of: ""),
+            perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
         if index == 0 {
             for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
             node.security.settingsChanged(brokerSettings)

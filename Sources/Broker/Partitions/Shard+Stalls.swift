@@ -8,7 +8,8 @@ extension Shard {
     func leaveISRs(inStalled directory: DirectoryID) {
         guard !isClosed else { return }
         for partition in partitionsInOrder where partition.directory.id == directory {
-            guard partition.acknowledgeableEnd < partition.log.logEndOffset, let leader = partition.leader,
+            guard partition.acknowledgeableEnd < partition.log.logEndOffset,
+                let leader = partition.leader,
                 leader.inSyncReplicas.count > leader.effectiveMinInSync
             else { continue }
             let successor = leader.inSyncReplicas.filter { $0 != nodeID }.max {

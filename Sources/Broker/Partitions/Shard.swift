@@ -177,7 +177,8 @@ final class Shard {
         var waiting: [Partition] = []
         for part in batch.parts {
             guard let partition = partitions[part.key] else {
-                outcomes.append((part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
+                outcomes.append(
+                    (part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
                 continue
             }
             if defers(part, of: batch) { continue }
@@ -186,7 +187,9 @@ final class Shard {
                 outcomes.append((part.index, rejectionOutcome(error, to: part)))
                 continue
             }
-            if part.verification != nil, !part.isVerified, holdsForVerification(part, of: batch, for: partition) {
+            if part.verification != nil, !part.isVerified,
+                holdsForVerification(part, of: batch, for: partition)
+            {
                 continue
             }
             switch partition.append(
@@ -202,7 +205,9 @@ final class Shard {
                 if batch.acknowledgement != .all {
                     partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
                 }
-                guard partition.highWatermark < required, !isLocalAppendSufficient(batch.acknowledgement) else {
+                guard partition.highWatermark < required,
+                    !isLocalAppendSufficient(batch.acknowledgement)
+                else {
                     outcomes.append((part.index, outcome))
                     continue
                 }
@@ -304,9 +309,11 @@ final class Shard {
                 continue
             }
             var result = partition.read(
-                part.target, for: reader, limit: max(remainingBytes, 0), allowsOversizedBatch: isEmpty,
+                part.target, for: reader, limit: max(remainingBytes, 0),
+                allowsOversizedBatch: isEmpty,
                 isFirstRead: isFirstRead)
-            result.caughtUpState = partition.caughtUpState(after: result, to: part.target, of: reader)
+            result.caughtUpState = partition.caughtUpState(
+                after: result, to: part.target, of: reader)
             if !result.records.isEmpty { isEmpty = false }
             if result.isFailure { metrics.fetchFailed(topic: partition.name.topic) }
             remainingBytes -= result.recordBytes
@@ -318,7 +325,8 @@ final class Shard {
     /// Parks a fetch. The watch fires on the first change after the results in `seen`, or immediately if one has
     /// occurred.
     func watch(
-        _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult], for reader: FetchClient,
+        _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult],
+        for reader: FetchClient,
         _ operation: LoopBound<FetchOperation>, round: Int
     ) -> LoopBound<FetchWatch> {
         let watch = FetchWatch(operation: operation, round: round, isFollower: reader.isFollower)
@@ -356,13 +364,15 @@ final class Shard {
     /// Notifies the fetcher that the follower can acknowledge a higher offset to the leader.
     func followerAdvanced(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.resumeAfterSync(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.resumeAfterSync(
+            partition)
     }
 
     /// Notifies the fetcher that the follower's log start or end offset differs from what it last sent to the leader.
     func followerOffsetsChanged(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.offsetsChanged(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.offsetsChanged(
+            partition)
     }
 
     private func fetcher(for leader: BrokerID, _ directory: LogDirectoryHandle) -> ReplicaFetcher {

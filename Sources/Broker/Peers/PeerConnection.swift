@@ -86,7 +86,8 @@ final class PeerConnection {
     }
 
     init(
-        host: String, port: UInt16, clientID: Identifier, loop: any EventLoop, transport: any Transport,
+        host: String, port: UInt16, clientID: Identifier, loop: any EventLoop,
+        transport: any Transport,
         security: PeerSecurity = .none, frameLimit: Int = 128 << 20, receiveBufferBytes: Int = 0
     ) {
         self.host = host
@@ -187,7 +188,8 @@ final class PeerConnection {
     private static func frame(
         of request: PeerRequest, _ offered: PeerAPIVersions
     ) -> Result<(SharedBytes, Int16), PeerError> {
-        guard let version = offered.latestUsableVersion(of: request.versions, for: request.key) else {
+        guard let version = offered.latestUsableVersion(of: request.versions, for: request.key)
+        else {
             return .failure(.unsupportedVersion(request.key))
         }
         do throws(EncodeError) {
@@ -256,9 +258,13 @@ final class PeerConnection {
         watchSetup(since: began)
         switch state {
         case .connecting, .negotiating:
-            if let secondAttempt, loop.now - secondAttempt.began < Self.secondAttemptTimeout { return }
+            if let secondAttempt, loop.now - secondAttempt.began < Self.secondAttemptTimeout {
+                return
+            }
             endSecondAttempt()
-            secondAttempt = (connect(timeout: Self.secondAttemptTimeout), loop.now, takeCorrelationID())
+            secondAttempt = (
+                connect(timeout: Self.secondAttemptTimeout), loop.now, takeCorrelationID()
+            )
         case .idle, .authenticating, .open: break
         }
     }
@@ -350,7 +356,9 @@ extension PeerConnection: ConnectionHandler {
                 return
             }
             let correlationID = frame.integer(at: 0, as: Int32.self)
-            if case .negotiating(_, let expectedID, let version) = state, correlationID == expectedID {
+            if case .negotiating(_, let expectedID, let version) = state,
+                correlationID == expectedID
+            {
                 handleApiVersions(PeerAPIVersions.read(frame, to: version), on: connection)
             } else if case .authenticating(_, let offered, let login) = state,
                 correlationID == login.correlationID
@@ -362,7 +370,9 @@ extension PeerConnection: ConnectionHandler {
         }
     }
 
-    private func handleApiVersions(_ result: PeerAPIVersions.NegotiationResult, on connection: any Connection) {
+    private func handleApiVersions(
+        _ result: PeerAPIVersions.NegotiationResult, on connection: any Connection
+    ) {
         endSecondAttempt()
         // A peer that was paused during the handshake must not pass for a very slow link.
         roundTripTime = min(loop.now - handshakeSentAt, PeerBackoff.silenceLimit)

@@ -27,7 +27,9 @@ struct OffloadedValidationQueue {
     private(set) var queueCount = 0
 
     /// Queues `part` if earlier parts of its partition are waiting.
-    mutating func enqueueIfBlocked(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) -> Bool {
+    mutating func enqueueIfBlocked(_ part: PartitionProduceRequest, of batch: ShardProduceRequest)
+        -> Bool
+    {
         guard let count = queues[part.key]?.entries.count, let head = queues[part.key]?.head else {
             return false
         }
@@ -139,7 +141,9 @@ extension Shard {
     }
 
     /// Validates a large batch on the directory's background thread, then appends it on the event loop.
-    func validateOffLoop(_ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition) {
+    func validateOffLoop(
+        _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
+    ) {
         validationQueue.open(part.key)
         validationQueue.setValidating(true, part.key)
         let rules = partition.settings.validation(produceVersion: batch.version)

@@ -63,10 +63,13 @@ struct RetriableErrorTracker {
 extension Shard {
     /// Returns the result to send for a rejected part. A sequence error caused by an earlier retriable error is
     /// replaced with that error.
-    func rejectionOutcome(_ outcome: ProducePartitionResult, to part: PartitionProduceRequest) -> ProducePartitionResult {
+    func rejectionOutcome(_ outcome: ProducePartitionResult, to part: PartitionProduceRequest)
+        -> ProducePartitionResult
+    {
         guard let key = RetriableErrorTracker.Key(part) else { return outcome }
         let isBehindFirst = part.requiresProducerState && part.verification?.addsPartition != true
-        let errorCode = retriableErrors.recordRejection(key, for: outcome.error, isBehindFirst: isBehindFirst)
+        let errorCode = retriableErrors.recordRejection(
+            key, for: outcome.error, isBehindFirst: isBehindFirst)
         guard errorCode != outcome.error else { return outcome }
         return .failure(
             errorCode,

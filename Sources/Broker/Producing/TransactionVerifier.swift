@@ -48,7 +48,8 @@ final class TransactionVerifier {
 
     /// Returns true if the batch must wait for the coordinator. In that case `body` is called later with the result.
     func hold(
-        _ verification: TransactionVerificationRequest, for partition: Partition, _ body: @escaping (ErrorCode) -> Void
+        _ verification: TransactionVerificationRequest, for partition: Partition,
+        _ body: @escaping (ErrorCode) -> Void
     ) -> Bool {
         let key = Key(partition: partition.key, producer: verification.producer.id)
         guard held[key] == nil else {
@@ -58,11 +59,13 @@ final class TransactionVerifier {
         guard partition.leader != nil,
             partition.log.producers?.hasOpenTransaction(
                 verification.producer.id, epoch: verification.producer.epoch) != true,
-            verification.addsPartition || shard.brokerSettings.flag("transaction.partition.verification.enable")
+            verification.addsPartition
+                || shard.brokerSettings.flag("transaction.partition.verification.enable")
         else { return false }
         let timeout = shard.brokerSettings.duration("add.partitions.to.txn.retry.backoff.max.ms")
         held[key] = PendingVerification(
-            verification: verification, partition: partition.name, deadline: shard.loop.now + timeout,
+            verification: verification, partition: partition.name,
+            deadline: shard.loop.now + timeout,
             waiting: [(verification, body)])
         sendRequest(key)
         return true
@@ -77,8 +80,11 @@ final class TransactionVerifier {
         guard let pending = held[key] else { return }
         held[key]?.isStale = false
         let request = AddPartitionsParams(
-            pending.verification.transactionalID, pending.verification.producer, [pending.partition], clientVersion: 2)
-        shard.transactions.addPartitionsToTransaction(request, verifyOnly: !pending.verification.addsPartition) { [weak self] code in
+            pending.verification.transactionalID, pending.verification.producer,
+            [pending.partition], clientVersion: 2)
+        shard.transactions.addPartitionsToTransaction(
+            request, verifyOnly: !pending.verification.addsPartition
+        ) { [weak self] code in
             self?.handleResponse(key, code)
         }
     }
@@ -143,11 +149,14 @@ extension Shard {
 
     /// Returns true if a transactional batch must wait for its coordinator. It is appended once the coordinator
     /// confirms.
-    func holdsForVerification(_ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition) -> Bool {
+    func holdsForVerification(
+        _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
+    ) -> Bool {
         guard let verification = part.verification else { return false }
         return transactions.verifier.hold(verification, for: partition) { [unowned self] code in
             guard code == .none else {
-                let rejection = ProducePartitionResult.failure(Self.clientError(code, to: batch.version))
+                let rejection = ProducePartitionResult.failure(
+                    Self.clientError(code, to: batch.version))
                 let outcome = rejectionOutcome(rejection, to: part)
                 batch.operation.runCoalesced { $0.finished(part.index, outcome) }
                 return

@@ -39,7 +39,8 @@ enum MetadataBatchCodec {
 
     /// Encodes `records` as batches that start at offset `base`, using record versions that every node can read.
     static func encode(
-        _ records: [MetadataRecord], in versions: MetadataRecordVersions, from base: Offset, term: Term,
+        _ records: [MetadataRecord], in versions: MetadataRecordVersions, from base: Offset,
+        term: Term,
         timestamp: Timestamp
     ) throws(EncodeError) -> [SharedBytes] {
         var batches: [SharedBytes] = []

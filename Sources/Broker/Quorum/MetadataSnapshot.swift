@@ -118,7 +118,8 @@ extension MetadataSnapshot {
         let versions = versions
         do throws(EncodeError) {
             batches += try MetadataBatchCodec.encode(
-                records.map(versions.strippingUnsupportedFields), in: versions, from: base, term: term,
+                records.map(versions.strippingUnsupportedFields), in: versions, from: base,
+                term: term,
                 timestamp: timestamp)
         } catch {
             preconditionFailure("a replayed record failed to encode: \(error)")

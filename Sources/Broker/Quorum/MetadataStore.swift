@@ -25,7 +25,8 @@ enum MetadataStoreError: Error, CustomStringConvertible {
             "\(LogError.midLogCorruption(corruption)). No other controller has these records. Restore the directory "
                 + "from a backup. To discard the records instead, truncate the file "
                 + "(truncate -s \(corruption.position) \(corruption.path))"
-                + (corruption.newerSegments > 0 ? " and delete the newer .log files next to it." : ".")
+                + (corruption.newerSegments > 0
+                    ? " and delete the newer .log files next to it." : ".")
         case .tooNew(let path, let unsupportedFeature):
             "\(path) was written by a newer version: \(unsupportedFeature). Start this node with that version."
         }
@@ -118,7 +119,9 @@ final class MetadataStore {
         }
         guard let found else { return .initial }
         let path = "\(directory)/quorum-state"
-        guard let text = found.utf8 else { throw .corrupt(path: path, cause: "the file is not valid UTF-8") }
+        guard let text = found.utf8 else {
+            throw .corrupt(path: path, cause: "the file is not valid UTF-8")
+        }
         do throws(ElectionState.FileError) {
             return try ElectionState(decoding: text)
         } catch {
@@ -179,7 +182,8 @@ extension MetadataStore {
         guard let reader = try files.open(id) else {
             throw .file(
                 FileError(
-                    .notFound, operation: "open", path: files.path(id), reason: "the file was deleted"))
+                    .notFound, operation: "open", path: files.path(id),
+                    reason: "the file was deleted"))
         }
         return reader
     }
@@ -240,7 +244,9 @@ extension MetadataStore {
 
     /// Ends a completed download and returns its writer.
     func finishDownload() -> SnapshotWriter {
-        guard let received = download else { preconditionFailure("no snapshot download is in progress") }
+        guard let received = download else {
+            preconditionFailure("no snapshot download is in progress")
+        }
         download = nil
         return received
     }

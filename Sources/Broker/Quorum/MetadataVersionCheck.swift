@@ -11,7 +11,9 @@ enum MetadataVersionCheck {
     static func unsupportedFeature(of records: [MetadataRecord]) -> String? {
         for record in records {
             guard case .featureLevel(let level) = record else { continue }
-            if let problem = unsupportedFeature(of: level.name, at: level.featureLevel) { return problem }
+            if let problem = unsupportedFeature(of: level.name, at: level.featureLevel) {
+                return problem
+            }
         }
         return nil
     }
@@ -21,6 +23,7 @@ enum MetadataVersionCheck {
             let known = BootstrapRecords.supported.first(where: { $0.name == feature })?.levels,
             level > known.upperBound
         else { return nil }
-        return "\(feature) is \(level), but this version of Martlet supports up to \(known.upperBound)"
+        return
+            "\(feature) is \(level), but this version of Martlet supports up to \(known.upperBound)"
     }
 }

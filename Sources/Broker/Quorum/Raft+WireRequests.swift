@@ -178,7 +178,8 @@ extension FetchRequest {
         guard topics.count == 1, topics[0].partitions.count == 1,
             topics[0].partitions[0].partition == 0
         else { return nil }
-        guard TopicID(topics[0].topicID) == .metadata || topics[0].topic == QuorumProtocol.topic else {
+        guard TopicID(topics[0].topicID) == .metadata || topics[0].topic == QuorumProtocol.topic
+        else {
             return nil
         }
         let partition = topics[0].partitions[0]

@@ -56,7 +56,9 @@ extension RaftDriver {
             do throws(LogError) {
                 let state = SharedBytes(utf8: text)
                 if let reserve {
-                    try reserve.withFallback { () throws(LogError) in try files.writeQuorumState(state) }
+                    try reserve.withFallback { () throws(LogError) in
+                        try files.writeQuorumState(state)
+                    }
                 } else {
                     try files.writeQuorumState(state)
                 }
@@ -94,7 +96,10 @@ extension RaftDriver {
     private func append(_ change: Raft.LeaderChange) {
         let version = change.bootstrap?.kraftVersion ?? raft.log.voters.kraftVersion
         var controls = [
-            (ControlRecordType.leaderChange, MetadataBatchCodec.value(change, kraftVersion: version))
+            (
+                ControlRecordType.leaderChange,
+                MetadataBatchCodec.value(change, kraftVersion: version)
+            )
         ]
         if let bootstrap = change.bootstrap {
             controls.append((.kraftVersion, MetadataBatchCodec.value(bootstrap.kraftVersion)))

@@ -17,30 +17,39 @@ extension RaftDriver {
         let cluster = node.clusterID
         switch request {
         case .vote(let vote):
-            send(VoteRequest(vote, clusterID: cluster), QuorumProtocol.voteVersions, id, destination) {
+            send(
+                VoteRequest(vote, clusterID: cluster), QuorumProtocol.voteVersions, id, destination
+            ) {
                 $0.quorumResponse
             }
         case .beginEpoch(let begin):
             send(
-                BeginQuorumEpochRequest(begin, clusterID: cluster), QuorumProtocol.beginVersions, id,
+                BeginQuorumEpochRequest(begin, clusterID: cluster), QuorumProtocol.beginVersions,
+                id,
                 destination
             ) { $0.quorumResponse }
         case .endEpoch(let end):
             send(
-                EndQuorumEpochRequest(end, clusterID: cluster), QuorumProtocol.endVersions, id, destination
+                EndQuorumEpochRequest(end, clusterID: cluster), QuorumProtocol.endVersions, id,
+                destination
             ) { $0.quorumResponse }
         case .fetch(let fetch):
-            send(FetchRequest(fetch, clusterID: cluster), QuorumProtocol.fetchVersions, id, destination) {
+            send(
+                FetchRequest(fetch, clusterID: cluster), QuorumProtocol.fetchVersions, id,
+                destination
+            ) {
                 $0.quorumResponse
             }
         case .fetchSnapshot(let fetch):
             send(
-                FetchSnapshotRequest(fetch, clusterID: cluster), QuorumProtocol.fetchSnapshotVersions,
+                FetchSnapshotRequest(fetch, clusterID: cluster),
+                QuorumProtocol.fetchSnapshotVersions,
                 id, destination
             ) { $0.quorumResponse }
         case .addVoter(let add):
             send(
-                AddRaftVoterRequest(add, clusterID: cluster), QuorumProtocol.addVoterVersions, id, destination
+                AddRaftVoterRequest(add, clusterID: cluster), QuorumProtocol.addVoterVersions, id,
+                destination
             ) { $0.quorumResponse }
         case .removeVoter(let remove):
             send(
@@ -53,7 +62,9 @@ extension RaftDriver {
                 QuorumProtocol.updateVoterVersions, id, destination
             ) { $0.quorumResponse }
         case .features:
-            send(PeerAPIVersions.apiVersionsRequest, QuorumProtocol.featuresVersions, id, destination) { $0.quorumResponse }
+            send(
+                PeerAPIVersions.apiVersionsRequest, QuorumProtocol.featuresVersions, id, destination
+            ) { $0.quorumResponse }
         }
     }
 
@@ -64,17 +75,20 @@ extension RaftDriver {
     }
 
     private func send<Request: RequestMessage>(
-        _ request: Request, _ versions: ClosedRange<Int16>, _ id: Raft.RequestID, _ destination: Destination,
+        _ request: Request, _ versions: ClosedRange<Int16>, _ id: Raft.RequestID,
+        _ destination: Destination,
         _ translate: @escaping (Request.Response) -> Raft.Response?
     ) {
         // The Raft state machine has its own request timeouts. This longer one only cleans up the connection.
         let timeout = max(raft.configuration.requestTimeout * 2, PeerConnection.transferTimeout)
-        destination.connection.send(request, versions: versions, timeout: timeout) { [weak self] result in
+        destination.connection.send(request, versions: versions, timeout: timeout) {
+            [weak self] result in
             guard let self else { return }
             if case .success = result, case .replica(let id) = destination.peer {
                 self.leaderContact.recordResponse(from: id)
             }
-            guard case .success(let wireResponse) = result, let response = translate(wireResponse) else {
+            guard case .success(let wireResponse) = result, let response = translate(wireResponse)
+            else {
                 if case .failure(.wrongPeer(.cluster)) = result {
                     self.trackClusterID(of: destination, .inconsistentClusterId)
                 }
@@ -99,13 +113,17 @@ extension RaftDriver {
         let address = "\(destination.connection.host):\(destination.connection.port)"
         let cause =
             "\(address) belongs to a different cluster. This node's cluster ID is \(node.clusterID). "
-                + "Format all nodes of a cluster with the same --cluster-id"
-        guard clusterIDMismatches.updateValue(cause, forKey: destination.peer) == nil else { return }
+            + "Format all nodes of a cluster with the same --cluster-id"
+        guard clusterIDMismatches.updateValue(cause, forKey: destination.peer) == nil else {
+            return
+        }
         node.log.error("clusterIDMismatch", ["cause": cause])
     }
 
     /// A description of a cluster ID mismatch with a peer, or nil if there is none.
-    var clusterIDMismatch: String? { clusterIDMismatches.keys.min().flatMap { clusterIDMismatches[$0] } }
+    var clusterIDMismatch: String? {
+        clusterIDMismatches.keys.min().flatMap { clusterIDMismatches[$0] }
+    }
 
     private func connection(to peer: Raft.Peer, at address: QuorumAddress) -> PeerConnection {
         if let known = peers[peer] {

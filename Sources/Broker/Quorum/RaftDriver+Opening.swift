@@ -25,7 +25,8 @@ extension RaftDriver {
         }
         shape.synced(shape.syncMark)
         let level = shape.voters.kraftVersion
-        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(of: FeatureName.kraftVersion, at: level)
+        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(
+            of: FeatureName.kraftVersion, at: level)
             ?? MetadataVersionCheck.unsupportedFeature(of: newest?.records ?? [])
         {
             throw .tooNew(path: store.directory, unsupportedFeature: unsupportedFeature)
@@ -107,7 +108,8 @@ extension RaftDriver {
         let bytes: SharedBytes
         do throws(LogError) {
             let slice = try store.log.read(
-                from: start, upTo: end, maxBytes: MetadataBatchCodec.batchBytesMax, minOneBatch: true)
+                from: start, upTo: end, maxBytes: MetadataBatchCodec.batchBytesMax,
+                minOneBatch: true)
             bytes = try slice.load()
         } catch {
             throw .unreadable(start, error)

@@ -34,7 +34,8 @@ extension RaftDriver {
     }
 
     private func scheduleOutageReport(after delay: Duration) {
-        outageTimer = loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.reportOutage() }
+        outageTimer = loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.reportOutage()
+        }
     }
 
     private func reportOutage() {

@@ -96,13 +96,15 @@ extension RaftDriver: MetadataLogWriter {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
         precondition(!isRunning, "the listener must not append while effects are running")
         if let rejection = raft.rejectionOfUpgrade(to: level) {
-            return .failure(ControllerError(rejection.error, rejection.message ?? rejection.error.name))
+            return .failure(
+                ControllerError(rejection.error, rejection.message ?? rejection.error.name))
         }
         handleFirst { raft, now, effects in
             raft.raiseKRaftVersion(to: level, now: now, &effects)
         }
         guard raft.log.voters.kraftVersion == level else {
-            return .failure(ControllerError(.kafkaStorageError, "The metadata log could not be written."))
+            return .failure(
+                ControllerError(.kafkaStorageError, "The metadata log could not be written."))
         }
         return .success(store.log.logEndOffset - 1)
     }

@@ -24,7 +24,8 @@ extension RaftDriver {
                     bytes = try reader.read(at: range.lowerBound, count: range.count)
                 }
             } catch {
-                log.warn("snapshotReadFailed", ["snapshot": files.path(response.id), "cause": error])
+                log.warn(
+                    "snapshotReadFailed", ["snapshot": files.path(response.id), "cause": error])
             }
             let read = bytes
             bound.post { $0.sendSnapshotChunk(read, token, response) }

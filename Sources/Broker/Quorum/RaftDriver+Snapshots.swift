@@ -86,7 +86,9 @@ extension RaftDriver: SnapshotStore {
             id: snapshot.id, bytes: snapshot.bytes, timestamp: written ?? Timestamp(0))
     }
 
-    private func snapshotWritten(_ outcome: Result<SnapshotWriteResult, LogError>, _ done: (Bool) -> Void) {
+    private func snapshotWritten(
+        _ outcome: Result<SnapshotWriteResult, LogError>, _ done: (Bool) -> Void
+    ) {
         guard !isStopped else { return }
         switch outcome {
         case .failure(let error):

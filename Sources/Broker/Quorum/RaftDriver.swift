@@ -271,9 +271,11 @@ final class RaftDriver {
                 var decoded: [CommittedBatch] = []
                 for batch in batches { decoded.append(try MetadataBatchCodec.decode(batch)) }
                 guard let last = decoded.last else { throw .malformed(deliveredEnd) }
-                if let unsupportedFeature = decoded.lazy.compactMap({ MetadataVersionCheck.unsupportedFeature(of: $0.records) }).first
-                {
-                    return fail("the metadata was written by a newer version: \(unsupportedFeature)")
+                if let unsupportedFeature = decoded.lazy.compactMap({
+                    MetadataVersionCheck.unsupportedFeature(of: $0.records)
+                }).first {
+                    return fail(
+                        "the metadata was written by a newer version: \(unsupportedFeature)")
                 }
                 deliveredEnd = last.position.lastOffset.next
                 listener?.committed(decoded)
@@ -297,7 +299,8 @@ final class RaftDriver {
             activeTerm = nil
             return
         }
-        guard !isDelivering, activeTerm != leadership.term, let start = leadership.start, deliveredEnd > start
+        guard !isDelivering, activeTerm != leadership.term, let start = leadership.start,
+            deliveredEnd > start
         else { return }
         activeTerm = leadership.term
         leaderConfirmed()

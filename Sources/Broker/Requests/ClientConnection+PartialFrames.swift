@@ -21,7 +21,8 @@ struct PartialFrame {
 /// always finish, unless it exceeds `PartialFrame.timeout` while other connections wait for memory.
 extension ClientConnection {
     func frameStarted(frameOf byteCount: Int, on connection: any Connection) {
-        guard !isClosed, !isExempt(frameOf: byteCount), let budget = server.partialFrameBudget else { return }
+        guard !isClosed, !isExempt(frameOf: byteCount), let budget = server.partialFrameBudget
+        else { return }
         partialFrame = PartialFrame(byteCount: byteCount, startedAt: connection.loop.now)
         if !budget.isFull || !waitForMemory(for: budget) { chargePartialFrame(in: budget) }
         armPartialFrameTimer()
@@ -64,7 +65,8 @@ extension ClientConnection {
         guard !isPartialFrameTimerArmed, let partialFrame else { return }
         isPartialFrameTimerArmed = true
         let end = max(
-            partialFrame.startedAt + PartialFrame.timeout, connection.loop.now + PartialFrame.timeout / 8)
+            partialFrame.startedAt + PartialFrame.timeout,
+            connection.loop.now + PartialFrame.timeout / 8)
         connection.loop.scheduleTimer(at: end) { [weak self] in self?.checkPartialFrameTimeout() }
     }
 

@@ -59,7 +59,8 @@ extension ClientConnection {
     private func armProgressCheck() {
         guard !responseMemory.isCheckArmed else { return }
         responseMemory.isCheckArmed = true
-        connection.loop.scheduleTimer(at: connection.loop.now + ResponseMemoryState.checkInterval) { [weak self] in
+        connection.loop.scheduleTimer(at: connection.loop.now + ResponseMemoryState.checkInterval) {
+            [weak self] in
             self?.checkProgress()
         }
     }
@@ -68,7 +69,9 @@ extension ClientConnection {
         responseMemory.isCheckArmed = false
         updateFlowControl()
         let sent = unread.queuedBytes - connection.unsentByteCount
-        if sent - responseMemory.sentAtProgress >= chargedBytes / ResponseMemoryState.progressDivisor {
+        if sent - responseMemory.sentAtProgress >= chargedBytes
+            / ResponseMemoryState.progressDivisor
+        {
             responseMemory.sentAtProgress = sent
             responseMemory.stalledChecks = 0
         } else {
@@ -78,7 +81,8 @@ extension ClientConnection {
         guard responseMemory.stalledChecks >= ResponseMemoryState.stalledChecksMax,
             server.responseBudget.mustEvict
         else { return armProgressCheck() }
-        reportLimitExceeded(.slowReader, "The client does not read its responses, and their memory is needed.")
+        reportLimitExceeded(
+            .slowReader, "The client does not read its responses, and their memory is needed.")
         close()
         connection.close(discarding: true)
         releaseResponseMemory()
@@ -96,7 +100,8 @@ extension ClientConnection {
         responseMemory.waiting[slot] = connection.loop.scheduleTimer(at: deadline) { [weak self] in
             self?.closeForLackOfMemory()
         }
-        let isQueued = server.responseBudget.wait(for: size, requestBytes: frame.count) { reservation in
+        let isQueued = server.responseBudget.wait(for: size, requestBytes: frame.count) {
+            reservation in
             bound.post { $0.resume(frame, slot: slot, with: reservation) }
         }
         if !isQueued { closeForLackOfMemory() }

@@ -98,7 +98,9 @@ final class ClientConnection: ConnectionHandler {
         self.server = server
         self.connection = connection
         let authConfig = server.shard.node.authConfig.serverConfig(of: server.listener.name)
-        self.identity = identity ?? ClientIdentity(login: authConfig.map { SASLServerAuthenticator($0.saslSettings) })
+        self.identity =
+            identity
+            ?? ClientIdentity(login: authConfig.map { SASLServerAuthenticator($0.saslSettings) })
         server.listenerMetrics.connectionOpened()
         if identity == nil, authConfig != nil { awaitAuthentication() }
     }
@@ -173,7 +175,9 @@ final class ClientConnection: ConnectionHandler {
     /// Whether the memory for responses allows another request. A connection with few requests in flight and no
     /// unread responses always proceeds.
     private var hasResponseMemory: Bool {
-        if chargedBytes > 0 { return chargedBytes < Self.unsentMax && !server.responseBudget.isFull }
+        if chargedBytes > 0 {
+            return chargedBytes < Self.unsentMax && !server.responseBudget.isFull
+        }
         return slots.count < ResponseMemoryState.inFlightWhenFullMax || isFromNode == true
             || !server.responseBudget.isFull
     }
@@ -182,7 +186,9 @@ final class ClientConnection: ConnectionHandler {
     private func scheduleResume() {
         guard !isResumeScheduled else { return }
         isResumeScheduled = true
-        server.scheduler.enqueue(isExpensive: isExpensive) { [weak self] in self?.resumeHeldRequests() }
+        server.scheduler.enqueue(isExpensive: isExpensive) { [weak self] in
+            self?.resumeHeldRequests()
+        }
     }
 
     private func resumeHeldRequests() {
@@ -223,7 +229,8 @@ final class ClientConnection: ConnectionHandler {
 
     /// Passes the request in `slot` to its handler. `reservation` is memory that the request has waited for.
     func dispatch(_ frame: SharedBytes, slot: UInt64, reservation: ResponseReservation?) {
-        let origin = RequestContext.Origin.connection(LoopBound(self, on: connection.loop), slot: slot)
+        let origin = RequestContext.Origin.connection(
+            LoopBound(self, on: connection.loop), slot: slot)
         do throws(RequestError) {
             try server.begin(frame, from: self, origin: origin, reservation: reservation)
         } catch {
@@ -306,7 +313,8 @@ final class ClientConnection: ConnectionHandler {
         let canStartRequest = canStartRequest
         if canStartRequest, !heldFrames.isEmpty { scheduleResume() }
         let shouldRead =
-            canStartRequest && heldFrames.isEmpty && !hasFailedAuthentication && partialFrame?.isCharged != false && checkRequestBudget()
+            canStartRequest && heldFrames.isEmpty && !hasFailedAuthentication
+            && partialFrame?.isCharged != false && checkRequestBudget()
         guard shouldRead != isReading, !isClosed else { return }
         isReading = shouldRead
         connection.setReading(shouldRead)
@@ -335,7 +343,9 @@ final class ClientConnection: ConnectionHandler {
     }
 
     /// True if the peer is another node or claims to be one. Such connections are exempt from the `RequestBudget`.
-    var mayBeFromNode: Bool { isFromNode ?? (identity.software.name == PeerAPIVersions.softwareName) }
+    var mayBeFromNode: Bool {
+        isFromNode ?? (identity.software.name == PeerAPIVersions.softwareName)
+    }
 
     private func resumeReading(by budget: RequestBudget) {
         isWaitingForMemory = false

@@ -58,7 +58,9 @@ final class ClientQuotaManager: Sendable {
             let result = body(&bucket)
             state.buckets[key] = bucket
             if state.buckets.count > state.countMax {
-                state.buckets = state.buckets.filter { !$0.value.isFull(at: now, seconds: burstSeconds) }
+                state.buckets = state.buckets.filter {
+                    !$0.value.isFull(at: now, seconds: burstSeconds)
+                }
                 state.countMax = max(Self.evictionThreshold, state.buckets.count * 2)
             }
             return result

@@ -41,7 +41,8 @@ struct ControllerMutationQuota {
     }
 
     init(
-        _ quotas: ClientQuotaManager, _ share: ClientQuotaGroup, rate: Double, burstSeconds: Double, isStrict: Bool,
+        _ quotas: ClientQuotaManager, _ share: ClientQuotaGroup, rate: Double, burstSeconds: Double,
+        isStrict: Bool,
         at now: Instant
     ) {
         self.quotas = quotas

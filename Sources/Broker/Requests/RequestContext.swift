@@ -46,7 +46,8 @@ public final class RequestContext: Sendable {
     /// - Parameter onRedirect: For a forwarded request, notifies the broker that this controller is not active.
     init(
         header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
-        peer: String, principal: Identifier = AclBinding.anonymous, isTokenAuthenticated: Bool = false,
+        peer: String, principal: Identifier = AclBinding.anonymous,
+        isTokenAuthenticated: Bool = false,
         receivedAt: Instant, origin: Origin,
         onRedirect: (@Sendable () -> Void)? = nil, budget: RequestBudget? = nil,
         responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil
@@ -89,7 +90,9 @@ public final class RequestContext: Sendable {
     deinit { budget?.release(frame.count + entryBytes) }
 
     /// The memory that is charged for the decoded entries of the request, in addition to its frame.
-    var entryBytes: Int { responseFilter?.of.entryBytes ?? chargedEntryBytes.load(ordering: .relaxed) }
+    var entryBytes: Int {
+        responseFilter?.of.entryBytes ?? chargedEntryBytes.load(ordering: .relaxed)
+    }
 
     /// Raises `entryBytes` to at least `count` and returns the increase. Called on the connection's loop.
     func raiseEntryBytes(to count: Int) -> Int {

@@ -64,8 +64,10 @@ final class RequestDispatcher {
             RequestContext(
                 header: header, body: body, frame: frame, listener: listener,
                 peer: connection.peer, principal: try connection.principal(),
-                isTokenAuthenticated: connection.identity.isTokenAuthenticated, receivedAt: shard.loop.now,
-                origin: origin, budget: budget, responseBudget: responseBudget, reservation: reservation),
+                isTokenAuthenticated: connection.identity.isTokenAuthenticated,
+                receivedAt: shard.loop.now,
+                origin: origin, budget: budget, responseBudget: responseBudget,
+                reservation: reservation),
             connection: connection)
     }
 
@@ -84,7 +86,8 @@ final class RequestDispatcher {
         if header.apiKey != .fetch {
             // ApiVersions can arrive in any version. The metrics count all unsupported versions as -1.
             let isSupported = entry.versions.contains(header.requestApiVersion)
-            metrics.requestStarted(header.apiKey, version: isSupported ? header.requestApiVersion : -1)
+            metrics.requestStarted(
+                header.apiKey, version: isSupported ? header.requestApiVersion : -1)
             connection?.completeParkedFetches()
         }
         do throws(DecodeError) {
@@ -128,7 +131,9 @@ final class RequestDispatcher {
         }
         if let broker = connection.heartbeatSender {
             let wasClosed = reason == .closedByPeer
-            shard.controlPlane?.run { $0.controller?.connectionLost(by: broker, wasClosed: wasClosed) }
+            shard.controlPlane?.run {
+                $0.controller?.connectionLost(by: broker, wasClosed: wasClosed)
+            }
         }
         switch reason {
         case .invalidFrame(let length):
@@ -137,7 +142,8 @@ final class RequestDispatcher {
                 .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer),
                 [
                     "peer": connection.peer, "listener": listener.name, "length": length,
-                    "cause": InvalidFrameDiagnosis.likelyCause(length, beforeAuthentication: connection.isUnauthenticated),
+                    "cause": InvalidFrameDiagnosis.likelyCause(
+                        length, beforeAuthentication: connection.isUnauthenticated),
                 ])
         case .failed(let error) where error.kind == .insecure:
             listenerMetrics.connectionRejected(.tlsHandshake)
@@ -183,7 +189,9 @@ struct RequestScope {
     func request<Request: RequestMessage>(
         _ type: Request.Type = Request.self
     ) throws(DecodeError) -> Request {
-        if let authorizedRequest, let authorized = authorizedRequest as? Request { return authorized }
+        if let authorizedRequest, let authorized = authorizedRequest as? Request {
+            return authorized
+        }
         // Each entry takes at least one byte, so a small body cannot reach a limit on entries.
         guard context.body.count > RequestEntryLimits.comparedMax else {
             var reader = ByteReader(context.body)
@@ -201,7 +209,8 @@ enum InvalidFrameDiagnosis {
     /// Returns the likely cause of the invalid `length`.
     ///
     /// - Parameter isUnauthenticated: True if the listener requires authentication and the client has not authenticated yet.
-    static func likelyCause(_ length: Int64, beforeAuthentication isUnauthenticated: Bool) -> String {
+    static func likelyCause(_ length: Int64, beforeAuthentication isUnauthenticated: Bool) -> String
+    {
         let bytes = (0..<4).map { UInt8(truncatingIfNeeded: length >> (24 - 8 * $0)) }
         if bytes[0] == 0x16, bytes[1] == 0x03 {
             return "The client sent a TLS hello, but this listener is PLAINTEXT. "
@@ -231,7 +240,8 @@ extension RequestError {
         case .unmappedSubject(let subject):
             "No rule in ssl.principal.mapping.rules matches the certificate subject \(subject)."
         case .unknownAPI(let key): "unknown API key \(key)"
-        case .unsupportedRequest(let api, let version): "This listener does not support \(api) v\(version)."
+        case .unsupportedRequest(let api, let version):
+            "This listener does not support \(api) v\(version)."
         }
     }
 }

@@ -93,7 +93,8 @@ extension RequestScope {
     func charge(entries count: Int) {
         // The connection subtracts the exchange's charge with the response, so both are raised or neither is.
         guard count > RequestEntryLimits.unchargedMax, let connection else { return }
-        connection.inFlightBytes += context.raiseEntryBytes(to: count * RequestEntryLimits.memoryPerEntry)
+        connection.inFlightBytes += context.raiseEntryBytes(
+            to: count * RequestEntryLimits.memoryPerEntry)
     }
 
     /// Returns `entries` without those that repeat a key more than `RequestEntryLimits.repeatsMax` times.

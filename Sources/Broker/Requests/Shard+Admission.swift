@@ -20,7 +20,8 @@ extension Shard {
             && node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
         let cause: ConnectionRejection? =
-            usesDescriptorReserve ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
+            usesDescriptorReserve
+            ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
         guard let rejection = cause else { return makeHandler() }
         guard mayBeBroker, provisionalConnections.reserveSlot() else {
             recordRejection(rejection, of: connection.peer, by: listener)

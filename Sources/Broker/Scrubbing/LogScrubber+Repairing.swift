@@ -17,7 +17,9 @@ extension LogScrubber {
         let isFirstReport = corruptSegments.insert(segmentKey(of: run)).inserted
         metrics.setCorruptSegments(corruptSegments.count)
         if isFirstReport { logCorruption("segmentCorrupt", run, corruption, corruption.reason) }
-        guard corruption.isInRecords else { return repair(run, corruption, isFirstReport: isFirstReport) }
+        guard corruption.isInRecords else {
+            return repair(run, corruption, isFirstReport: isFirstReport)
+        }
         partition.addCorruptRange(CorruptRange(from: corruption.offset, to: corruption.end))
         guard partition.leader != nil, partition.leadershipTransfer == nil else {
             return repair(run, corruption, isFirstReport: isFirstReport)
@@ -30,7 +32,8 @@ extension LogScrubber {
     }
 
     private func logCorruption(
-        _ event: StaticString, _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, _ cause: String
+        _ event: StaticString, _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
+        _ cause: String
     ) {
         shard.node.log.error(
             "\(event)",
@@ -40,10 +43,14 @@ extension LogScrubber {
             ])
     }
 
-    private func repair(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool) {
+    private func repair(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool
+    ) {
         let partition = run.partition
         guard !shard.isClosed else { return }
-        guard !partition.isOffline else { return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport) }
+        guard !partition.isOffline else {
+            return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
+        }
         run.leaderEpoch = partition.assigned.leaderEpoch
         do throws(LogError) {
             let now = shard.loop.wallTime
@@ -61,12 +68,15 @@ extension LogScrubber {
             run.repair = repair
             repair.step()
         } catch {
-            finishRepair(run, corruption, .failed(error.description, isLost: false), isFirstReport: isFirstReport)
+            finishRepair(
+                run, corruption, .failed(error.description, isLost: false),
+                isFirstReport: isFirstReport)
         }
     }
 
     private func finishRepair(
-        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, _ outcome: SegmentRepair.Outcome, isFirstReport: Bool
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
+        _ outcome: SegmentRepair.Outcome, isFirstReport: Bool
     ) {
         run.repair = nil
         let partition = run.partition
@@ -83,7 +93,9 @@ extension LogScrubber {
             guard !isLost || !beginResync(run, corruption) else { break }
             partition.markUnrepaired(at: corruption.offset)
             // The leader changed during the repair, so another attempt may succeed.
-            if run.leaderEpoch != partition.assigned.leaderEpoch { partition.retryUnrepairedRanges() }
+            if run.leaderEpoch != partition.assigned.leaderEpoch {
+                partition.retryUnrepairedRanges()
+            }
         case .closed:
             if partition.log.containsSegment(run.scan) {
                 partition.markUnrepaired(at: corruption.offset)
@@ -96,8 +108,12 @@ extension LogScrubber {
 
     /// Starts a resync from the leader if the corrupt range is in a compacted segment. Only identical batches can
     /// repair such a range in place, and no replica had them.
-    private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption) -> Bool {
-        guard corruption.isInRecords, !run.partition.isOffline, isCompacted(run) else { return false }
+    private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption)
+        -> Bool
+    {
+        guard corruption.isInRecords, !run.partition.isOffline, isCompacted(run) else {
+            return false
+        }
         return run.partition.beginResync()
     }
 

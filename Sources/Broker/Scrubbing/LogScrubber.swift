@@ -199,7 +199,8 @@ final class LogScrubber {
     }
 
     private func handleStepResult(
-        _ run: SegmentScrub, _ scan: SegmentIntegrityScan, _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
+        _ run: SegmentScrub, _ scan: SegmentIntegrityScan,
+        _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
     ) {
         guard !shard.isClosed else { return }
         run.scan = scan

@@ -53,7 +53,8 @@ final class ReplicaReader {
         completion: @escaping (Result<SharedBytes, FetchFailure>) -> Void
     ) {
         guard let peer = connections.peer(of: replica) else {
-            return completion(.failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
+            return completion(
+                .failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
         }
         peer.send(request(from: offset), versions: ReplicaFetcher.versions, timeout: Self.timeout) {
             [weak self] result in

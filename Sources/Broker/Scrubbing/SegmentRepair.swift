@@ -126,7 +126,8 @@ final class SegmentRepair {
             case .success(let bytes): self?.supply(bytes, by: replica, from: offset)
             case .failure(let rejection) where rejection.isRetriable:
                 self?.retryLater(replica, rejection.cause, from: offset)
-            case .failure(let rejection): self?.dropSource(by: replica, rejection.cause, from: offset)
+            case .failure(let rejection):
+                self?.dropSource(by: replica, rejection.cause, from: offset)
             }
         }
     }
@@ -180,7 +181,8 @@ final class SegmentRepair {
     private func swapIn(_ group: CleanedSegment) {
         guard !partition.isOffline else { return abort(because: "the replica is offline") }
         do throws(LogError) {
-            let removal = try partition.log.replaceSegments(group, of: job, now: shard.loop.wallTime)
+            let removal = try partition.log.replaceSegments(
+                group, of: job, now: shard.loop.wallTime)
             guard let removal else {
                 discard()
                 return end(.closed)

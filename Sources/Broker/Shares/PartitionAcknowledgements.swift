@@ -13,7 +13,8 @@ struct PartitionAcknowledgements: Sendable {
     init(_ key: PartitionKey, _ batches: [AcknowledgementBatch], mayRenew: Bool) {
         self.key = key
         let acknowledgements = ShareAcknowledgement(batches)
-        self.acknowledgements = acknowledgements?.isRenewal == true && !mayRenew ? nil : acknowledgements
+        self.acknowledgements =
+            acknowledgements?.isRenewal == true && !mayRenew ? nil : acknowledgements
     }
 }
 
@@ -21,7 +22,8 @@ extension Shard {
     /// Applies a member's acknowledgements to the partitions that this broker leads. `done` runs on this loop once they
     /// are persisted, with one result per partition.
     func acknowledge(
-        _ entries: [PartitionAcknowledgements], by member: ShareSessionKey, _ access: RequestAuthorizer?,
+        _ entries: [PartitionAcknowledgements], by member: ShareSessionKey,
+        _ access: RequestAuthorizer?,
         _ done: @escaping ([SharePartitionResult]) -> Void
     ) {
         let collector = ResultCollector<SharePartitionResult>(count: entries.count, finish: done)
@@ -31,7 +33,8 @@ extension Shard {
                 collector.record(index, SharePartitionResult(error: rejection))
             } else if let acknowledgements = entry.acknowledgements {
                 peers[node.shardIndex(of: entry.key)].run { shard in
-                    shard.shares.acknowledge(acknowledgements, of: entry.key, by: member) { result in
+                    shard.shares.acknowledge(acknowledgements, of: entry.key, by: member) {
+                        result in
                         boundCollector.run { $0.record(index, result) }
                     }
                 }

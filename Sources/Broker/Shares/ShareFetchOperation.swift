@@ -52,7 +52,9 @@ final class ShareFetchOperation: ParkedFetch {
         self.params = params
         self.finish = finish
         results = Array(repeating: SharePartitionResult(), count: keys.count)
-        let all = keys.enumerated().map { ShareFetchPartitionEntry(index: $0.offset, key: $0.element) }
+        let all = keys.enumerated().map {
+            ShareFetchPartitionEntry(index: $0.offset, key: $0.element)
+        }
         // Start with the shard that owns the first partition, to preserve the rotation of partitions.
         let byShard = homeShard.node.byShard(all, \.key)
         let first = byShard.firstIndex { $0.parts.first?.index == 0 } ?? 0
@@ -63,7 +65,9 @@ final class ShareFetchOperation: ParkedFetch {
 
     func begin() {
         if params.deadline <= homeShard.loop.now { isOverdue = true }
-        guard !parts.isEmpty, params.options.recordsMax > 0, params.maxBytes > 0 else { return complete() }
+        guard !parts.isEmpty, params.options.recordsMax > 0, params.maxBytes > 0 else {
+            return complete()
+        }
         startRound()
     }
 
@@ -137,7 +141,9 @@ final class ShareFetchOperation: ParkedFetch {
         let boundSelf = LoopBound(self, on: homeShard.loop)
         let (round, group) = (round, params.member.group)
         for (shard, parts) in parts {
-            let seenChangeCount = parts.map { (key: $0.key, seenChangeCount: results[$0.index].seenChangeCount) }
+            let seenChangeCount = parts.map {
+                (key: $0.key, seenChangeCount: results[$0.index].seenChangeCount)
+            }
             homeShard.peers[shard].run { shard in
                 let watch = ShareFetchWatch(operation: boundSelf, round: round)
                 shard.shares.watch(seenChangeCount, of: group, watch)

@@ -16,7 +16,8 @@ final class ShareMetrics {
     init(registry: Metrics) {
         var acknowledgements: [AcknowledgeType: Counter] = [:]
         for type in AcknowledgeType.allCases {
-            acknowledgements[type] = registry.counter(MetricCatalog.shareAcknowledgements, "\(type)")
+            acknowledgements[type] = registry.counter(
+                MetricCatalog.shareAcknowledgements, "\(type)")
         }
         self.acknowledgements = acknowledgements
         timeouts = registry.counter(MetricCatalog.shareLockTimeouts)

@@ -41,8 +41,13 @@ extension SharePartitionDriver {
         return result
     }
 
-    private func acquire(_ request: ShareAcquireRequest, upTo end: Offset, _ result: inout SharePartitionResult) {
-        guard var claim = stateMachine?.beginAcquisition(request.options, now: partition.shard.loop.now) else { return }
+    private func acquire(
+        _ request: ShareAcquireRequest, upTo end: Offset, _ result: inout SharePartitionResult
+    ) {
+        guard
+            var claim = stateMachine?.beginAcquisition(
+                request.options, now: partition.shard.loop.now)
+        else { return }
         var records: [OutgoingChunk]?
         do throws(LogError) {
             records = try read(for: &claim, request, upTo: end, &result)
@@ -77,10 +82,12 @@ extension SharePartitionDriver {
 
     /// Reads and claims the available records for a member. Returns nil if the claimed batches are corrupt.
     private func read(
-        for claim: inout ShareAcquisition, _ request: ShareAcquireRequest, upTo end: Offset, _ result: inout SharePartitionResult
+        for claim: inout ShareAcquisition, _ request: ShareAcquireRequest, upTo end: Offset,
+        _ result: inout SharePartitionResult
     ) throws(LogError) -> [OutgoingChunk]? {
         var records: [OutgoingChunk] = []
-        var run = SelectedBatches(remainingBytes: request.bytesMax, minOneBatch: request.minOneBatch)
+        var run = SelectedBatches(
+            remainingBytes: request.bytesMax, minOneBatch: request.minOneBatch)
         var remainingBatches = Self.scanBatchesMax
         defer { result.isScanIncomplete = remainingBatches == 0 && claim.count == 0 }
         while !claim.isFull, !run.isFull, remainingBatches > 0, claim.position < end {
@@ -98,7 +105,8 @@ extension SharePartitionDriver {
             }
             let bound = min(end, corruptRange?.from ?? end)
             let slice = try partition.log.read(
-                from: claim.position, upTo: bound, maxBytes: max(run.remainingBytes, 1), minOneBatch: true)
+                from: claim.position, upTo: bound, maxBytes: max(run.remainingBytes, 1),
+                minOneBatch: true)
             guard !slice.isEmpty else { return records }
             let isIntact = try claimRecords(slice, for: &claim, &run, &remainingBatches)
             guard let more = try run.drain(partition) else {
@@ -114,7 +122,8 @@ extension SharePartitionDriver {
     /// Claims the available records in `slice`. Returns false if a corrupt batch follows the claimed records; the next
     /// fetch receives the error.
     private func claimRecords(
-        _ slice: LogSlice, for claim: inout ShareAcquisition, _ run: inout SelectedBatches, _ remainingBatches: inout Int
+        _ slice: LogSlice, for claim: inout ShareAcquisition, _ run: inout SelectedBatches,
+        _ remainingBatches: inout Int
     ) throws(LogError) -> Bool {
         let aborted = try abortedTransactions(in: slice)
         var walk = slice.batches
@@ -125,7 +134,9 @@ extension SharePartitionDriver {
                     header.baseOffset..<header.nextOffset,
                     isUndeliverable: header.isControl || aborted.contains(header))
                 guard batch.isUndeliverable || run.hasCapacity(for: bytes.count) else { break }
-                if stateMachine?.acquire(batch, for: &claim) == true { run.add(bytes, of: slice, header) }
+                if stateMachine?.acquire(batch, for: &claim) == true {
+                    run.add(bytes, of: slice, header)
+                }
             }
             return true
         } catch {
@@ -143,7 +154,8 @@ extension SharePartitionDriver {
                 "group": group, "partition": partition.name, "from": claim.position.rawValue,
                 "to": corruptRange.to.rawValue,
             ])
-        _ = stateMachine?.acquire(LogBatchRange(claim.position..<corruptRange.to, isUndeliverable: true), for: &claim)
+        _ = stateMachine?.acquire(
+            LogBatchRange(claim.position..<corruptRange.to, isUndeliverable: true), for: &claim)
     }
 
     private func abortedTransactions(in slice: LogSlice) throws(LogError) -> AbortedRanges {
@@ -232,7 +244,8 @@ extension Partition {
                 // Starting at the beginning of a large batch delivers some older records but skips none.
                 let found: Offset? =
                     switch try log.search(
-                        time, from: .zero, decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
+                        time, from: .zero,
+                        decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
                     {
                     case .finished(let record): record?.offset
                     case .largeBatch(let batch): batch.firstOffset

@@ -96,9 +96,12 @@ final class SharePartitionDriver {
     private func read(_ result: ReadShareGroupStateResponse.PartitionResult) {
         guard result.errorCode == .none else { return loadFailed(result.errorCode) }
         guard let state = ShareState(result) else { return loadFailed(.corruptMessage) }
-        if let cut = state.truncated(at: partition.log.logEndOffset) { return reinitialize(with: cut) }
+        if let cut = state.truncated(at: partition.log.logEndOffset) {
+            return reinitialize(with: cut)
+        }
         guard state.startOffset == .none else { return begin(with: state) }
-        guard let start = partition.initialShareOffset(shares.settings(of: group).autoOffsetReset) else {
+        guard let start = partition.initialShareOffset(shares.settings(of: group).autoOffsetReset)
+        else {
             return loadFailed(.offsetNotAvailable)
         }
         // Persist the start offset before any delivery, so that the next leader cannot choose a later one.
@@ -176,7 +179,9 @@ final class SharePartitionDriver {
             part.leaderEpoch = -1
         }
         sendToCoordinator(request) { driver, found in
-            if found.errorCode == .none, found.stateEpoch != epoch { return driver.shares.end(driver) }
+            if found.errorCode == .none, found.stateEpoch != epoch {
+                return driver.shares.end(driver)
+            }
             // If the read failed, a stale state epoch is still fenced when the member's acknowledgements are written.
             driver.unconfirmedMembers.remove(member)
             driver.changed()
@@ -202,14 +207,16 @@ final class SharePartitionDriver {
 
     /// Applies a member's acknowledgements. `done` is called once, when they have taken effect or failed.
     func acknowledge(
-        _ acknowledgements: ShareAcknowledgement, by member: Identifier, _ done: @escaping (ErrorCode) -> Void
+        _ acknowledgements: ShareAcknowledgement, by member: Identifier,
+        _ done: @escaping (ErrorCode) -> Void
     ) {
         guard stateMachine != nil else { return done(.invalidRecordState) }
         ticketCount += 1
         let ticket = RequestTicket(ticketCount)
         let isDone: Bool?
         do throws(AcknowledgementError) {
-            isDone = try stateMachine?.acknowledge(acknowledgements, by: member, ticket, now: shard.loop.now)
+            isDone = try stateMachine?.acknowledge(
+                acknowledgements, by: member, ticket, now: shard.loop.now)
         } catch {
             return done(error.code)
         }
@@ -231,7 +238,9 @@ final class SharePartitionDriver {
     private func writeCompleted(_ error: ErrorCode) {
         let tickets =
             stateMachine?.writeEnded(isStored: error == .none, now: shard.loop.now) ?? []
-        for ticket in tickets { pendingCompletions.removeValue(forKey: ticket)?(Self.acknowledgementError(error)) }
+        for ticket in tickets {
+            pendingCompletions.removeValue(forKey: ticket)?(Self.acknowledgementError(error))
+        }
         switch error {
         case .none:
             changed()
@@ -306,11 +315,13 @@ final class SharePartitionDriver {
         if case .requested = confirmation { return }
         guard let epoch = stateMachine?.stateEpoch else { return }
         confirmation = .requested
-        write(SharePartitionStateUpdate(startOffset: .none, finishedCount: -1, batches: []), epoch) { driver, error in
+        write(SharePartitionStateUpdate(startOffset: .none, finishedCount: -1, batches: []), epoch)
+        { driver, error in
             driver.confirmation = .none
             switch error {
             case .none:
-                driver.confirmation = .confirmed(until: driver.shard.loop.now + Self.confirmationValidity)
+                driver.confirmation = .confirmed(
+                    until: driver.shard.loop.now + Self.confirmationValidity)
                 driver.logAdvanced()
             case .coordinatorNotAvailable: break
             default: driver.fenced(error)
@@ -336,7 +347,8 @@ final class SharePartitionDriver {
 
     /// Schedules the timer for the next acquisition lock timeout.
     func armLockTimer() {
-        guard !isEnded, let due = stateMachine?.nextDeadline, due < timer?.due ?? .distantFuture else {
+        guard !isEnded, let due = stateMachine?.nextDeadline, due < timer?.due ?? .distantFuture
+        else {
             return
         }
         if let timer { shard.loop.cancelTimer(timer.id) }

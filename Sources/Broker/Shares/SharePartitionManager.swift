@@ -26,19 +26,26 @@ final class SharePartitionManager {
     // MARK: Members
 
     /// Acquires available records for a member from `parts`, in order, up to the limits in the request.
-    func acquire(_ parts: [ShareFetchPartitionEntry], _ request: ShareAcquireRequest) -> [(Int, SharePartitionResult)] {
+    func acquire(_ parts: [ShareFetchPartitionEntry], _ request: ShareAcquireRequest) -> [(
+        Int, SharePartitionResult
+    )] {
         shard.resetCopyAllowance()
         var request = request
         return parts.map { part in
             guard let partition = shard.partitions[part.key] else {
-                return (part.index, SharePartitionResult(rejection: shard.missingPartitionResult(of: part.key)))
+                return (
+                    part.index,
+                    SharePartitionResult(rejection: shard.missingPartitionResult(of: part.key))
+                )
             }
             if let rejection = partition.rejection(currentLeaderEpoch: .none) {
                 return (part.index, SharePartitionResult(rejection: rejection))
             }
             // Do not add a member without a share session, because nothing would ever remove it.
             let known = groups[request.member.group]?[part.key]
-            guard known?.has(request.member.id) == true || shard.node.shareSessions.has(request.member)
+            guard
+                known?.has(request.member.id) == true
+                    || shard.node.shareSessions.has(request.member)
             else {
                 var result = SharePartitionResult()
                 result.isSessionClosed = true
@@ -57,7 +64,8 @@ final class SharePartitionManager {
 
     /// Parks a fetch. `watch` fires when a partition has changed since its `seenChangeCount` change count.
     func watch(
-        _ parts: [(key: PartitionKey, seenChangeCount: UInt64)], of group: Identifier, _ watch: ShareFetchWatch
+        _ parts: [(key: PartitionKey, seenChangeCount: UInt64)], of group: Identifier,
+        _ watch: ShareFetchWatch
     ) {
         for part in parts {
             guard let driver = groups[group]?[part.key] else { return watch.fire() }

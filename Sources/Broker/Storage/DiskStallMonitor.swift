@@ -37,14 +37,17 @@ final class DiskStallMonitor {
         self.shards = shards
         loop = node.world.metadataLoop
         gauge = node.metrics.gauge(MetricCatalog.stalledDirectories)
-        let detector = SyncStallDetector(limit: node.configuration.flushStallTimeout, gapMax: Self.interval * 2)
+        let detector = SyncStallDetector(
+            limit: node.configuration.flushStallTimeout, gapMax: Self.interval * 2)
         self.directories =
             directories.map {
-                MonitoredDirectory(path: $0.path, flusher: $0.flusher, handle: $0, detector: detector)
+                MonitoredDirectory(
+                    path: $0.path, flusher: $0.flusher, handle: $0, detector: detector)
             }
             + [
                 MonitoredDirectory(
-                    path: metadataLog.path, flusher: metadataLog.flusher, handle: nil, detector: detector)
+                    path: metadataLog.path, flusher: metadataLog.flusher, handle: nil,
+                    detector: detector)
             ]
     }
 

@@ -103,7 +103,9 @@ final class LogDirectoryHandle: Sendable {
     }
 
     /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
-    func hasStaleCheckpoints(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
+    func hasStaleCheckpoints(_ name: TopicPartition) -> Bool {
+        stale.withLock { $0.names[name] != nil }
+    }
 
     /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
     var round: Int { stale.withLock { $0.round } }

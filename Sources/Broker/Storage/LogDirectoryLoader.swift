@@ -41,7 +41,8 @@ final class LogDirectoryLoader: Sendable {
         threads =
             [open.handle.background]
             + (1..<max(1, count)).map { _ in fileSystem.makeFlusher(for: open.handle.path) }
-        state = Mutex(State(remaining: RemainingWork(segments: Array(repeating: 0, count: max(1, count)))))
+        state = Mutex(
+            State(remaining: RemainingWork(segments: Array(repeating: 0, count: max(1, count)))))
     }
 
     var remaining: RemainingWork { state.withLock { $0.remaining } }

@@ -118,7 +118,8 @@ struct LogDirectoryValidator {
 
     /// Skips a directory whose disk has failed. Throws if it is the metadata directory or the error is not a disk
     /// failure.
-    private mutating func skipFailedDirectory(_ path: String, _ error: LogError) throws(StartError) {
+    private mutating func skipFailedDirectory(_ path: String, _ error: LogError) throws(StartError)
+    {
         guard path != configuration.metadataDirectory, error.isDiskFailure else {
             throw StartError(LogDirectory.remedy(for: error, at: path))
         }

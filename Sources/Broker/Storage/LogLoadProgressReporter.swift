@@ -38,7 +38,8 @@ final class LogLoadProgressReporter {
         for (index, (path, left)) in progress.enumerated() {
             logs[index].set(Int64(left.logs))
             for (gauge, count) in zip(segments[index], left.segments) { gauge.set(Int64(count)) }
-            guard checkCount % Self.checksPerLogLine == Self.checksPerLogLine - 1, !left.isEmpty else {
+            guard checkCount % Self.checksPerLogLine == Self.checksPerLogLine - 1, !left.isEmpty
+            else {
                 continue
             }
             log.info(

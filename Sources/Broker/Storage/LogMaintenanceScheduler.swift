@@ -57,7 +57,9 @@ final class LogMaintenanceScheduler {
         }
     }
 
-    private func repeatEvery(_ interval: Duration, _ body: @escaping (LogMaintenanceScheduler) -> Void) {
+    private func repeatEvery(
+        _ interval: Duration, _ body: @escaping (LogMaintenanceScheduler) -> Void
+    ) {
         guard interval > .zero else { return }
         loop.scheduleTimer(at: loop.now + interval) { [weak self] in
             guard let self, !self.isStopped else { return }
@@ -114,7 +116,8 @@ final class LogMaintenanceScheduler {
             var missing = scheduler.directories.count
             var isAllWritten = true
             for (open, round) in zip(scheduler.directories, rounds) {
-                scheduler.write(Self.kinds, gathered, to: open, round: round) { scheduler, isWritten in
+                scheduler.write(Self.kinds, gathered, to: open, round: round) {
+                    scheduler, isWritten in
                     missing -= 1
                     isAllWritten = isAllWritten && isWritten
                     if missing == 0 { scheduler.roundEnded(isAllWritten) }
@@ -127,7 +130,9 @@ final class LogMaintenanceScheduler {
     private func roundEnded(_ isAllWritten: Bool) {
         isRoundRunning = false
         guard isAllWritten else {
-            loop.scheduleTimer(at: loop.now + Self.roundRetryBackoff) { [weak self] in self?.requestCheckpoints() }
+            loop.scheduleTimer(at: loop.now + Self.roundRetryBackoff) { [weak self] in
+                self?.requestCheckpoints()
+            }
             return
         }
         if isRoundWanted { requestCheckpoints() }
@@ -146,7 +151,8 @@ final class LogMaintenanceScheduler {
     }
 
     private func gather(
-        _ kinds: [OffsetCheckpoint.Kind], _ body: @escaping (LogMaintenanceScheduler, CollectedOffsets) -> Void
+        _ kinds: [OffsetCheckpoint.Kind],
+        _ body: @escaping (LogMaintenanceScheduler, CollectedOffsets) -> Void
     ) {
         gatherings += 1
         let number = gatherings
@@ -252,7 +258,8 @@ final class LogMaintenanceScheduler {
     }
 
     private func finish(
-        _ epoch: BrokerEpoch, _ result: CheckpointOffsetCollector.Result, _ done: @escaping @Sendable () -> Void
+        _ epoch: BrokerEpoch, _ result: CheckpointOffsetCollector.Result,
+        _ done: @escaping @Sendable () -> Void
     ) {
         let node = node
         let me = LoopBound(self, on: loop)

@@ -41,7 +41,8 @@ final class NodeStorage {
     /// Reserves disk space for the metadata log. If the disk is already full, the reserve from the previous run is
     /// released immediately, because opening logs may need to write.
     private static func reserveSpace(
-        in metadataDirectory: LockedLogDirectory, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
+        in metadataDirectory: LockedLogDirectory, _ all: [LogDirectoryHandle],
+        _ fileSystem: any FileSystem,
         _ log: Log
     ) throws(FileError) {
         let path = metadataDirectory.directory.path
@@ -57,7 +58,8 @@ final class NodeStorage {
         let reserve = try DiskReserve(in: path, on: fileSystem) {
             for handle in neighbours where handle.markFull() {
                 log.error(
-                    "diskFull", ["directory": handle.path, "cause": "no free space for the metadata log"])
+                    "diskFull",
+                    ["directory": handle.path, "cause": "no free space for the metadata log"])
             }
         }
         metadataDirectory.handle.reserve = reserve
@@ -82,11 +84,15 @@ final class NodeStorage {
             let metadataDirectory = checked.directories.first(where: {
                 $0.directory.path == configuration.metadataDirectory
             })
-        else { preconditionFailure("the validated directories must include the metadata directory") }
+        else {
+            preconditionFailure("the validated directories must include the metadata directory")
+        }
         do throws(FileError) {
-            try reserveSpace(in: metadataDirectory, checked.directories.map(\.handle), world.fileSystem, log)
+            try reserveSpace(
+                in: metadataDirectory, checked.directories.map(\.handle), world.fileSystem, log)
         } catch {
-            throw StartError(LogDirectory.remedy(for: .file(error), at: metadataDirectory.directory.path))
+            throw StartError(
+                LogDirectory.remedy(for: .file(error), at: metadataDirectory.directory.path))
         }
         do throws(MetadataStoreError) {
             let metadata = try MetadataStore.open(
@@ -115,7 +121,8 @@ final class NodeStorage {
                     ])
             }
             return NodeStorage(
-                clusterID: checked.clusterID, metadata: metadata, metadataID: metadataDirectory.handle.id,
+                clusterID: checked.clusterID, metadata: metadata,
+                metadataID: metadataDirectory.handle.id,
                 bootstrap: try MetadataStore.bootstrapRecords(
                     in: metadataDirectory.directory.path, on: world.fileSystem))
         } catch {

@@ -16,7 +16,9 @@ struct PreviousBrokerRun: Hashable, Sendable {
         let epochs = Set(registrations.map { $0?.epoch ?? .none })
         if let only = epochs.first, epochs.count == 1 { epoch = only }
         // Use the incarnation ID only if all directories agree. Otherwise it may be outdated.
-        if Set(registrations).count == 1 { pendingIncarnationID = registrations.first??.pendingIncarnationID }
+        if Set(registrations).count == 1 {
+            pendingIncarnationID = registrations.first??.pendingIncarnationID
+        }
     }
 
     /// Discards the previous registration because durable data was lost and earlier acknowledgements no longer hold.

@@ -64,7 +64,9 @@ struct RegistrationFile: Sendable {
         guard let epoch = lines.first.flatMap({ Int64($0) }) else { return nil }
         var registration = StoredRegistration(BrokerEpoch(epoch))
         if let line = lines.dropFirst().first, line.hasPrefix(Self.incarnationPrefix) {
-            guard let id = UUID(String(line.dropFirst(Self.incarnationPrefix.count))) else { return nil }
+            guard let id = UUID(String(line.dropFirst(Self.incarnationPrefix.count))) else {
+                return nil
+            }
             registration.pendingIncarnationID = id
         }
         return registration
@@ -91,14 +93,18 @@ struct RegistrationFile: Sendable {
     /// Replaces the file durably. Blocks on disk I/O.
     ///
     /// - Parameter directories: All directories of the node, including failed ones.
-    func write(_ registration: StoredRegistration, _ directories: [LogDirectoryHandle]) throws(FileError) {
-        let attempt = registration.pendingIncarnationID.map { "\(Self.incarnationPrefix)\($0)\n" } ?? ""
+    func write(_ registration: StoredRegistration, _ directories: [LogDirectoryHandle])
+        throws(FileError)
+    {
+        let attempt =
+            registration.pendingIncarnationID.map { "\(Self.incarnationPrefix)\($0)\n" } ?? ""
         let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)\n" }
         let temporary = path + ".tmp"
         let file = try fileSystem.open(temporary, .replace)
         defer { file.close() }
         try file.write(
-            [SharedBytes(utf8: "\(registration.epoch.rawValue)\n\(attempt)\(known.joined())")], at: 0)
+            [SharedBytes(utf8: "\(registration.epoch.rawValue)\n\(attempt)\(known.joined())")],
+            at: 0)
         try file.sync()
         try fileSystem.rename(temporary, to: path)
         try fileSystem.syncDirectory(directory)

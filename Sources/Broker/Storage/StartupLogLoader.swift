@@ -79,8 +79,9 @@ final class StartupLogLoader: Sendable {
             for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
             markOrphanedCheckpoints(contents, open.handle)
             // Post the move markers now, so that the shards have them before they apply metadata.
-            for mark in contents.files.compactMap({ ReplicaMoveMarker(fileName: $0, in: open.handle.path) })
-            {
+            for mark in contents.files.compactMap({
+                ReplicaMoveMarker(fileName: $0, in: open.handle.path)
+            }) {
                 shards[node.shardIndex(of: mark.key)].post { $0.moveMarkers.append(mark) }
             }
             state.withLock { $0.contents[open.handle.id] = contents }
@@ -120,7 +121,9 @@ final class StartupLogLoader: Sendable {
             contents.recoveryPoints, contents.logStarts, contents.highWatermarks,
             contents.cleanerOffsets,
         ] {
-            for name in rows.keys where !present.contains(name) { handle.markCheckpointsStale(name) }
+            for name in rows.keys where !present.contains(name) {
+                handle.markCheckpointsStale(name)
+            }
         }
     }
 
@@ -171,7 +174,8 @@ final class StartupLogLoader: Sendable {
             {
                 do throws(LogError) {
                     try renameAsStray(
-                        name, in: open.handle, because: "another directory has a log of the same name")
+                        name, in: open.handle,
+                        because: "another directory has a log of the same name")
                     all[id]?.logs.removeAll { $0.partition == name }
                 } catch {
                     failed(open, error)
@@ -321,7 +325,9 @@ final class StartupLogLoader: Sendable {
                     "fault": opened.recoveryReport.fault ?? "none",
                 ])
         }
-        guard let id = opened.topicID else { return handleMissingTopicID(name, opened, contents, open) }
+        guard let id = opened.topicID else {
+            return handleMissingTopicID(name, opened, contents, open)
+        }
         let key = PartitionKey(id, name.partition)
         passToShard(
             LoadedLog(

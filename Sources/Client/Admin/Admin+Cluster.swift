@@ -14,7 +14,8 @@ extension Admin {
             request.includeFencedBrokers = includingFenced
             // Require a newer version only if a field that it added differs from its default.
             let minimumVersion: Int16 = includingFenced ? 2 : request.endpointType == 2 ? 1 : 0
-            let response = try await send(request, versions: minimumVersion...2, within: remaining).message
+            let response = try await send(request, versions: minimumVersion...2, within: remaining)
+                .message
             try response.errorCode.check(response.errorMessage)
             let nodes = response.brokers.map { broker in
                 NodeDescription(

@@ -46,7 +46,8 @@ extension Admin {
     public func listConfigResources(
         _ kind: ConfigResource.Kind
     ) async throws(ClientError) -> [Identifier] {
-        try await retrying("listing config resources") { remaining throws(ClientError) -> [Identifier] in
+        try await retrying("listing config resources") {
+            remaining throws(ClientError) -> [Identifier] in
             var request = ListConfigResourcesRequest()
             request.resourceTypes = [kind.rawValue]
             let response = try await send(request, versions: 1...1, within: remaining).message
@@ -76,7 +77,8 @@ extension Admin {
         var request = DescribeConfigsRequest()
         request.resources = [entry]
         request.includeSynonyms = true
-        let response = try await send(request, to: destination(for: resource), within: remaining).message
+        let response = try await send(request, to: destination(for: resource), within: remaining)
+            .message
         guard let result = response.results.first else {
             throw .rejected(.unknownServerError, message: "The response contains no resource.")
         }
@@ -136,11 +138,13 @@ extension Admin {
         let isHandledByBroker =
             resource.kind == .brokerLogger
             || changesSSLConfig && configuration.endpointType == .brokers && !resource.name.isEmpty
-        let destination: RequestDestination = isHandledByBroker ? destination(for: resource) : .controller
+        let destination: RequestDestination =
+            isHandledByBroker ? destination(for: resource) : .controller
         let done = try await retrying("changing configs") {
             remaining throws(ClientError) -> Result<Void, ClientError> in
             try await capturingUnknownTopic { () async throws(ClientError) in
-                let response = try await send(preparedRequest, to: destination, within: remaining).message
+                let response = try await send(preparedRequest, to: destination, within: remaining)
+                    .message
                 for result in response.responses { try result.errorCode.check(result.errorMessage) }
             }
         }

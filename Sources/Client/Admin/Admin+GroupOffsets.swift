@@ -17,8 +17,10 @@ extension Admin {
         let preparedRequest = request
         let response = try await withCoordinator(of: group, "reading offsets of group \(group)") {
             node, remaining throws(ClientError) -> OffsetFetchResponse.OffsetFetchResponseGroup in
-            let response = try await send(preparedRequest, to: .node(node.id), versions: 8...9, within: remaining)
-                .message
+            let response = try await send(
+                preparedRequest, to: .node(node.id), versions: 8...9, within: remaining
+            )
+            .message
             guard let found = response.groups.first else {
                 throw .rejected(.unknownServerError, message: "The response contains no group.")
             }
@@ -42,8 +44,10 @@ extension Admin {
         let preparedRequest = request
         let response = try await withCoordinator(of: group, "setting offsets of group \(group)") {
             node, remaining throws(ClientError) -> OffsetCommitResponse in
-            let response = try await send(preparedRequest, to: .node(node.id), versions: 2...9, within: remaining)
-                .message
+            let response = try await send(
+                preparedRequest, to: .node(node.id), versions: 2...9, within: remaining
+            )
+            .message
             try Self.checkCoordinator(
                 response.topics.flatMap { $0.partitions.map(\.errorCode) })
             return response
@@ -74,7 +78,8 @@ extension Admin {
         let preparedRequest = request
         let response = try await withCoordinator(of: group, "deleting offsets of group \(group)") {
             node, remaining throws(ClientError) -> OffsetDeleteResponse in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+                .message
             try response.errorCode.check()
             return response
         }

@@ -150,7 +150,8 @@ extension Admin {
                     node, remaining throws(ClientError) -> Void in
                     var request = DeleteGroupsRequest()
                     request.groupsNames = [id]
-                    let response = try await send(request, to: .node(node.id), within: remaining).message
+                    let response = try await send(request, to: .node(node.id), within: remaining)
+                        .message
                     for result in response.results { try result.errorCode.check() }
                 }
                 results.append((id, nil))
@@ -179,8 +180,10 @@ extension Admin {
         let preparedRequest = request
         let response = try await withCoordinator(of: id, "removing members of \(id)") {
             node, remaining throws(ClientError) -> LeaveGroupResponse in
-            let response = try await send(preparedRequest, to: .node(node.id), versions: 3...5, within: remaining)
-                .message
+            let response = try await send(
+                preparedRequest, to: .node(node.id), versions: 3...5, within: remaining
+            )
+            .message
             try response.errorCode.check()
             return response
         }
@@ -202,7 +205,8 @@ extension GroupRebalance {
         return (history?.rebalances ?? []).map { reported in
             GroupRebalance(
                 startTime: Timestamp(reported.beganMs), duration: .milliseconds(reported.tookMs),
-                cause: reported.cause, member: reported.memberID, waitedFor: reported.waitedForMemberID,
+                cause: reported.cause, member: reported.memberID,
+                waitedFor: reported.waitedForMemberID,
                 hasTimedOut: reported.hasTimedOut, generation: reported.generation,
                 memberCount: Int(reported.members))
         }

@@ -12,7 +12,9 @@ extension Admin {
     /// remain after that are returned.
     func withLeaders<Value: Sendable>(
         of requested: [TopicPartition],
-        _ query: (BrokerID, Set<TopicPartition>) async -> [TopicPartition: Result<Value, ClientError>]
+        _ query: (BrokerID, Set<TopicPartition>) async -> [TopicPartition: Result<
+            Value, ClientError
+        >]
     ) async throws(ClientError) -> [TopicPartition: Result<Value, ClientError>] {
         var found: [TopicPartition: Result<Value, ClientError>] = [:]
         var remaining = requested

@@ -51,7 +51,8 @@ extension Admin {
         do {
             let response = try await send(
                 request, to: .node(node),
-                versions: minimumVersion...ListOffsetsRequest.validVersions.upperBound, within: limit
+                versions: minimumVersion...ListOffsetsRequest.validVersions.upperBound,
+                within: limit
             ).message
             for topic in response.topics {
                 for result in topic.partitions {

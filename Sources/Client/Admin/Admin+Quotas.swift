@@ -86,7 +86,8 @@ extension Admin {
         request.entries = [entry]
         let preparedRequest = request
         try await retrying("changing quotas") { remaining throws(ClientError) -> Void in
-            let response = try await send(preparedRequest, to: .controller, within: remaining).message
+            let response = try await send(preparedRequest, to: .controller, within: remaining)
+                .message
             for result in response.entries { try result.errorCode.check(result.errorMessage) }
         }
     }

@@ -40,7 +40,8 @@ extension Admin {
             var request = preparedRequest
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
-                request, to: .controller, versions: (allowsReplicationFactorChange ? 0 : 1)...1, within: remaining
+                request, to: .controller, versions: (allowsReplicationFactorChange ? 0 : 1)...1,
+                within: remaining
             ).message
             try response.errorCode.check(response.errorMessage)
             var found: [TopicPartition: ClientError] = [:]
@@ -102,7 +103,8 @@ extension Admin {
         let preparedRequest = request
         return try await retrying("moving replicas") {
             remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
-            let response = try await send(preparedRequest, to: .node(broker), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(broker), within: remaining)
+                .message
             var found: [TopicPartition: ClientError] = [:]
             for topic in response.results {
                 for result in topic.partitions where result.errorCode != .none {

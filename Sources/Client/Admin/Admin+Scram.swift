@@ -68,7 +68,8 @@ extension Admin {
         }
         let preparedRequest = request
         try await retrying("changing SCRAM credentials") { remaining throws(ClientError) -> Void in
-            let response = try await send(preparedRequest, to: .controller, within: remaining).message
+            let response = try await send(preparedRequest, to: .controller, within: remaining)
+                .message
             for result in response.results { try result.errorCode.check(result.errorMessage) }
         }
     }

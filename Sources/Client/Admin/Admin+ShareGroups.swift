@@ -29,7 +29,8 @@ extension Admin {
         let preparedRequest = request
         return try await withShareGroupCoordinator(of: id, "describing share group \(id)") {
             node, remaining throws(ClientError) -> GroupDescription in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+                .message
             guard let group = response.groups.first else {
                 throw .rejected(.unknownServerError, message: "The response contains no group.")
             }
@@ -62,7 +63,8 @@ extension Admin {
         let preparedRequest = request
         return try await withShareGroupCoordinator(of: id, "reading offsets of share group \(id)") {
             node, remaining throws(ClientError) -> [TopicPartition: ShareOffset] in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+                .message
             guard let group = response.groups.first else {
                 throw .rejected(.unknownServerError, message: "The response contains no group.")
             }
@@ -101,9 +103,12 @@ extension Admin {
             return entry
         }
         let preparedRequest = request
-        let response = try await withShareGroupCoordinator(of: id, "setting offsets of share group \(id)") {
+        let response = try await withShareGroupCoordinator(
+            of: id, "setting offsets of share group \(id)"
+        ) {
             node, remaining throws(ClientError) -> AlterShareGroupOffsetsResponse in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+                .message
             try response.errorCode.check(response.errorMessage)
             return response
         }
@@ -129,14 +134,19 @@ extension Admin {
             return topic
         }
         let preparedRequest = request
-        let response = try await withShareGroupCoordinator(of: id, "deleting offsets of share group \(id)") {
+        let response = try await withShareGroupCoordinator(
+            of: id, "deleting offsets of share group \(id)"
+        ) {
             node, remaining throws(ClientError) -> DeleteShareGroupOffsetsResponse in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+                .message
             try response.errorCode.check(response.errorMessage)
             return response
         }
-        return response.responses.map { ($0.topicName, Self.rejection($0.errorCode, $0.errorMessage)) }
-            .sorted { $0.topic < $1.topic }
+        return response.responses.map {
+            ($0.topicName, Self.rejection($0.errorCode, $0.errorMessage))
+        }
+        .sorted { $0.topic < $1.topic }
     }
 
     /// Runs `body` against the group coordinator of a share group. An unsupported version is reported as share groups

@@ -15,7 +15,9 @@ extension Admin {
         do {
             return try await withCoordinator(of: id, "describing streams group \(id)") {
                 node, remaining throws(ClientError) -> StreamsGroupDescription in
-                let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+                let response = try await send(
+                    preparedRequest, to: .node(node.id), within: remaining
+                ).message
                 guard let group = response.groups.first else {
                     throw .rejected(.unknownServerError, message: "The response contains no group.")
                 }

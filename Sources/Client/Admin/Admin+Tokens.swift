@@ -47,7 +47,8 @@ extension Admin {
             requester: Self.text(
                 response.tokenRequesterPrincipalType, response.tokenRequesterPrincipalName),
             renewers: renewers, issued: Timestamp(response.issueTimestampMs),
-            expiry: Timestamp(response.expiryTimestampMs), maxTimestamp: Timestamp(response.maxTimestampMs))
+            expiry: Timestamp(response.expiryTimestampMs),
+            maxTimestamp: Timestamp(response.maxTimestampMs))
     }
 
     /// Renews a token for `period`, or for the longest period the server allows if nil. Returns the new expiry time.
@@ -97,7 +98,8 @@ extension Admin {
                         token.tokenRequesterPrincipalType, token.tokenRequesterPrincipalName),
                     renewers: token.renewers.map { "\($0.principalType):\($0.principalName)" },
                     issued: Timestamp(token.issueTimestamp),
-                    expiry: Timestamp(token.expiryTimestamp), maxTimestamp: Timestamp(token.maxTimestamp))
+                    expiry: Timestamp(token.expiryTimestamp),
+                    maxTimestamp: Timestamp(token.maxTimestamp))
             }
         }
     }

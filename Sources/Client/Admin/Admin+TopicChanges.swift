@@ -43,7 +43,8 @@ extension Admin {
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
                 request, to: .controller,
-                versions: minimumVersion...CreateTopicsRequest.validVersions.upperBound, within: remaining)
+                versions: minimumVersion...CreateTopicsRequest.validVersions.upperBound,
+                within: remaining)
             let mayExistFromEarlierAttempt = !validateOnly && (attempts > 1 || response.isRetry)
             for topic in response.message.topics {
                 if topic.errorCode == .topicAlreadyExists, mayExistFromEarlierAttempt,
@@ -68,7 +69,8 @@ extension Admin {
         }
         if !requested.assignment.isEmpty { return replicas == requested.assignment }
         return requested.partitionCount.map { $0 < 0 || Int($0) == replicas.count } ?? true
-            && requested.replicationFactor.map { $0 < 0 || Int($0) == replicas.first?.count } ?? true
+            && requested.replicationFactor.map { $0 < 0 || Int($0) == replicas.first?.count }
+                ?? true
     }
 
     /// Deletes topics and throws the first error.
@@ -94,7 +96,8 @@ extension Admin {
         _ request: DeleteTopicsRequest, versions: ClosedRange<Int16>, _ operation: String
     ) async throws(ClientError) {
         var attempts = 0
-        let missing = try await retrying(operation) { remaining throws(ClientError) -> ClientError? in
+        let missing = try await retrying(operation) {
+            remaining throws(ClientError) -> ClientError? in
             attempts += 1
             var request = request
             request.timeoutMs = Self.serverTimeout(remaining)
@@ -119,7 +122,8 @@ extension Admin {
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
-        try await retrying("adding partitions to \(topic)") { remaining throws(ClientError) -> Void in
+        try await retrying("adding partitions to \(topic)") {
+            remaining throws(ClientError) -> Void in
             var entry = CreatePartitionsRequest.CreatePartitionsTopic()
             entry.name = topic
             entry.count = count
@@ -150,7 +154,8 @@ extension Admin {
             let minimumVersion: Int16 = type == .unclean ? 1 : 0
             let response = try await send(
                 request, to: .controller,
-                versions: minimumVersion...ElectLeadersRequest.validVersions.upperBound, within: remaining
+                versions: minimumVersion...ElectLeadersRequest.validVersions.upperBound,
+                within: remaining
             ).message
             try response.errorCode.check()
             return response.replicaElectionResults.flatMap { topic in

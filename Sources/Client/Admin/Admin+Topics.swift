@@ -129,7 +129,9 @@ extension Admin {
     public func autoCreateTopic(_ name: Identifier) async throws(ClientError) -> [TopicPartition] {
         var code = ErrorCode.unknownTopicOrPartition
         for _ in 0..<Self.autoCreationRetries.attempts {
-            guard let topic = try await metadata(of: [name], createsMissingTopics: true).topics.first else {
+            guard
+                let topic = try await metadata(of: [name], createsMissingTopics: true).topics.first
+            else {
                 break
             }
             code = topic.errorCode

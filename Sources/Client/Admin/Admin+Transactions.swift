@@ -45,7 +45,8 @@ extension Admin {
             request.transactionalIDs = [id]
             let response = try await send(request, to: .node(node.id), within: remaining).message
             guard let reported = response.transactionStates.first else {
-                throw .rejected(.unknownServerError, message: "The response contains no transaction.")
+                throw .rejected(
+                    .unknownServerError, message: "The response contains no transaction.")
             }
             try reported.errorCode.check()
             return TransactionDescription(
@@ -78,9 +79,11 @@ extension Admin {
         request.transactionalID = id
         request.transactionTimeoutMs = Int32(clamping: timeout.inMilliseconds)
         let preparedRequest = request
-        return try await withCoordinator(of: id, kind: .transaction, "initializing producer \(id)") {
+        return try await withCoordinator(of: id, kind: .transaction, "initializing producer \(id)")
+        {
             node, remaining throws(ClientError) -> (id: ProducerID, epoch: Int16) in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining).message
+            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+                .message
             try response.errorCode.check()
             return (ProducerID(response.producerID), response.producerEpoch)
         }
@@ -96,7 +99,8 @@ extension Admin {
         request.producerEpoch = producer.epoch
         request.committed = true
         let preparedRequest = request
-        return try await withCoordinator(of: id, kind: .transaction, "committing transaction \(id)") {
+        return try await withCoordinator(of: id, kind: .transaction, "committing transaction \(id)")
+        {
             node, remaining throws(ClientError) -> (id: ProducerID, epoch: Int16) in
             let response = try await send(
                 preparedRequest, to: .node(node.id), versions: 5...5, within: remaining
@@ -118,7 +122,8 @@ extension Admin {
                     return [partition: .failure(error)]
                 }
             }
-            let response = found[partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))
+            let response =
+                found[partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))
             return try response.get()
         }
         return try await producers(of: partition, at: replica)

@@ -48,10 +48,12 @@ extension Admin {
         _ operation: String, _ request: Request,
         _ outcome: @Sendable (Request.Response) -> (error: ErrorCode, message: String?)
     ) async throws(ClientError) {
-        let place = configuration.endpointType == .controllers ? RequestDestination.controller : .any
+        let place =
+            configuration.endpointType == .controllers ? RequestDestination.controller : .any
         let (error, message) = try await retrying(operation) {
             remaining throws(ClientError) -> (ErrorCode, String?) in
-            let (error, message) = outcome(try await send(request, to: place, within: remaining).message)
+            let (error, message) = outcome(
+                try await send(request, to: place, within: remaining).message)
             if error == .notLeaderOrFollower || error == .notController {
                 throw .rejected(error, message: message)
             }

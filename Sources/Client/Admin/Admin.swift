@@ -96,7 +96,8 @@ extension Admin {
             } catch .timedOut(_, _, let inner) {
                 throw .timedOut(operation: operation, limit: limit, cause: inner ?? cause)
             } catch {
-                guard error.isRetriable, error.shouldRetryAfterBackoff, !configuration.isDirect else {
+                guard error.isRetriable, error.shouldRetryAfterBackoff, !configuration.isDirect
+                else {
                     throw error
                 }
                 cause = error.description

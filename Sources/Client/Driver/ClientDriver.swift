@@ -74,7 +74,8 @@ public final class ClientDriver {
 extension ClientDriver {
     /// Sends a single request and passes the response or error to `then`.
     public func call(
-        _ request: OutgoingRequest, to destination: RequestDestination, within limit: Duration? = nil,
+        _ request: OutgoingRequest, to destination: RequestDestination,
+        within limit: Duration? = nil,
         then: @escaping (Result<CallResponse, ClientError>) -> Void
     ) {
         let id = core.call(request, to: destination, within: limit, now: now)
@@ -262,7 +263,8 @@ extension ClientDriver {
             case .flushed: onFlushed()
             case .recordsReady: onRecords()
             case .rebalanced(let event): onRebalance(event)
-            case .committed(let operationID, let error): commits.removeValue(forKey: operationID)?(error)
+            case .committed(let operationID, let error):
+                commits.removeValue(forKey: operationID)?(error)
             case .committedOffsets(let operationID, let result):
                 offsetFetches.removeValue(forKey: operationID)?(result)
             case .acknowledged(let outcome): onAcknowledged(outcome)

@@ -83,7 +83,9 @@ final class ShareConsumerRuntime {
         isClosed = true
         endWaiters.append(completion)
         completePoll(.failure(.closed))
-        let timer = runtime.loop.scheduleTimer(at: runtime.loop.now + closeTimeout) { [self] in finish() }
+        let timer = runtime.loop.scheduleTimer(at: runtime.loop.now + closeTimeout) { [self] in
+            finish()
+        }
         driver.leaveShareGroup { [self] in
             runtime.loop.cancelTimer(timer)
             finish()

@@ -7,7 +7,10 @@ extension ClientStateMachine {
     /// Runs `body` with the group and consumer state machines, if both exist, and collects the group's events as
     /// effects.
     private mutating func withGroup(
-        _ body: (inout MembershipStateMachine, inout ConsumerStateMachine, inout NetworkClient, inout MetadataCache) -> Void
+        _ body: (
+            inout MembershipStateMachine, inout ConsumerStateMachine, inout NetworkClient,
+            inout MetadataCache
+        ) -> Void
     ) {
         guard var group, var consumer else { return }
         // Clear the properties first to avoid a copy-on-write when `body` mutates the values.
@@ -95,7 +98,9 @@ extension ClientStateMachine {
         operationID: UInt64?, within limit: Duration, now: Instant
     ) {
         guard group != nil, !isClosed else {
-            if let operationID { effects.append(.committed(operationID, isClosed ? .closed : .missingGroupID)) }
+            if let operationID {
+                effects.append(.committed(operationID, isClosed ? .closed : .missingGroupID))
+            }
             return
         }
         withGroup { group, consumer, _, _ in
@@ -109,11 +114,13 @@ extension ClientStateMachine {
         _ partitions: [TopicPartition], operationID: UInt64, within limit: Duration, now: Instant
     ) {
         guard group != nil, !isClosed else {
-            effects.append(.committedOffsets(operationID, .failure(isClosed ? .closed : .missingGroupID)))
+            effects.append(
+                .committedOffsets(operationID, .failure(isClosed ? .closed : .missingGroupID)))
             return
         }
         withGroup { group, _, _, _ in
-            group.fetchCommittedOffsets(partitions, operationID: operationID, within: limit, now: now)
+            group.fetchCommittedOffsets(
+                partitions, operationID: operationID, within: limit, now: now)
         }
     }
 

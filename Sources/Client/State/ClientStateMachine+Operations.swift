@@ -5,7 +5,8 @@ public import Model
 extension ClientStateMachine {
     /// Queues a single request. The result is an `answered` or `failed` effect with the returned ID.
     public mutating func call(
-        _ request: OutgoingRequest, to destination: RequestDestination, within limit: Duration? = nil,
+        _ request: OutgoingRequest, to destination: RequestDestination,
+        within limit: Duration? = nil,
         now: Instant
     ) -> CallID {
         callCount += 1

@@ -36,7 +36,8 @@ extension ClientStateMachine {
         }
     }
 
-    mutating func handleShareFailure(_ purpose: RequestPurpose, _ error: ClientError, now: Instant) {
+    mutating func handleShareFailure(_ purpose: RequestPurpose, _ error: ClientError, now: Instant)
+    {
         withShare { share, network, metadata in
             switch purpose {
             case .share(let node):
@@ -54,7 +55,9 @@ extension ClientStateMachine {
     /// Joins the share group with a subscription to these topics, or replaces the current subscription.
     ///
     /// - Throws: `closed`.
-    public mutating func subscribeShareGroup(_ topics: [Identifier], now: Instant) throws(ClientError) {
+    public mutating func subscribeShareGroup(_ topics: [Identifier], now: Instant)
+        throws(ClientError)
+    {
         guard !isClosed else { throw .closed }
         withShare { share, _, metadata in share.subscribe(topics, metadata: &metadata, now: now) }
     }
@@ -90,7 +93,9 @@ extension ClientStateMachine {
     }
 
     /// Sends the pending acknowledgements. The result is a `shareCommitted` effect with the operation ID `operationID`.
-    public mutating func commitAcknowledgements(operationID: UInt64, within limit: Duration, now: Instant) {
+    public mutating func commitAcknowledgements(
+        operationID: UInt64, within limit: Duration, now: Instant
+    ) {
         guard share != nil, !isClosed else {
             effects.append(.shareCommitted(operationID, []))
             return

@@ -57,7 +57,8 @@ public struct ClientStateMachine {
             ShareConsumerStateMachine($0, client: configuration, random: PRNG(seed: random.next()))
         }
         metadata.allowsAutoTopicCreation =
-            producer != nil || consumer?.allowsAutoTopicCreation == true || share?.allowsAutoTopicCreation == true
+            producer != nil || consumer?.allowsAutoTopicCreation == true
+            || share?.allowsAutoTopicCreation == true
         hasProducerOrConsumer = producer != nil || consumer != nil || share != nil
         self.random = random
     }
@@ -140,7 +141,9 @@ extension ClientStateMachine {
 
     // MARK: Metadata
 
-    private var needsMetadata: Bool { hasProducerOrConsumer || (callCount > 0 && !configuration.isDirect) }
+    private var needsMetadata: Bool {
+        hasProducerOrConsumer || (callCount > 0 && !configuration.isDirect)
+    }
 
     private mutating func refreshMetadata(now: Instant) {
         guard metadata.isRefreshDue(now: now), needsMetadata else { return }
@@ -238,7 +241,8 @@ extension ClientStateMachine {
             consumer?.handleListOffsetsResponse(
                 by: node, version: version, body: body, metadata: &metadata, now: now)
         case .group(let kind, let membership):
-            handleGroupResponse(kind, membership: membership, version: version, body: body, now: now)
+            handleGroupResponse(
+                kind, membership: membership, version: version, body: body, now: now)
         case .share, .shareGroup:
             handleShareResponse(purpose, version: version, body: body, now: now)
         }

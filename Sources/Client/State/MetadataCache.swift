@@ -122,8 +122,10 @@ struct MetadataCache: Sendable {
     }
 
     private mutating func updateRejectedTopic() {
-        rejectedTopic = topicErrors.keys.filter { topicsInUse.contains($0) && rejection(of: $0) != nil }
-            .min()
+        rejectedTopic = topicErrors.keys.filter {
+            topicsInUse.contains($0) && rejection(of: $0) != nil
+        }
+        .min()
     }
 
     /// Marks the metadata as stale and schedules a refresh.
@@ -289,7 +291,9 @@ extension MetadataCache {
     }
 
     /// Keeps cached leaders with a newer epoch, so that a response from a lagging server cannot revert them (KIP-320).
-    private func keepNewer(_ partitions: inout [CachedPartitionMetadata], than known: CachedTopicMetadata) {
+    private func keepNewer(
+        _ partitions: inout [CachedPartitionMetadata], than known: CachedTopicMetadata
+    ) {
         for index in partitions.indices where index < known.partitions.count {
             let before = known.partitions[index]
             guard before.leaderEpoch > partitions[index].leaderEpoch else { continue }

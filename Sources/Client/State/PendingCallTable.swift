@@ -102,7 +102,8 @@ struct PendingCallTable: Sendable {
     }
 
     private func peer(
-        for destination: RequestDestination, network: inout NetworkClient, metadata: inout MetadataCache,
+        for destination: RequestDestination, network: inout NetworkClient,
+        metadata: inout MetadataCache,
         now: Instant
     ) -> Peer? {
         if directServer != nil { return .bootstrap(0) }
@@ -167,7 +168,8 @@ struct PendingCallTable: Sendable {
         guard let index = calls.firstIndex(where: { $0.id == id }) else { return }
         if let directServer, now >= calls[index].deadline {
             let limit = calls.remove(at: index).limit
-            let timeout = ClientError.unresponsive(servers: [directServer.description], limit: limit)
+            let timeout = ClientError.unresponsive(
+                servers: [directServer.description], limit: limit)
             return effects.append(.failed(id, timeout))
         }
         guard error.isRetriable, directServer == nil else {

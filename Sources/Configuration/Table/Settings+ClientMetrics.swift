@@ -2,9 +2,11 @@ extension Settings {
     /// The settings of a client metrics subscription (KIP-714).
     static let clientMetricsTable: [Setting] = [
         .int("interval.ms", 300_000, "How often a client pushes its metrics."),
-        .list("match", "",
+        .list(
+            "match", "",
             "Selectors for the clients that match the subscription, as key=regex,…."),
-        .list("metrics", "",
+        .list(
+            "metrics", "",
             "Name prefixes of the requested metrics, or * for all."),
     ]
 }

@@ -16,7 +16,8 @@ extension Settings {
         .boolean(
             "errors.deadletterqueue.copy.record.enable", false,
             "Whether a dead-letter queue record includes a copy of the original record."),
-        .string("errors.deadletterqueue.topic.name", "",
+        .string(
+            "errors.deadletterqueue.topic.name", "",
             "Dead-letter queue topic of a share group."),
         .int(
             "share.assignment.interval.ms", 1000, valid: .atLeast(0),
@@ -65,7 +66,8 @@ extension Settings {
         .int(
             "streams.initial.rebalance.delay.ms", 3000, valid: .atLeast(0),
             "How long the first assignment of a streams group waits for more members."),
-        .int("streams.num.standby.replicas", 0, valid: .atLeast(0),
+        .int(
+            "streams.num.standby.replicas", 0, valid: .atLeast(0),
             "Number of standby replicas per task."),
         .int(
             "streams.num.warmup.replicas", 2, valid: .atLeast(0), isInternal: true,

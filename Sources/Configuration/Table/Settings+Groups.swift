@@ -33,7 +33,8 @@ extension Settings {
         .int(
             "group.consumer.max.session.timeout.ms", 60_000, valid: .atLeast(1),
             "Maximum value that a group may set for consumer.session.timeout.ms."),
-        .int("group.consumer.max.size", .max, valid: .atLeast(1),
+        .int(
+            "group.consumer.max.size", .max, valid: .atLeast(1),
             "Maximum number of members in a consumer group."),
         .string(
             "group.consumer.migration.policy", "bidirectional",
@@ -80,7 +81,8 @@ extension Settings {
         .int(
             "group.max.session.timeout.ms", 1_800_000,
             "Maximum session timeout that a classic group member may request."),
-        .int("group.max.size", .max, valid: .atLeast(1),
+        .int(
+            "group.max.size", .max, valid: .atLeast(1),
             "Maximum number of members in a classic group."),
         .int(
             "group.min.session.timeout.ms", 6000,
@@ -108,7 +110,8 @@ extension Settings {
         .int(
             "group.share.max.session.timeout.ms", 60_000, valid: .atLeast(1),
             "Maximum value that a group may set for share.session.timeout.ms."),
-        .int("group.share.max.size", 200, valid: .within(1...1000),
+        .int(
+            "group.share.max.size", 200, valid: .within(1...1000),
             "Maximum number of members in a share group."),
         .int(
             "group.share.min.assignment.interval.ms", 0, valid: .atLeast(0),
@@ -147,7 +150,8 @@ extension Settings {
         .int(
             "group.streams.max.session.timeout.ms", 60_000, valid: .atLeast(1),
             "Maximum value that a group may set for streams.session.timeout.ms."),
-        .int("group.streams.max.size", .max, valid: .atLeast(1),
+        .int(
+            "group.streams.max.size", .max, valid: .atLeast(1),
             "Maximum number of members in a streams group."),
         .int(
             "group.streams.max.standby.replicas", 2, valid: .atLeast(0),

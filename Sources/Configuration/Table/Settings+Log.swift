@@ -11,7 +11,8 @@ extension Settings {
             "cordoned.log.dirs", "", update: .perBroker,
             "Log directories that receive no new replicas, or * for all. Accepted, but has "
                 + "no effect."),
-        .className("create.topic.policy.class.name", nil,
+        .className(
+            "create.topic.policy.class.name", nil,
             "Policy class that validates new topics."),
         .list(
             "log.cleanup.policy", "delete",
@@ -79,18 +80,22 @@ extension Settings {
         .long(
             "log.retention.check.interval.ms", 300_000, valid: .atLeast(1),
             "How often the broker checks for segments to delete."),
-        .int("log.retention.hours", 168,
+        .int(
+            "log.retention.hours", 168,
             "Retention time in hours. See log.retention.ms."),
-        .int("log.retention.minutes", nil,
+        .int(
+            "log.retention.minutes", nil,
             "Retention time in minutes. See log.retention.ms."),
         .long(
             "log.retention.ms", nil, synonyms: ["log.retention.minutes", "log.retention.hours"],
             update: .clusterWide,
             "Retention time, or -1 for no limit. Takes precedence over "
                 + "log.retention.minutes, which takes precedence over log.retention.hours."),
-        .int("log.roll.hours", 168, valid: .atLeast(1),
+        .int(
+            "log.roll.hours", 168, valid: .atLeast(1),
             "Segment roll time in hours. See log.roll.ms."),
-        .int("log.roll.jitter.hours", 0, valid: .atLeast(0),
+        .int(
+            "log.roll.jitter.hours", 0, valid: .atLeast(0),
             "Segment roll jitter in hours. See log.roll.jitter.ms."),
         .long(
             "log.roll.jitter.ms", nil, synonyms: ["log.roll.jitter.hours"], update: .clusterWide,

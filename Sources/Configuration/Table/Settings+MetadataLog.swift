@@ -34,7 +34,8 @@ extension Settings {
             "metadata.max.retention.bytes", 104_857_600,
             "Maximum combined size of the metadata log and its snapshots."
         ),
-        .long("metadata.max.retention.ms", 604_800_000,
+        .long(
+            "metadata.max.retention.ms", 604_800_000,
             "Retention time of the metadata log and its snapshots."),
     ]
 }

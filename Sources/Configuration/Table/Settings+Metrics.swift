@@ -4,7 +4,8 @@ extension Settings {
         .int(
             "kafka.metrics.polling.interval.secs", 10, valid: .atLeast(1),
             "Polling interval of legacy metrics reporters."),
-        .list("kafka.metrics.reporters", "",
+        .list(
+            "kafka.metrics.reporters", "",
             "Legacy (Yammer) metrics reporter classes."),
         .list(
             "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter", update: .clusterWide,
@@ -13,9 +14,11 @@ extension Settings {
             "metrics.num.samples", 2, valid: .atLeast(1),
             "Number of samples retained to compute a metric."
         ),
-        .string("metrics.recording.level", "INFO",
+        .string(
+            "metrics.recording.level", "INFO",
             "Metrics recording level: INFO, DEBUG or TRACE."),
-        .long("metrics.sample.window.ms", 30_000, valid: .atLeast(1),
+        .long(
+            "metrics.sample.window.ms", 30_000, valid: .atLeast(1),
             "Time window of one metrics sample."),
         .int(
             "telemetry.max.bytes", 1_048_576, valid: .atLeast(1),

@@ -7,7 +7,8 @@ extension Settings {
         .int(
             "alter.log.dirs.replication.quota.window.size.seconds", 1, valid: .atLeast(1),
             "Time span of each sample for the quota on moves between log directories."),
-        .className("client.quota.callback.class", nil,
+        .className(
+            "client.quota.callback.class", nil,
             "Class that determines client quota limits."),
         .int(
             "controller.quota.window.num", 11, valid: .atLeast(1),
@@ -18,7 +19,8 @@ extension Settings {
         .int(
             "quota.window.num", 11, valid: .atLeast(1),
             "Number of samples for client quotas."),
-        .int("quota.window.size.seconds", 1, valid: .atLeast(1),
+        .int(
+            "quota.window.size.seconds", 1, valid: .atLeast(1),
             "Time span of each sample for client quotas."),
         .int(
             "replication.quota.window.num", 11, valid: .atLeast(1),

@@ -7,7 +7,8 @@ extension Settings {
         .int(
             "controller.socket.timeout.ms", 30_000,
             "Timeout for requests from the controller to a broker."),
-        .int("default.replication.factor", 1,
+        .int(
+            "default.replication.factor", 1,
             "Default replication factor for new topics."),
         .int(
             "delete.records.purgatory.purge.interval.requests", 1,
@@ -53,7 +54,8 @@ extension Settings {
         .int(
             "replica.fetch.response.max.bytes", 10_485_760, valid: .atLeast(0),
             "Maximum bytes in a replica fetch response."),
-        .int("replica.fetch.wait.max.ms", 500,
+        .int(
+            "replica.fetch.wait.max.ms", 500,
             "Maximum wait time of a replica fetch."),
         .long(
             "replica.high.watermark.checkpoint.interval.ms", 5000,
@@ -69,7 +71,8 @@ extension Settings {
         .int(
             "replica.socket.receive.buffer.bytes", -1,
             "Socket receive buffer size of replica fetchers, or -1 for the OS default."),
-        .int("replica.socket.timeout.ms", 30_000,
+        .int(
+            "replica.socket.timeout.ms", 30_000,
             "Request timeout of replica fetchers."),
         .string(
             "security.inter.broker.protocol", "PLAINTEXT",

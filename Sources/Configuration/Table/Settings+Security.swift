@@ -52,12 +52,14 @@ extension Settings {
         .className(
             "sasl.login.callback.handler.class", nil,
             "SASL login callback handler class."),
-        .className("sasl.login.class", nil,
+        .className(
+            "sasl.login.class", nil,
             "SASL login class."),
         .int(
             "sasl.login.connect.timeout.ms", nil,
             "Connection timeout for the identity provider."),
-        .int("sasl.login.read.timeout.ms", nil,
+        .int(
+            "sasl.login.read.timeout.ms", nil,
             "Read timeout for the identity provider."),
         .short(
             "sasl.login.refresh.buffer.seconds", 300, update: .perBroker,
@@ -74,7 +76,8 @@ extension Settings {
         .long(
             "sasl.login.retry.backoff.max.ms", 10_000,
             "Maximum backoff before a failed login is retried."),
-        .long("sasl.login.retry.backoff.ms", 100,
+        .long(
+            "sasl.login.retry.backoff.ms", 100,
             "Initial backoff before a failed login is retried."),
         .string(
             "sasl.mechanism.inter.broker.protocol", "GSSAPI", update: .perBroker,
@@ -135,7 +138,8 @@ extension Settings {
         .long(
             "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", 100,
             "Initial backoff before a failed JWKS retrieval is retried."),
-        .string("sasl.oauthbearer.jwks.endpoint.url", nil,
+        .string(
+            "sasl.oauthbearer.jwks.endpoint.url", nil,
             "URL of the JWKS that verifies token signatures."),
         .className(
             "sasl.oauthbearer.jwt.retriever.class",
@@ -145,13 +149,15 @@ extension Settings {
             "sasl.oauthbearer.jwt.validator.class",
             "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
             "Class that validates a JWT."),
-        .string("sasl.oauthbearer.scope", nil,
+        .string(
+            "sasl.oauthbearer.scope", nil,
             "Scope to request from the token endpoint."),
         .string(
             "sasl.oauthbearer.scope.claim.name", "scope", "Name of the claim that holds the scope."),
         .string(
             "sasl.oauthbearer.sub.claim.name", "sub", "Name of the claim that holds the subject."),
-        .string("sasl.oauthbearer.token.endpoint.url", nil,
+        .string(
+            "sasl.oauthbearer.token.endpoint.url", nil,
             "URL of the OAuth token endpoint."),
         .className(
             "sasl.server.callback.handler.class", nil,
@@ -200,7 +206,8 @@ extension Settings {
             "Rules that map a certificate's distinguished name to a user name: "
                 + "RULE:pattern/replacement/[LU] or DEFAULT."),
         .string("ssl.protocol", "TLSv1.3", update: .perBroker, "TLS version that is preferred."),
-        .string("ssl.provider", nil, update: .perBroker,
+        .string(
+            "ssl.provider", nil, update: .perBroker,
             "Java security provider for TLS."),
         .string(
             "ssl.secure.random.implementation", nil, update: .perBroker,

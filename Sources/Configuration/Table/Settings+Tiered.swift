@@ -84,7 +84,8 @@ extension Settings {
             "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
             valid: .notBlank,
             "RemoteLogMetadataManager implementation class."),
-        .string("remote.log.metadata.manager.class.path", nil,
+        .string(
+            "remote.log.metadata.manager.class.path", nil,
             "Class path of the RemoteLogMetadataManager."),
         .string(
             "remote.log.metadata.manager.impl.prefix", "rlmm.config.", valid: .notBlank,
@@ -101,7 +102,8 @@ extension Settings {
         .string(
             "remote.log.storage.manager.class.name", nil, valid: .notBlank,
             "RemoteStorageManager implementation class."),
-        .string("remote.log.storage.manager.class.path", nil,
+        .string(
+            "remote.log.storage.manager.class.path", nil,
             "Class path of the RemoteStorageManager."),
         .string(
             "remote.log.storage.manager.impl.prefix", "rsm.config.", valid: .notBlank,

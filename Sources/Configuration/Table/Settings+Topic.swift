@@ -101,7 +101,8 @@ extension Settings {
         .long(
             "remote.copy.lag.ms", 0, valid: .atLeast(-1), broker: "log.remote.copy.lag.ms",
             "Delay after which a segment is copied to tiered storage."),
-        .boolean("remote.log.copy.disable", false,
+        .boolean(
+            "remote.log.copy.disable", false,
             "Whether copying to tiered storage is disabled."),
         .boolean(
             "remote.log.delete.on.disable", false,

@@ -53,10 +53,14 @@ enum ConsumerAssignor: String, Sendable {
         }
         var subscriberGroups: [SubscriberGroup: [AssignableTopic]] = [:]
         for topic in topics {
-            let subscribers = orderedMembers.indices.filter { orderedMembers[$0].topics.contains(topic.id) }
+            let subscribers = orderedMembers.indices.filter {
+                orderedMembers[$0].topics.contains(topic.id)
+            }
             guard !subscribers.isEmpty else { continue }
-            subscriberGroups[SubscriberGroup(subscribers: subscribers, count: topic.partitionCount), default: []]
-                .append(topic)
+            subscriberGroups[
+                SubscriberGroup(subscribers: subscribers, count: topic.partitionCount), default: []
+            ]
+            .append(topic)
         }
         for (subscriberGroup, topics) in subscriberGroups {
             let shares = RangeAssignment.split(
@@ -66,7 +70,9 @@ enum ConsumerAssignor: String, Sendable {
                 return topics.allSatisfy { $0.hasReplica(rack, partition) }
             }
             for (subscriber, share) in zip(subscriberGroup.subscribers, shares) {
-                for topic in topics { result[orderedMembers[subscriber].id]?.replace(topic.id, by: share) }
+                for topic in topics {
+                    result[orderedMembers[subscriber].id]?.replace(topic.id, by: share)
+                }
             }
         }
         return result

@@ -19,11 +19,14 @@ struct SimpleAssignor {
         for topic in assignable.sortedByTopic {
             let subscribers = members.indices.filter { members[$0].topics.contains(topic.id) }
             guard !subscribers.isEmpty else { continue }
-            subscriberGroups[subscribers, default: []] += topic.partitions.map { PartitionKey(topic.id, $0) }
+            subscriberGroups[subscribers, default: []] += topic.partitions.map {
+                PartitionKey(topic.id, $0)
+            }
         }
         var shares: [[PartitionKey]] = Array(repeating: [], count: members.count)
         for (subscribers, partitions) in subscriberGroups {
-            var subscriberGroup = SubscriberGroupAssignment(subscribers.map { members[$0].current }, partitions)
+            var subscriberGroup = SubscriberGroupAssignment(
+                subscribers.map { members[$0].current }, partitions)
             for (subscriber, share) in zip(subscribers, subscriberGroup.split()) {
                 shares[subscriber] += share
             }

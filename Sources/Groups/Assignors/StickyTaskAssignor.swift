@@ -66,7 +66,8 @@ struct StickyTaskAssignor {
     ///   - standbyCount: The number of standbys per stateful task, limited by the number of other processes.
     ///   - tags: The client tag keys across which standbys are spread.
     consuming func result(
-        _ parts: [ConfiguredTopology.ConfiguredSubtopology], standbyCount: Int = 0, tags: [Identifier] = []
+        _ parts: [ConfiguredTopology.ConfiguredSubtopology], standbyCount: Int = 0,
+        tags: [Identifier] = []
     ) -> [Identifier: StreamsTasks] {
         guard !members.isEmpty else { return [:] }
         let stateful = Self.tasks(of: parts.filter(\.isStateful))
@@ -145,7 +146,9 @@ struct StickyTaskAssignor {
 
     private func leastLoaded(of some: [Int]) -> Int? {
         some.min {
-            (counts[$0], processes[processIndex[$0]].load, $0) < (counts[$1], processes[processIndex[$1]].load, $1)
+            (counts[$0], processes[processIndex[$0]].load, $0) < (
+                counts[$1], processes[processIndex[$1]].load, $1
+            )
         }
     }
 

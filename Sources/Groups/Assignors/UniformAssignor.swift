@@ -123,7 +123,8 @@ struct UniformAssignor {
         // Assign topics with few subscribers first, so that topics with many subscribers can even out the counts.
         let order = left.indices.sorted {
             let (a, b) = (
-                subscribers[left[$0].topic.id]?.count ?? 0, subscribers[left[$1].topic.id]?.count ?? 0
+                subscribers[left[$0].topic.id]?.count ?? 0,
+                subscribers[left[$1].topic.id]?.count ?? 0
             )
             return (a, $0) < (b, $1)
         }
@@ -134,7 +135,9 @@ struct UniformAssignor {
         var share = BalancedQuota(of: counts.reduce(left.count, +), having: counts)
         let far = order.filter { place in
             let (topic, partition) = left[place]
-            let near = (subscribers[topic.id] ?? []).filter { topic.hasReplica(members[$0].rack, partition) }
+            let near = (subscribers[topic.id] ?? []).filter {
+                topic.hasReplica(members[$0].rack, partition)
+            }
             guard let index = least(of: near), share.tryAssign(having: counts[index]) else {
                 return true
             }

@@ -8,7 +8,9 @@ extension ClassicGroup {
     static let newMemberJoinTimeout = Duration.minutes(5)
 
     /// Handles a JoinGroup request from a new, pending or existing member.
-    mutating func join(_ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
+    mutating func join(
+        _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
+    ) {
         defer { assertInvariants() }
         guard hasCapacity(for: request.memberID, limit: context.settings.maxSize) else {
             remove(request.memberID, &context)
@@ -58,12 +60,14 @@ extension ClassicGroup {
 
     /// Adds a new member and triggers a rebalance.
     private mutating func addNewMember(
-        _ memberID: Identifier, _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
+        _ memberID: Identifier, _ request: JoinRequest, _ ticket: RequestTicket,
+        _ context: inout GroupEventContext
     ) {
         if members.isEmpty { protocolType = request.protocolType }
         var member = ClassicMember(
             id: memberID, instanceID: request.instanceID, client: request.client,
-            joinOrder: nextNumber, sessionTimeout: request.sessionTimeout, rebalanceTimeout: request.rebalanceTimeout,
+            joinOrder: nextNumber, sessionTimeout: request.sessionTimeout,
+            rebalanceTimeout: request.rebalanceTimeout,
             protocols: request.protocols, deadline: context.now)
         nextNumber += 1
         member.wait = .join(ticket)
@@ -138,7 +142,8 @@ extension ClassicGroup {
 
     /// Replaces a restarted static member. It gets a new member ID and keeps its assignment (KIP-345).
     private mutating func replace(
-        _ known: Identifier, by newMemberID: Identifier, _ request: JoinRequest, _ ticket: RequestTicket,
+        _ known: Identifier, by newMemberID: Identifier, _ request: JoinRequest,
+        _ ticket: RequestTicket,
         _ context: inout GroupEventContext
     ) {
         guard let before = members[known] else {
@@ -148,7 +153,8 @@ extension ClassicGroup {
         let oldLeader = leader ?? ""
         var member = ClassicMember(
             id: newMemberID, instanceID: before.instanceID, client: request.client,
-            joinOrder: before.joinOrder, sessionTimeout: request.sessionTimeout, rebalanceTimeout: request.rebalanceTimeout,
+            joinOrder: before.joinOrder, sessionTimeout: request.sessionTimeout,
+            rebalanceTimeout: request.rebalanceTimeout,
             protocols: request.protocols, deadline: context.now)
         member.assignment = before.assignment
         let wasPendingSync = pendingSyncs.contains(known)

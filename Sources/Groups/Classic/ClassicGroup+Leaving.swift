@@ -4,14 +4,18 @@ internal import Model
 /// Heartbeats, session timeouts and LeaveGroup handling.
 extension ClassicGroup {
     /// Validates a heartbeat and renews the member's session. Returns the error code for the response.
-    mutating func heartbeat(_ identity: MemberIdentity, _ context: inout GroupEventContext) -> ErrorCode {
+    mutating func heartbeat(_ identity: MemberIdentity, _ context: inout GroupEventContext)
+        -> ErrorCode
+    {
         if let validationError = validateMemberAndGeneration(identity) { return validationError }
         renewSession(of: identity.memberID, &context)
         return phase.isPreparing ? .rebalanceInProgress : .none
     }
 
     /// Handles a session timer. Removes the member if its session has expired, or reschedules the timer if renewed.
-    mutating func sessionTimedOut(_ memberID: Identifier, at due: Instant, _ context: inout GroupEventContext) {
+    mutating func sessionTimedOut(
+        _ memberID: Identifier, at due: Instant, _ context: inout GroupEventContext
+    ) {
         guard let member = members[memberID], member.timerDueAt == due else { return }
         members[memberID]?.timerDueAt = .distantFuture
         guard member.deadline <= context.now else {
@@ -36,7 +40,9 @@ extension ClassicGroup {
     }
 
     /// Removes members at their own or an admin client's request. Returns an error code for each.
-    mutating func leave(_ leaving: [LeaveRequest], _ context: inout GroupEventContext) -> [ErrorCode] {
+    mutating func leave(_ leaving: [LeaveRequest], _ context: inout GroupEventContext)
+        -> [ErrorCode]
+    {
         defer { assertInvariants() }
         var removed: (id: Identifier, reason: String?)?
         var codes: [ErrorCode] = []

@@ -11,7 +11,8 @@ extension ClassicGroup {
 
     /// Starts a rebalance. If a join phase is already in progress, completes it when all members have now joined.
     mutating func rebalance(
-        because cause: RebalanceSummary.Cause, _ memberID: Identifier, _ context: inout GroupEventContext
+        because cause: RebalanceSummary.Cause, _ memberID: Identifier,
+        _ context: inout GroupEventContext
     ) {
         switch phase {
         case .empty, .completing, .stable: prepare(because: cause, memberID, &context)
@@ -24,7 +25,8 @@ extension ClassicGroup {
     }
 
     private mutating func prepare(
-        because cause: RebalanceSummary.Cause, _ memberID: Identifier, _ context: inout GroupEventContext
+        because cause: RebalanceSummary.Cause, _ memberID: Identifier,
+        _ context: inout GroupEventContext
     ) {
         let wasEmpty = phase == .empty
         if phase == .completing { dropAssignment(failingWith: .rebalanceInProgress, &context) }
@@ -54,7 +56,8 @@ extension ClassicGroup {
     /// Handles the join timeout. Completes the join phase, or extends the initial delay if new members have joined.
     mutating func joinTimedOut(_ context: inout GroupEventContext) {
         defer { assertInvariants() }
-        guard case .preparing(let isInitial) = phase, let due = joinDeadline, due <= context.now else {
+        guard case .preparing(let isInitial) = phase, let due = joinDeadline, due <= context.now
+        else {
             return
         }
         guard isInitial, hasNewMember, initialRemaining > .zero else {
@@ -139,10 +142,14 @@ extension ClassicGroup {
     // MARK: Assignments
 
     /// Handles a SyncGroup request. The leader's request carries the assignments of all members.
-    mutating func sync(_ request: SyncRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext) {
+    mutating func sync(
+        _ request: SyncRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
+    ) {
         defer { assertInvariants() }
         let memberID = request.member.memberID
-        if let validationError = validateMemberAndGeneration(request.member) ?? inconsistency(of: request) {
+        if let validationError = validateMemberAndGeneration(request.member)
+            ?? inconsistency(of: request)
+        {
             fail(ticket, validationError, &context)
             return
         }
@@ -151,7 +158,9 @@ extension ClassicGroup {
         case .preparing: fail(ticket, .rebalanceInProgress, &context)
         case .completing:
             markSynced(memberID)
-            if let member = members[memberID] { failWaitingRequest(member, .rebalanceInProgress, &context) }
+            if let member = members[memberID] {
+                failWaitingRequest(member, .rebalanceInProgress, &context)
+            }
             members[memberID]?.wait = .sync(ticket)
             guard memberID == leader else { return }
             var assignments: [Identifier: SharedBytes] = [:]
@@ -176,7 +185,9 @@ extension ClassicGroup {
         return isSame ? nil : .inconsistentGroupProtocol
     }
 
-    private func fail(_ ticket: RequestTicket, _ error: ErrorCode, _ context: inout GroupEventContext) {
+    private func fail(
+        _ ticket: RequestTicket, _ error: ErrorCode, _ context: inout GroupEventContext
+    ) {
         var reply = SyncReply()
         reply.error = error
         context.reply(ticket, .synced(reply))
@@ -224,7 +235,9 @@ extension ClassicGroup {
         for member in sortedMembers { failWaitingRequest(member, error, &context) }
     }
 
-    private mutating func dropAssignment(failingWith error: ErrorCode, _ context: inout GroupEventContext) {
+    private mutating func dropAssignment(
+        failingWith error: ErrorCode, _ context: inout GroupEventContext
+    ) {
         for member in sortedMembers {
             members[member.id]?.assignment = .empty
             if case .sync = member.wait { failWaitingRequest(member, error, &context) }

@@ -158,7 +158,8 @@ struct ClassicGroup: Sendable {
 
     /// Removes a member and fails its waiting request, if any, with `error`.
     mutating func remove(
-        _ memberID: Identifier, _ context: inout GroupEventContext, failingWith error: ErrorCode = .unknownMemberId
+        _ memberID: Identifier, _ context: inout GroupEventContext,
+        failingWith error: ErrorCode = .unknownMemberId
     ) {
         guard let member = members.removeValue(forKey: memberID) else { return }
         updateProtocolSupport(member.protocols, by: -1)
@@ -173,7 +174,9 @@ struct ClassicGroup: Sendable {
     }
 
     /// Fails the member's waiting JoinGroup or SyncGroup request, if any, with `error`.
-    mutating func failWaitingRequest(_ member: ClassicMember, _ error: ErrorCode, _ context: inout GroupEventContext) {
+    mutating func failWaitingRequest(
+        _ member: ClassicMember, _ error: ErrorCode, _ context: inout GroupEventContext
+    ) {
         switch member.wait {
         case .nothing: break
         case .join(let ticket):
@@ -202,7 +205,9 @@ struct ClassicGroup: Sendable {
         renewSession(of: memberID, timeout: session, &context)
     }
 
-    mutating func renewSession(of memberID: Identifier, timeout length: Duration, _ context: inout GroupEventContext) {
+    mutating func renewSession(
+        of memberID: Identifier, timeout length: Duration, _ context: inout GroupEventContext
+    ) {
         if let due = members[memberID]?.renewSession(at: context.now, timeout: length) {
             context.setTimer(.session(group: id, member: memberID), at: due)
         }
@@ -216,7 +221,8 @@ struct ClassicGroup: Sendable {
     func assertInvariants() {
         assert(
             members.isEmpty || leader.map { members[$0] != nil } == true, "the leader is a member")
-        assert(awaitingJoin == members.values.count { $0.isAwaitingJoin }, "the join count must match")
+        assert(
+            awaitingJoin == members.values.count { $0.isAwaitingJoin }, "the join count must match")
         assert(phase != .empty || members.isEmpty, "an empty group has no members")
     }
 }

@@ -37,16 +37,18 @@ extension ConsumerMember {
     func check(_ request: ConsumerHeartbeat) throws(GroupRequestError) {
         if request.epoch > epoch {
             throw GroupRequestError(
-                .fencedMemberEpoch, "The member epoch is greater than the one known by the group coordinator. "
-                + "The member must abandon all its partitions and rejoin.")
+                .fencedMemberEpoch,
+                "The member epoch is greater than the one known by the group coordinator. "
+                    + "The member must abandon all its partitions and rejoin.")
         }
         guard request.epoch < epoch else { return }
         let ownsOnlyAssigned =
             request.owned.map { $0.subtracting(assigned).isEmpty } ?? false
         guard request.epoch == previousEpoch, ownsOnlyAssigned else {
             throw GroupRequestError(
-                .fencedMemberEpoch, "The member epoch is smaller than the one known by the group coordinator. "
-                + "The member must abandon all its partitions and rejoin.")
+                .fencedMemberEpoch,
+                "The member epoch is smaller than the one known by the group coordinator. "
+                    + "The member must abandon all its partitions and rejoin.")
         }
     }
 }
@@ -82,7 +84,8 @@ extension ConsumerGroup {
     func classicMember(_ identity: MemberIdentity) throws(GroupRequestError) -> ConsumerMember {
         let member = try member(identity)
         guard member.classic != nil else {
-            throw GroupRequestError(.unknownMemberId, "The member does not use the classic protocol.")
+            throw GroupRequestError(
+                .unknownMemberId, "The member does not use the classic protocol.")
         }
         return member
     }

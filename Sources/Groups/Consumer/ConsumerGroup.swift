@@ -186,7 +186,8 @@ extension ConsumerGroupCurrentMemberAssignmentValue {
             let storedEpochs = topic.assignmentEpochs ?? []
             for (index, partition) in topic.partitions.enumerated() {
                 epochs[PartitionKey(TopicID(topic.topicID), partition)] =
-                    storedEpochs.count == topic.partitions.count ? storedEpochs[index] : max(memberEpoch, 0)
+                    storedEpochs.count == topic.partitions.count
+                    ? storedEpochs[index] : max(memberEpoch, 0)
             }
         }
         return epochs

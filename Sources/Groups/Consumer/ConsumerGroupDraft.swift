@@ -27,17 +27,25 @@ struct ConsumerGroupDraft {
     /// once the assignment interval has elapsed.
     ///
     /// - Parameter isUrgent: True to compute the target immediately, because doing so disrupts no member.
-    mutating func bumpEpoch(_ image: MetadataImage, isUrgent: Bool = false, _ context: inout GroupEventContext) {
+    mutating func bumpEpoch(
+        _ image: MetadataImage, isUrgent: Bool = false, _ context: inout GroupEventContext
+    ) {
         let epoch = group.epoch == .max ? 1 : group.epoch + 1
         add(
             ConsumerGroupRecordFactory.group(
                 group.id, epoch: epoch, hash: group.hash(of: image)))
-        if isUrgent { updateTargetAssignment(image, &context) } else { updateTargetAssignmentIfDue(image, &context) }
+        if isUrgent {
+            updateTargetAssignment(image, &context)
+        } else {
+            updateTargetAssignmentIfDue(image, &context)
+        }
     }
 
     /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
     /// elapsed yet, sets a timer instead (KIP-1263).
-    mutating func updateTargetAssignmentIfDue(_ image: MetadataImage, _ context: inout GroupEventContext) {
+    mutating func updateTargetAssignmentIfDue(
+        _ image: MetadataImage, _ context: inout GroupEventContext
+    ) {
         guard group.epoch > group.targetEpoch else { return }
         let wait = group.timeUntilNextAssignment(image, context)
         if wait > .zero {
@@ -58,7 +66,9 @@ struct ConsumerGroupDraft {
 
     /// Computes the target assignment for the current epoch. For a large group, the computation runs off the event loop
     /// after this draft's records are appended.
-    private mutating func updateTargetAssignment(_ image: MetadataImage, _ context: inout GroupEventContext) {
+    private mutating func updateTargetAssignment(
+        _ image: MetadataImage, _ context: inout GroupEventContext
+    ) {
         if group.isOffloaded(image, context.settings.consumer) {
             context.computeTarget(group.id)
         } else {
@@ -71,7 +81,9 @@ struct ConsumerGroupDraft {
     }
 
     /// Adds records for the member targets that changed, followed by the target epoch record.
-    mutating func applyTarget(_ target: TargetAssignment<PartitionSet>, _ context: GroupEventContext) {
+    mutating func applyTarget(
+        _ target: TargetAssignment<PartitionSet>, _ context: GroupEventContext
+    ) {
         for member in group.sortedMembers {
             let share = target.assignment(of: member.id, member.instanceID) ?? PartitionSet()
             guard group.target[member.id] != share else { continue }

@@ -25,7 +25,8 @@ struct ConsumerGroups: Sendable {
 
     /// Starts tracking a rebalance, or records a member timeout in the rebalance in progress.
     mutating func rebalanceStarted(
-        _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: GroupEventContext
+        _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier,
+        _ context: GroupEventContext
     ) {
         open.rebalanceStarted(group, cause, member, context)
     }

@@ -38,7 +38,9 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     func validationError(assignors: [String]) -> ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
-        if memberID.isEmpty, !isJoining || generatesMemberID { return invalid("MemberId can't be empty.") }
+        if memberID.isEmpty, !isJoining || generatesMemberID {
+            return invalid("MemberId can't be empty.")
+        }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }
         if rackID?.isEmpty == true { return invalid("RackId can't be empty.") }
         if epoch < ConsumerMember.temporaryLeaveEpoch { return invalid("MemberEpoch is invalid.") }

@@ -21,7 +21,8 @@ public struct TargetAssignmentTask: Sendable {
     }
 
     init(
-        _ group: StreamsGroup, _ plan: ConfiguredTopology, _ assignmentConfig: StreamsAssignmentConfig, number: UInt64
+        _ group: StreamsGroup, _ plan: ConfiguredTopology,
+        _ assignmentConfig: StreamsAssignmentConfig, number: UInt64
     ) {
         self.group = group.id
         self.number = number
@@ -60,7 +61,8 @@ public struct TargetAssignment<Assignment: Equatable & Sendable>: Equatable, Sen
         self.epoch = epoch
     }
 
-    mutating func setAssignment(_ share: Assignment, to member: Identifier, _ instance: Identifier?) {
+    mutating func setAssignment(_ share: Assignment, to member: Identifier, _ instance: Identifier?)
+    {
         if let instance { staticAssignments[instance] = share } else { assignments[member] = share }
     }
 
@@ -108,7 +110,8 @@ extension ConsumerGroup {
         let assignments = assignor.assign(members, topics)
         var result = TargetAssignment<PartitionSet>(group: id, number: number, epoch: epoch)
         for member in members {
-            result.setAssignment(assignments[member.id] ?? PartitionSet(), to: member.id, member.instanceID)
+            result.setAssignment(
+                assignments[member.id] ?? PartitionSet(), to: member.id, member.instanceID)
         }
         return result
     }
@@ -131,7 +134,9 @@ extension ConsumerGroup {
     func isOffloaded(_ image: MetadataImage, _ settings: ConsumerGroupSettings) -> Bool {
         guard !members.isEmpty else { return false }
         let own = image.config("consumer.assignor.offload.enable", of: ConfigResource(.group, id))
-        guard own.map({ $0.lowercased() == "true" }) ?? settings.isOffloadEnabled else { return false }
+        guard own.map({ $0.lowercased() == "true" }) ?? settings.isOffloadEnabled else {
+            return false
+        }
         return targetSize(in: image) >= settings.offloadThreshold
     }
 }

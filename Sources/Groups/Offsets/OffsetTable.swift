@@ -46,7 +46,9 @@ struct OffsetTable: Sendable {
     func tombstones(of group: Identifier, topics: Set<Identifier>? = nil) -> [GroupRecord] {
         var topicPartitions = Set(pending.topicPartitions(of: group))
         for (topic, partitions) in groups[group] ?? [:] {
-            for partition in partitions.keys { topicPartitions.insert(TopicPartition(topic, partition)) }
+            for partition in partitions.keys {
+                topicPartitions.insert(TopicPartition(topic, partition))
+            }
         }
         return topicPartitions.filter { topics?.contains($0.topic) != false }.sorted().map {
             .offset(OffsetCommitKey(group: group, topic: $0.topic, partition: $0.partition), nil)

@@ -52,7 +52,9 @@ struct PendingOffsets: Sendable {
             for (topicPartition, offset) in topicPartitions.sorted(by: { $0.key < $1.key }) {
                 taken.append(Entry(group: group, topicPartition: topicPartition, offset: offset))
                 producers[group]?[topicPartition]?.remove(producer)
-                if producers[group]?[topicPartition]?.isEmpty == true { producers[group]?[topicPartition] = nil }
+                if producers[group]?[topicPartition]?.isEmpty == true {
+                    producers[group]?[topicPartition] = nil
+                }
             }
             if producers[group]?.isEmpty == true { producers[group] = nil }
         }

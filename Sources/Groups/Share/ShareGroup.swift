@@ -115,7 +115,8 @@ struct ShareGroup: Sendable {
             member.assigned = PartitionSet(
                 (value?.assignedPartitions ?? []).map { (TopicID($0.topicID), $0.partitions) })
             members[key.memberID] = member
-        case .states(_, let value): states = value.map(ShareStatePartitionMetadata.init) ?? ShareStatePartitionMetadata()
+        case .states(_, let value):
+            states = value.map(ShareStatePartitionMetadata.init) ?? ShareStatePartitionMetadata()
         }
     }
 }

@@ -34,7 +34,9 @@ struct ShareGroupDraft {
 
     /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
     /// elapsed yet, sets a timer instead (KIP-1263). The interval does not apply if the previous target is empty.
-    mutating func updateTargetAssignmentIfDue(_ image: MetadataImage, _ context: inout GroupEventContext) {
+    mutating func updateTargetAssignmentIfDue(
+        _ image: MetadataImage, _ context: inout GroupEventContext
+    ) {
         guard group.epoch > group.targetEpoch else { return }
         let wait = group.hasEmptyTarget ? .zero : group.timeUntilNextAssignment(image, context)
         if wait > .zero {
@@ -44,7 +46,9 @@ struct ShareGroupDraft {
         }
     }
 
-    private mutating func updateTargetAssignment(_ image: MetadataImage, _ context: GroupEventContext) {
+    private mutating func updateTargetAssignment(
+        _ image: MetadataImage, _ context: GroupEventContext
+    ) {
         let members = group.sortedMembers.map { member in
             AssignableMember(
                 id: member.id, instanceID: nil, rack: member.rackID,

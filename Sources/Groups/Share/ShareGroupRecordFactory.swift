@@ -50,7 +50,9 @@ enum ShareGroupRecordFactory {
             ShareGroupCurrentMemberAssignmentKey(groupID: group, memberID: member.id), value)
     }
 
-    static func states(_ group: Identifier, _ states: ShareStatePartitionMetadata) -> ShareGroupRecord {
+    static func states(_ group: Identifier, _ states: ShareStatePartitionMetadata)
+        -> ShareGroupRecord
+    {
         .states(ShareGroupStatePartitionMetadataKey(groupID: group), states.stored)
     }
 

@@ -59,7 +59,8 @@ struct ShareGroups: Sendable {
     /// Tracks a rebalance, which starts with an epoch bump and ends with the target assignment for that epoch. Returns
     /// its summary if `draft` completes it.
     mutating func rebalanced(
-        to draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier, _ context: GroupEventContext
+        to draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier,
+        _ context: GroupEventContext
     ) -> RebalanceSummary? {
         if open[draft.id] == nil, draft.epoch != groups[draft.id]?.epoch {
             open[draft.id] = OngoingRebalance(cause, member, context)

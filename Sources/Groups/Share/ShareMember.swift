@@ -29,6 +29,6 @@ struct ShareMember: Equatable, Sendable {
         throw GroupRequestError(
             .fencedMemberEpoch,
             "The member epoch is \(request.epoch), but the coordinator expects \(epoch). "
-            + "The member must abandon all its partitions and rejoin.")
+                + "The member must abandon all its partitions and rejoin.")
     }
 }

@@ -69,7 +69,8 @@ struct ConfiguredTopology: Equatable, Sendable {
     ) throws(StreamsStatus) {
         var wanted: [Identifier: StreamsInternalTopic] = [:]
         for topic in subtopologies.flatMap({ $0.repartitionSourceTopics + $0.changelogs }) {
-            wanted[topic.name] = StreamsInternalTopic(topic, partitionCount: counts[topic.name] ?? 0)
+            wanted[topic.name] = StreamsInternalTopic(
+                topic, partitionCount: counts[topic.name] ?? 0)
         }
         var absent: [StreamsInternalTopic] = []
         for topic in wanted.values.sorted(by: { $0.name < $1.name }) {
@@ -93,7 +94,8 @@ struct ConfiguredTopology: Equatable, Sendable {
     }
 
     private func tasks(
-        of subtopologies: [StreamsGroupTopologyValue.Subtopology], _ sizes: InternalTopicPartitionCounter
+        of subtopologies: [StreamsGroupTopologyValue.Subtopology],
+        _ sizes: InternalTopicPartitionCounter
     ) throws(StreamsStatus) -> [ConfiguredSubtopology] {
         let configured = subtopologies.map { part in
             ConfiguredSubtopology(

@@ -5,7 +5,8 @@ internal import Model
 extension StreamsGroup {
     /// Computes the target assignment for the current group epoch.
     func target(
-        _ plan: ConfiguredTopology, _ assignmentConfig: StreamsAssignmentConfig, _ number: UInt64 = 0
+        _ plan: ConfiguredTopology, _ assignmentConfig: StreamsAssignmentConfig,
+        _ number: UInt64 = 0
     ) -> TargetAssignment<StreamsTasks> {
         let members = sortedMembers
         let threads = members.map { member in
@@ -14,10 +15,12 @@ extension StreamsGroup {
                 current: target[member.id] ?? StreamsTasks())
         }
         let shares = StickyTaskAssignor(threads).result(
-            plan.subtopologies, standbyCount: assignmentConfig.standbys, tags: assignmentConfig.tags)
+            plan.subtopologies, standbyCount: assignmentConfig.standbys, tags: assignmentConfig.tags
+        )
         var result = TargetAssignment<StreamsTasks>(group: id, number: number, epoch: epoch)
         for member in members {
-            result.setAssignment(shares[member.id] ?? StreamsTasks(), to: member.id, member.instanceID)
+            result.setAssignment(
+                shares[member.id] ?? StreamsTasks(), to: member.id, member.instanceID)
         }
         return result
     }
@@ -34,7 +37,9 @@ extension StreamsGroup {
     ) -> Bool {
         guard !members.isEmpty else { return false }
         let own = image.config("streams.assignor.offload.enable", of: ConfigResource(.group, id))
-        guard own.map({ $0.lowercased() == "true" }) ?? settings.isOffloadEnabled else { return false }
+        guard own.map({ $0.lowercased() == "true" }) ?? settings.isOffloadEnabled else {
+            return false
+        }
         return members.count * plan.subtopologies.reduce(0) { $0 + Int($1.taskCount) }
             >= settings.offloadThreshold
     }

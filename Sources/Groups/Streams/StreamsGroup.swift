@@ -97,7 +97,9 @@ struct StreamsGroup: Sendable {
             metadataHash = value?.metadataHash ?? metadataHash
             validatedEpoch = value?.validatedTopologyEpoch ?? -1
             assignmentConfig = [:]
-            for choice in value?.lastAssignmentConfigs ?? [] { assignmentConfig[choice.key] = choice.value }
+            for choice in value?.lastAssignmentConfigs ?? [] {
+                assignmentConfig[choice.key] = choice.value
+            }
         case .member(let key, let value): replayMember(key.memberID, value)
         case .target(_, let value):
             targetEpoch = value?.assignmentEpoch ?? -1
@@ -145,7 +147,8 @@ struct StreamsGroup: Sendable {
         for task in member.assigned.all.union(member.revoking.all) {
             let isActive =
                 member.assigned.active.contains(task) || member.revoking.active.contains(task)
-            holders[task] = (holders[task] ?? []) + [TaskOwner(member: memberID, isActive: isActive)]
+            holders[task] =
+                (holders[task] ?? []) + [TaskOwner(member: memberID, isActive: isActive)]
         }
         if member.endpoint != nil, member.assigned != before { endpointEpoch &+= 1 }
         members[memberID] = member

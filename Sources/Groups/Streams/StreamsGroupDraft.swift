@@ -35,7 +35,10 @@ struct StreamsGroupDraft {
     }
 
     /// Bumps the group epoch after a change of members, topology, topics or assignment configuration.
-    mutating func bumpEpoch(_ plan: ConfiguredTopology, _ image: MetadataImage, _ assignmentConfig: StreamsAssignmentConfig) {
+    mutating func bumpEpoch(
+        _ plan: ConfiguredTopology, _ image: MetadataImage,
+        _ assignmentConfig: StreamsAssignmentConfig
+    ) {
         var next = group
         // Group epochs start at 2, because members that wait for the first target assignment use epoch 1.
         next.epoch = group.epoch == .max || group.epoch == 0 ? 2 : group.epoch + 1

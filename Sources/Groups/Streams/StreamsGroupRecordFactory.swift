@@ -48,7 +48,9 @@ enum StreamsGroupRecordFactory {
     ) -> StreamsGroupRecord {
         typealias Value = StreamsGroupTargetAssignmentMemberValue
         func stored(_ tasks: Set<TaskID>) -> [Value.TaskIds] {
-            tasks.sortedBySubtopology.map { .init(subtopologyID: $0.subtopology, partitions: $0.partitions) }
+            tasks.sortedBySubtopology.map {
+                .init(subtopologyID: $0.subtopology, partitions: $0.partitions)
+            }
         }
         return .targetMember(
             StreamsGroupTargetAssignmentMemberKey(groupID: group, memberID: member),
@@ -139,7 +141,8 @@ extension StreamsMember {
             let storedEpochs = part.assignmentEpochs ?? []
             for (index, partition) in part.partitions.enumerated() {
                 assignmentEpochs[TaskID(part.subtopologyID, partition)] =
-                    storedEpochs.count == part.partitions.count ? storedEpochs[index] : max(epoch, 0)
+                    storedEpochs.count == part.partitions.count
+                    ? storedEpochs[index] : max(epoch, 0)
             }
         }
     }

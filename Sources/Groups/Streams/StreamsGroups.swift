@@ -47,7 +47,8 @@ struct StreamsGroups: Sendable {
     // MARK: Pending work
 
     /// Returns the plan for the group's stored topology and the current metadata, or nil if it has no topology.
-    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> ConfiguredTopology?
+    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant)
+        -> ConfiguredTopology?
     {
         if let known = plans[id] { return known.plan }
         guard let topology = groups[id]?.topology else { return nil }

@@ -48,7 +48,9 @@ public struct StreamsHeartbeat: Equatable, Sendable {
 
     /// The error if the request is invalid regardless of group state; otherwise nil.
     var validationError: GroupRequestError? {
-        func invalid(_ text: String) -> GroupRequestError { GroupRequestError(.invalidRequest, text) }
+        func invalid(_ text: String) -> GroupRequestError {
+            GroupRequestError(.invalidRequest, text)
+        }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }
@@ -101,7 +103,9 @@ extension StreamsGroupTopologyValue {
                 return GroupRequestError(
                     .invalidRequest, "Regular expressions for source topics are not supported yet.")
             }
-            if let text = part.validationError { return GroupRequestError(.streamsInvalidTopology, text) }
+            if let text = part.validationError {
+                return GroupRequestError(.streamsInvalidTopology, text)
+            }
             guard ids.insert(part.subtopologyID).inserted else {
                 return GroupRequestError(
                     .streamsInvalidTopology, "Subtopology \(part.subtopologyID) is defined twice.")
@@ -130,6 +134,7 @@ extension StreamsGroupTopologyValue.Subtopology {
                 }
         }
         return isComplete
-            ? nil : "A copartition group of subtopology \(subtopologyID) has an invalid topic index."
+            ? nil
+            : "A copartition group of subtopology \(subtopologyID) has an invalid topic index."
     }
 }

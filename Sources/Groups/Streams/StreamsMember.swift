@@ -60,5 +60,7 @@ struct StreamsMember: Equatable, Sendable {
 
     /// Returns true if the member has owned the task continuously since epoch `old`. It may then commit offsets for the
     /// task with that older epoch.
-    func hasOwned(_ task: TaskID, sinceEpoch old: Int32) -> Bool { assignmentEpochs[task].map { $0 <= old } ?? false }
+    func hasOwned(_ task: TaskID, sinceEpoch old: Int32) -> Bool {
+        assignmentEpochs[task].map { $0 <= old } ?? false
+    }
 }

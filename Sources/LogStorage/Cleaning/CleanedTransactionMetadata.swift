@@ -20,7 +20,9 @@ struct CleanedTransactionMetadata: Sendable {
     private(set) var retainedAborted: [AbortedTransaction] = []
 
     init(aborted: [AbortedTransaction]) {
-        upcomingAborted = aborted.sorted { ($0.firstOffset, $0.lastOffset) > ($1.firstOffset, $1.lastOffset) }
+        upcomingAborted = aborted.sorted {
+            ($0.firstOffset, $0.lastOffset) > ($1.firstOffset, $1.lastOffset)
+        }
     }
 
     /// Returns and clears the transaction index entries for the segment that was just completed.

@@ -48,7 +48,9 @@ struct CompactionTask: SegmentRewriteTask {
 
     /// The group that is being written.
     var partialOutput: CleanedSegment? {
-        rewriter.map { CleanedSegment(directory: plan.directory, replaced: [], segmentInfo: $0.segmentInfo) }
+        rewriter.map {
+            CleanedSegment(directory: plan.directory, replaced: [], segmentInfo: $0.segmentInfo)
+        }
     }
 
     mutating func step() throws(LogError) -> SegmentRewriteJob.Progress {
@@ -244,7 +246,9 @@ struct CompactionTask: SegmentRewriteTask {
     private mutating func finish(_ group: Int) throws(LogError) -> SegmentRewriteJob.Progress {
         let range = groups[group]
         try rewriter?.finish(aborted: transactions.takeRetainedAborted())
-        guard let segmentInfo = rewriter?.segmentInfo else { preconditionFailure("the group must be written first") }
+        guard let segmentInfo = rewriter?.segmentInfo else {
+            preconditionFailure("the group must be written first")
+        }
         rewriter = nil
         phase = .filtering(group: group + 1, source: range.upperBound, position: 0)
         return .ready(

@@ -86,7 +86,8 @@ struct SegmentRewriter: Sendable {
     mutating func append(_ batch: RecordBatchView) throws(LogError) {
         let header = batch.header
         precondition(header.baseOffset >= nextOffset, "batch offsets must ascend")
-        precondition(header.nextOffset <= segmentInfo.nextOffset, "the batch must end within the segment")
+        precondition(
+            header.nextOffset <= segmentInfo.nextOffset, "the batch must end within the segment")
         if header.maxTimestamp > segmentInfo.maxTimestamp {
             segmentInfo.maxTimestamp = header.maxTimestamp
             segmentInfo.offsetOfMaxTimestamp = header.lastOffset

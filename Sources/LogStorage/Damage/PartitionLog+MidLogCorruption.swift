@@ -45,7 +45,8 @@ extension PartitionLog {
             try Self.lacksSector(file, segment.size..<rest.start)
         }
         if isTorn ?? true, last - first < Self.unsyncedMax { return }
-        throw .midLogCorruption(MidLogCorruption(path: file.path, position: segment.size, newerSegments: newer.count))
+        throw .midLogCorruption(
+            MidLogCorruption(path: file.path, position: segment.size, newerSegments: newer.count))
     }
 
     /// Searches byte by byte for the first valid batch. Returns its position, its timestamp, and the timestamp of the

@@ -101,7 +101,8 @@ public struct SegmentIntegrityScan: Sendable {
             position = scanner.position
             digest.add(header)
         }
-        rangeDigests.append(RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
+        rangeDigests.append(
+            RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
         if let fault = scanner.fault { return corrupt("\(fault)") }
         guard position >= size else { return .inProgress(bytes: position - begin) }
         if let corruption = offsets.leftover(at: nextOffset) ?? times.leftover(at: nextOffset) {
@@ -135,7 +136,8 @@ public struct SegmentIntegrityScan: Sendable {
         times.entries = try timeIndex.entriesOnDisk()[...]
         var transactionIndex = TransactionIndex(
             path: transactionsPath, on: fileSystem, isNew: false)
-        transactions = TransactionIndexVerifier(from: baseOffset, try transactionIndex.transactions())
+        transactions = TransactionIndexVerifier(
+            from: baseOffset, try transactionIndex.transactions())
         return openFiles
     }
 
@@ -151,7 +153,8 @@ public struct SegmentIntegrityScan: Sendable {
             return corrupt("batch offset \(header.baseOffset.rawValue) is outside the segment")
         }
         guard matchesEpochCache(header, epochs) else {
-            return corrupt("a batch has unexpected leader epoch \(header.partitionLeaderEpoch.rawValue)")
+            return corrupt(
+                "a batch has unexpected leader epoch \(header.partitionLeaderEpoch.rawValue)")
         }
         do throws(LogError) {
             let batch = try scanner.batch(header)

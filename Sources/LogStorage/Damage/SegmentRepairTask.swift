@@ -88,7 +88,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     }
 
     var partialOutput: CleanedSegment? {
-        rewriter.map { CleanedSegment(directory: directory, replaced: [], segmentInfo: $0.segmentInfo) }
+        rewriter.map {
+            CleanedSegment(directory: directory, replaced: [], segmentInfo: $0.segmentInfo)
+        }
     }
 
     var verifiedUpTo: Offset { expected }
@@ -104,7 +106,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
         case .awaitingBatches(let corruptRange):
             guard corruptRange.batches != nil || !isCompacted else {
                 throw .corruptFile(
-                    path: source.path, reason: "the batches retained by compaction cannot be identified")
+                    path: source.path,
+                    reason: "the batches retained by compaction cannot be identified")
             }
             return .needsBatches(from: corruptRange.next, below: corruptRange.end)
         case .written: return try finish()
@@ -118,7 +121,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
         file.trackUnverifiedReads()
         let end = min(source.size, Int(try file.sizeOnDisk()))
         var scanner = BatchScanner(file, from: begin, to: end, window: CompactionTask.stepSize)
-        while scanner.position - begin < CompactionTask.stepSize, let header = try scanner.header() {
+        while scanner.position - begin < CompactionTask.stepSize, let header = try scanner.header()
+        {
             let suspect = held.flatMap { header.baseOffset < $0.header.nextOffset ? $0 : nil }
             guard let batch = try validBatch(header, &scanner) else {
                 phase = .awaitingBatches(try corruptRange(from: scanner, suspect))
@@ -140,7 +144,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
         return .inProgress(bytes: scanner.position - begin)
     }
 
-    private func corruptRange(upTo end: Offset, _ position: Int?, _ lost: [CorruptBatchIdentity]?) -> CorruptRange {
+    private func corruptRange(upTo end: Offset, _ position: Int?, _ lost: [CorruptBatchIdentity]?)
+        -> CorruptRange
+    {
         CorruptRange(
             end: end, position: position, batches: lost, isExact: lost != nil || isCompacted,
             next: expected)
@@ -215,18 +221,24 @@ struct SegmentRepairTask: SegmentRewriteTask {
 
     /// Accepts another replica's batches, starting at the requested offset.
     mutating func supply(_ bytes: SharedBytes) throws(LogError) {
-        guard case .awaitingBatches(var corruptRange) = phase else { preconditionFailure("no batches were requested") }
+        guard case .awaitingBatches(var corruptRange) = phase else {
+            preconditionFailure("no batches were requested")
+        }
         held = nil
         do throws(LogError) {
             try fill(&corruptRange, with: bytes)
         } catch {
             // The fetch from the next replica starts at the first offset that is still missing.
-            phase = .awaitingBatches(self.corruptRange(upTo: corruptRange.end, corruptRange.position, corruptRange.batches))
+            phase = .awaitingBatches(
+                self.corruptRange(
+                    upTo: corruptRange.end, corruptRange.position, corruptRange.batches))
             throw error
         }
     }
 
-    private mutating func fill(_ corruptRange: inout CorruptRange, with bytes: SharedBytes) throws(LogError) {
+    private mutating func fill(_ corruptRange: inout CorruptRange, with bytes: SharedBytes)
+        throws(LogError)
+    {
         let begin = corruptRange.next
         var batches = RecordBatchSequence(bytes)
         while !isFilled(corruptRange), let batch = try Self.next(of: &batches) {
@@ -235,7 +247,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
                 corruptRange.next = corruptRange.end
                 break
             }
-            guard header.baseOffset >= corruptRange.next, header.nextOffset <= corruptRange.end else {
+            guard header.baseOffset >= corruptRange.next, header.nextOffset <= corruptRange.end
+            else {
                 throw .unexpectedOffset(expected: corruptRange.next, found: header.baseOffset)
             }
             // A replica that missed a leader change may have a divergent log here.
@@ -254,7 +267,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
         if isFilled(corruptRange) {
             phase = corruptRange.position.map { .copying(position: $0) } ?? .written
         } else if corruptRange.next < corruptRange.end {
-            guard corruptRange.next > begin else { throw .unexpectedOffset(expected: begin, found: .none) }
+            guard corruptRange.next > begin else {
+                throw .unexpectedOffset(expected: begin, found: .none)
+            }
             phase = .awaitingBatches(corruptRange)
         } else {
             // The other replica has no exact copy of the corrupt batches.
@@ -284,11 +299,14 @@ struct SegmentRepairTask: SegmentRewriteTask {
 
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
         try rewriter?.finish(aborted: transactions.expectedEntries)
-        guard let segmentInfo = rewriter?.segmentInfo else { preconditionFailure("the segment must be written first") }
+        guard let segmentInfo = rewriter?.segmentInfo else {
+            preconditionFailure("the segment must be written first")
+        }
         rewriter = nil
         phase = .done
         return .ready(
-            CleanedSegment(directory: directory, replaced: [source.baseOffset], segmentInfo: segmentInfo),
+            CleanedSegment(
+                directory: directory, replaced: [source.baseOffset], segmentInfo: segmentInfo),
             bytes: 0)
     }
 }

@@ -178,7 +178,8 @@ public final class LogDirectory: Sendable {
         contents.files.sort()
         contents.futures.sort { $0.partition < $1.partition }
         contents.logs.sort { $0.partition < $1.partition }
-        (contents.recoveryPoints, contents.wasWrittenByKafka) = try read(.recoveryPoint, &contents.faults)
+        (contents.recoveryPoints, contents.wasWrittenByKafka) = try read(
+            .recoveryPoint, &contents.faults)
         contents.areRecoveryPointsLost = !contents.faults.isEmpty
         contents.logStarts = try read(.logStart, &contents.faults).offsets
         (contents.highWatermarks, contents.areHighWatermarksFromKafka) = try read(

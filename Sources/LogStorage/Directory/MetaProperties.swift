@@ -38,12 +38,16 @@ public struct MetaProperties: Hashable, Sendable {
         guard let version = entries["version"].flatMap({ Int($0) }) else {
             throw fault("version is missing")
         }
-        guard version == 0 || version == 1 else { throw fault("version \(version) is not supported") }
+        guard version == 0 || version == 1 else {
+            throw fault("version \(version) is not supported")
+        }
         let nodeKey = version == 0 ? "broker.id" : "node.id"
         var result = MetaProperties(
             version: version, clusterID: entries["cluster.id"], nodeID: nil, directoryID: nil)
         if let text = entries[nodeKey] {
-            guard let id = Int32(text), id >= 0 else { throw fault("\(nodeKey)=\(text) is not a valid id") }
+            guard let id = Int32(text), id >= 0 else {
+                throw fault("\(nodeKey)=\(text) is not a valid id")
+            }
             result.nodeID = BrokerID(id)
         }
         if let text = entries["directory.id"] {

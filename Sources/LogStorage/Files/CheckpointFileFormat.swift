@@ -30,7 +30,8 @@ enum CheckpointFileFormat {
         }
         guard lines.count == count else {
             throw .corruptFile(
-                path: path, reason: "\(lines.count) entries found, but the header declares \(count)")
+                path: path, reason: "\(lines.count) entries found, but the header declares \(count)"
+            )
         }
         var rows: [[Substring]] = []
         rows.reserveCapacity(count)

@@ -7,7 +7,9 @@ extension LogSlice {
 
     /// Returns the sub-slice at byte `range`, which must contain the complete batches from `offset` up to `end`.
     public func part(_ range: Range<Int>, from offset: Offset, upTo end: Offset) -> LogSlice {
-        precondition(range.lowerBound >= 0 && range.upperBound <= count, "the range must lie within the slice")
+        precondition(
+            range.lowerBound >= 0 && range.upperBound <= count,
+            "the range must lie within the slice")
         return LogSlice(
             start: LogPosition(
                 offset: offset, segmentBaseOffset: start.segmentBaseOffset,

@@ -21,7 +21,8 @@ extension PartitionLog {
         var end = segments[0].baseOffset
         var overdue = Duration.zero
         for segment in segments.dropLast() {
-            guard segment.nextOffset <= lastStableOffset, segment.nextOffset < minCheckpointedRecoveryPoint
+            guard segment.nextOffset <= lastStableOffset,
+                segment.nextOffset < minCheckpointedRecoveryPoint
             else { break }
             if segment.nextOffset > first {
                 guard try !isTooYoung(segment, rules.minCompactionLag, now) else { break }
@@ -58,7 +59,8 @@ extension PartitionLog {
 
     /// Starts a compaction. No segment is deleted while it runs.
     public func beginCleaning(
-        _ logToClean: LogToClean, _ rules: CleanerConfig, _ resources: CleanerResources, now: Timestamp
+        _ logToClean: LogToClean, _ rules: CleanerConfig, _ resources: CleanerResources,
+        now: Timestamp
     ) throws(LogError) -> SegmentRewriteJob {
         try checkOpen()
         precondition(cleaning == nil, "a compaction or repair of this log is already running")

@@ -133,7 +133,8 @@ extension PartitionLog {
 
     private var hasUnsynced: Bool {
         durableOffset < logEndOffset || isTruncationUnsynced || !flushState.waiting.isEmpty
-            || flushState.isTopicIDUnsynced || flushState.directorySynced < flushState.directoryChanges
+            || flushState.isTopicIDUnsynced
+            || flushState.directorySynced < flushState.directoryChanges
             || flushState.parentSynced < flushState.parentChanges
     }
 

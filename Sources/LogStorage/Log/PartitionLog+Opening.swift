@@ -17,7 +17,8 @@ extension PartitionLog {
     ///   `recoveryReport`.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
-        configuration: LogConfiguration = LogConfiguration(), history: LogCheckpointState = LogCheckpointState(),
+        configuration: LogConfiguration = LogConfiguration(),
+        history: LogCheckpointState = LogCheckpointState(),
         on fileSystem: any FileSystem, now: Timestamp, progress: ((Int) -> Void)? = nil
     ) throws(LogError) -> PartitionLog {
         let log = PartitionLog(
@@ -105,13 +106,16 @@ extension PartitionLog {
         try loadProducers(upTo: min(checkedFrom ?? logEndOffset, logEndOffset), now: now)
         // Replaying the producer state may have added entries to the transaction indexes of sealed segments.
         for segment in segments.dropLast() {
-            if let file = try segment.transactionIndex.write() { flushState.addUnsyncedForCheckpoint(file) }
+            if let file = try segment.transactionIndex.write() {
+                flushState.addUnsyncedForCheckpoint(file)
+            }
         }
     }
 
     /// Initializes a log whose directory exists but contains no segment.
     private func startEmpty(at start: Offset, _ now: Timestamp) throws(LogError) {
-        recoveryReport.hasLostSyncedData = maxCheckpointedRecoveryPoint > start && !hasTruncationMarker
+        recoveryReport.hasLostSyncedData =
+            maxCheckpointedRecoveryPoint > start && !hasTruncationMarker
         segments = [
             Segment(at: start, in: directory, on: fileSystem, isOnDisk: false, now: now)
         ]
@@ -125,7 +129,8 @@ extension PartitionLog {
     }
 
     /// Sets the log start offset, the durable offset and the recovery point after the segments are loaded.
-    private func initializeOffsets(_ history: LogCheckpointState, _ now: Timestamp) throws(LogError) {
+    private func initializeOffsets(_ history: LogCheckpointState, _ now: Timestamp) throws(LogError)
+    {
         let wasTruncated = hasTruncationMarker && recoveryReport.truncatedBytes == 0
         recoveryReport.hasLostSyncedData = logEndOffset < history.recoveryPoint && !wasTruncated
         logStartOffset = max(history.logStartOffset, segments[0].baseOffset)

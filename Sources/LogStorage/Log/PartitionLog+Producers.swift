@@ -97,7 +97,8 @@ extension PartitionLog {
     /// Writes a snapshot of the producer state at `end`. The next checkpoint syncs it.
     func takeProducerSnapshot(at end: Offset) throws(LogError) {
         guard let producers else { return }
-        precondition(producers.mapEndOffset == end, "the producer state must be at the log end offset")
+        precondition(
+            producers.mapEndOffset == end, "the producer state must be at the log end offset")
         flushState.bytesSinceSnapshot = 0
         guard snapshots.last ?? .none < end else { return }
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(end))
@@ -132,7 +133,8 @@ extension PartitionLog {
                 table = loaded
                 break
             }
-            recoveryReport.repairedFiles.append(SegmentFileName(newest, .producerSnapshot).description)
+            recoveryReport.repairedFiles.append(
+                SegmentFileName(newest, .producerSnapshot).description)
             try removeIfPresent(snapshotPath(newest))
             snapshots.removeLast()
         }

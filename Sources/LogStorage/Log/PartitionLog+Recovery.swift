@@ -58,7 +58,8 @@ extension PartitionLog {
                 upTo: fileSize, next: next, synced: history.recoveryPoint)
         {
             updateEpochCache(of: kept)
-            recoveryReport.firstRetainedCorruptOffset = recoveryReport.firstRetainedCorruptOffset ?? kept.baseOffset
+            recoveryReport.firstRetainedCorruptOffset =
+                recoveryReport.firstRetainedCorruptOffset ?? kept.baseOffset
             checked = try segment.check(upTo: fileSize, configuration) { updateEpochCache(of: $0) }
         }
         if checked.bytesToTruncate > 0 || next.map({ segment.nextOffset < $0 }) ?? false {

@@ -69,7 +69,9 @@ extension PartitionLog {
     public func lookUp(_ target: Timestamp) throws(LogError) -> TimestampOffset? {
         var start = logStartOffset
         while true {
-            switch try search(target, from: start, decompressedMax: LogLimits.maxDecompressedBatchBytes) {
+            switch try search(
+                target, from: start, decompressedMax: LogLimits.maxDecompressedBatchBytes)
+            {
             case .finished(let found): return found
             case .largeBatch(let batch):
                 if let found = try batch.run() { return found }

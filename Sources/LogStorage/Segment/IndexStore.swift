@@ -33,7 +33,9 @@ struct IndexStore {
     mutating func load() throws(LogError) -> Int {
         let size = try opened(.readWrite).sizeOnDisk()
         guard size % Int64(entrySize) == 0, size <= Int64(Int32.max) else {
-            throw .corruptFile(path: path, reason: "\(size) bytes is not a multiple of the entry size \(entrySize)")
+            throw .corruptFile(
+                path: path, reason: "\(size) bytes is not a multiple of the entry size \(entrySize)"
+            )
         }
         count = Int(size) / entrySize
         block = .empty

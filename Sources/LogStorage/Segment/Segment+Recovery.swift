@@ -27,7 +27,9 @@ extension Segment {
             try offsetIndex.load()
             try timeIndex.load()
             if let last = offsetIndex.last, last.position >= size || last.offset >= nextOffset {
-                throw .corruptFile(path: path(.offsetIndex), reason: "the index points beyond the end of the segment")
+                throw .corruptFile(
+                    path: path(.offsetIndex),
+                    reason: "the index points beyond the end of the segment")
             }
             try loadLargestTimestamp()
         } catch {

@@ -103,7 +103,8 @@ final class Segment {
 
     /// Creates a sealed segment for newly written files from the metadata that their writer collected.
     convenience init(
-        _ segmentInfo: SealedSegmentInfo, in directory: String, on fileSystem: any FileSystem, now: Timestamp
+        _ segmentInfo: SealedSegmentInfo, in directory: String, on fileSystem: any FileSystem,
+        now: Timestamp
     ) {
         self.init(
             at: segmentInfo.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
@@ -165,7 +166,8 @@ final class Segment {
     /// Updates the indexes, the largest timestamp and the size for a batch located at position `size`.
     func account(for batch: RecordBatchHeader, _ indexIntervalBytes: Int) {
         precondition(batch.baseOffset >= nextOffset, "batch offsets must ascend")
-        precondition(batch.lastOffset - baseOffset <= Int64(Int32.max), "relative offsets must fit 31 bits")
+        precondition(
+            batch.lastOffset - baseOffset <= Int64(Int32.max), "relative offsets must fit 31 bits")
         updateMaxTimestamp(of: batch)
         if size == 0 { firstTimestamp = batch.maxTimestamp }
         if bytesSinceIndexEntry > indexIntervalBytes {
@@ -189,7 +191,8 @@ final class Segment {
     /// Preallocates disk blocks ahead of appends. Failures are ignored, because the write itself reports a full disk.
     private func reserve(_ file: any File, upTo end: Int, _ settings: LogConfiguration) {
         guard end > reserved, settings.preallocates || end >= LogLimits.reserveFrom else { return }
-        let step = settings.preallocates ? settings.segmentBytes : min(end, LogLimits.reserveStepMax)
+        let step =
+            settings.preallocates ? settings.segmentBytes : min(end, LogLimits.reserveStepMax)
         let target = min(max(settings.segmentBytes, end), end + step)
         do throws(FileError) {
             try file.preallocate(upTo: Int64(target))

@@ -27,7 +27,8 @@ struct TransactionIndex {
         }
         guard hasEntryOutOfRange else { return }
         entries = nil
-        throw .corruptFile(path: store.path, reason: "an entry is outside the segment's offset range")
+        throw .corruptFile(
+            path: store.path, reason: "an entry is outside the segment's offset range")
     }
 
     /// Returns all entries, loading the file if needed.
@@ -117,7 +118,8 @@ struct TransactionIndex {
                 throw .corruptFile(path: store.path, reason: "\(error)")
             }
             if let last = entries.last, entry.lastOffset <= last.lastOffset {
-                throw .corruptFile(path: store.path, reason: "index entries are not in ascending order")
+                throw .corruptFile(
+                    path: store.path, reason: "index entries are not in ascending order")
             }
             entries.append(entry)
         }

@@ -119,7 +119,9 @@ public struct RaftLogState: Equatable, Sendable {
             precondition(entry.epoch >= lastEpoch, "leader epochs must not decrease")
             epochs.append(entry)
         }
-        for entry in run.kraftVersions { voters.record(kraftVersion: entry.value, at: entry.offset) }
+        for entry in run.kraftVersions {
+            voters.record(kraftVersion: entry.value, at: entry.offset)
+        }
         for entry in run.voterSets { voters.record(entry.value, at: entry.offset) }
         end = run.end
     }

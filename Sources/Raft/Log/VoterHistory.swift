@@ -50,7 +50,8 @@ public struct VoterHistory: Equatable, Sendable {
 
     public mutating func record(_ voters: VoterSet, at offset: Offset) {
         precondition(
-            sets.last.map { $0.offset < offset } ?? true, "voter sets must be added in offset order")
+            sets.last.map { $0.offset < offset } ?? true, "voter sets must be added in offset order"
+        )
         sets.append(Entry(offset: offset, value: voters))
     }
 

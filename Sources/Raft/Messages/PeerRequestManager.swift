@@ -57,7 +57,9 @@ struct PeerRequestManager: Equatable, Sendable {
         return inFlight
     }
 
-    mutating func requestSent(_ request: Raft.Request, to peer: Raft.Peer, now: Instant, timeout: Duration)
+    mutating func requestSent(
+        _ request: Raft.Request, to peer: Raft.Peer, now: Instant, timeout: Duration
+    )
         -> Raft.RequestID
     {
         let id = Raft.RequestID(rawValue: nextID)
@@ -94,9 +96,12 @@ struct PeerRequestManager: Equatable, Sendable {
     }
 
     /// Completes the in-flight request with this id and returns it. Returns nil if it is no longer in flight.
-    mutating func completeRequest(_ id: Raft.RequestID) -> (peer: Raft.Peer, inFlight: InFlightRequest)? {
+    mutating func completeRequest(_ id: Raft.RequestID) -> (
+        peer: Raft.Peer, inFlight: InFlightRequest
+    )? {
         for index in peers.indices {
-            guard case .awaitingResponse(let inFlight) = peers[index].state, inFlight.id == id else {
+            guard case .awaitingResponse(let inFlight) = peers[index].state, inFlight.id == id
+            else {
                 continue
             }
             peers[index].state = .idle
@@ -105,12 +110,15 @@ struct PeerRequestManager: Equatable, Sendable {
         return nil
     }
 
-    mutating func backOff(_ peer: Raft.Peer, until: Instant) { set(peer, .backingOff(until: until)) }
+    mutating func backOff(_ peer: Raft.Peer, until: Instant) {
+        set(peer, .backingOff(until: until))
+    }
 
     /// Records a failed request. The backoff starts at `backoff` and doubles with each consecutive failure.
     mutating func requestFailed(_ peer: Raft.Peer, now: Instant, backoff: Duration) {
         let failures = peers.first { $0.peer == peer }?.failures ?? 0
-        backOff(peer, until: now + backoff.doubled(failures, upTo: backoff * Self.backoffMultiplierMax))
+        backOff(
+            peer, until: now + backoff.doubled(failures, upTo: backoff * Self.backoffMultiplierMax))
         for index in peers.indices where peers[index].peer == peer {
             peers[index].failures = failures + 1
         }
@@ -125,10 +133,14 @@ struct PeerRequestManager: Equatable, Sendable {
     }
 
     /// Removes and returns the requests that have timed out, in ascending order of peer. Their links become idle.
-    mutating func removeTimedOutRequests(now: Instant) -> [(peer: Raft.Peer, inFlight: InFlightRequest)] {
+    mutating func removeTimedOutRequests(now: Instant) -> [(
+        peer: Raft.Peer, inFlight: InFlightRequest
+    )] {
         var overdue: [(peer: Raft.Peer, inFlight: InFlightRequest)] = []
         for index in peers.indices {
-            guard case .awaitingResponse(let inFlight) = peers[index].state, inFlight.deadline <= now else {
+            guard case .awaitingResponse(let inFlight) = peers[index].state,
+                inFlight.deadline <= now
+            else {
                 continue
             }
             overdue.append((peers[index].peer, inFlight))

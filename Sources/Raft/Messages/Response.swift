@@ -30,7 +30,8 @@ extension Raft {
             public let knownLeader: KnownLeader
             public let isGranted: Bool
 
-            public init(error: ErrorCode = .none, knownLeader: KnownLeader, isGranted: Bool = false) {
+            public init(error: ErrorCode = .none, knownLeader: KnownLeader, isGranted: Bool = false)
+            {
                 self.error = error
                 self.knownLeader = knownLeader
                 self.isGranted = isGranted
@@ -92,7 +93,8 @@ extension Raft {
             public let bytes: SharedBytes
 
             public init(
-                error: ErrorCode = .none, knownLeader: KnownLeader, id: OffsetAndEpoch, size: Int64 = 0,
+                error: ErrorCode = .none, knownLeader: KnownLeader, id: OffsetAndEpoch,
+                size: Int64 = 0,
                 position: Int64 = 0, bytes: SharedBytes = .empty
             ) {
                 self.error = error

@@ -140,7 +140,9 @@ struct QuorumStateJSONParser {
         try expect("\"")
         let start = at
         while at < bytes.count, bytes[at] != UInt8(ascii: "\"") {
-            guard bytes[at] != UInt8(ascii: "\\") else { throw .malformed("unsupported escape sequence at \(at)") }
+            guard bytes[at] != UInt8(ascii: "\\") else {
+                throw .malformed("unsupported escape sequence at \(at)")
+            }
             at += 1
         }
         let text = String(decoding: bytes[start..<at], as: UTF8.self)
@@ -150,7 +152,9 @@ struct QuorumStateJSONParser {
 
     private mutating func word(_ word: String) throws(ElectionState.FileError) {
         for character in word.utf8 {
-            guard at < bytes.count, bytes[at] == character else { throw .malformed("invalid literal at \(at)") }
+            guard at < bytes.count, bytes[at] == character else {
+                throw .malformed("invalid literal at \(at)")
+            }
             at += 1
         }
     }

@@ -27,7 +27,8 @@ struct CommittedLog {
     ///
     /// - Parameter moreRecords: The records in those batches, if the log is compacted.
     mutating func append(
-        _ more: [BatchFingerprint], in epoch: LeaderEpoch, records moreRecords: [RecordFingerprint]? = nil
+        _ more: [BatchFingerprint], in epoch: LeaderEpoch,
+        records moreRecords: [RecordFingerprint]? = nil
     ) {
         fingerprints += more
         if let moreRecords {
@@ -55,12 +56,14 @@ struct CommittedLog {
         var index = fingerprints.firstIndex(endingAfter: max(wanted.lowerBound, log.start))
         for print in found {
             guard index < fingerprints.count, fingerprints[index] == print else {
-                let committed = index < fingerprints.count ? fingerprints[index].description : "nothing"
+                let committed =
+                    index < fingerprints.count ? fingerprints[index].description : "nothing"
                 return "\(print.description) where \(committed) is committed"
             }
             index += 1
         }
-        guard index == fingerprints.count || fingerprints[index].baseOffset >= wanted.upperBound else {
+        guard index == fingerprints.count || fingerprints[index].baseOffset >= wanted.upperBound
+        else {
             return "the log ends before the committed batch \(fingerprints[index].description)"
         }
         return nil

@@ -25,7 +25,8 @@ struct CommittedRecords {
     func difference(from log: OnDiskLogView, in range: Range<Offset>) -> String? {
         let found = log.records(in: range)
         guard log.compactedEnd >= range.upperBound else {
-            return "the log ends at \(log.compactedEnd.rawValue), before \(range.upperBound.rawValue)"
+            return
+                "the log ends at \(log.compactedEnd.rawValue), before \(range.upperBound.rawValue)"
         }
         var next = found.startIndex
         for record in records[firstIndex(from: range.lowerBound)...] {
@@ -36,7 +37,8 @@ struct CommittedRecords {
                 }
                 next += 1
             } else if !isSuperseded(record) {
-                return "no record at \(record.offset.rawValue), although it is the latest for its key"
+                return
+                    "no record at \(record.offset.rawValue), although it is the latest for its key"
             }
         }
         guard next == found.endIndex else {

@@ -37,16 +37,21 @@ public final class GroupHistory {
     }
 
     /// Returns the highest position that any member has reached in the partition.
-    public func position(of topicPartition: TopicPartition) -> Offset { highestPositions[topicPartition] ?? .zero }
+    public func position(of topicPartition: TopicPartition) -> Offset {
+        highestPositions[topicPartition] ?? .zero
+    }
 
     public func assigned(_ partitions: [TopicPartition], to member: Int) {
         assignmentCount += partitions.count
         possiblyExpelled.remove(member)
         for topicPartition in partitions {
-            if let other = owners[topicPartition], other != member, !possiblyExpelled.contains(other) {
+            if let other = owners[topicPartition], other != member,
+                !possiblyExpelled.contains(other)
+            {
                 report(
                     .partitionOwnershipIsExclusive,
-                    "\(topicPartition) is assigned to member \(member) while member \(other) owns it")
+                    "\(topicPartition) is assigned to member \(member) while member \(other) owns it"
+                )
             }
             owners[topicPartition] = member
             unreadPartitions.insert(topicPartition)
@@ -62,12 +67,16 @@ public final class GroupHistory {
     /// Checks a member's standby assignment. A member must not be both active and standby for a partition.
     public func assignedStandby(_ partitions: [TopicPartition], by member: Int) {
         for topicPartition in partitions where owners[topicPartition] == member {
-            report(.partitionOwnershipIsExclusive, "member \(member) is both active and standby for \(topicPartition)")
+            report(
+                .partitionOwnershipIsExclusive,
+                "member \(member) is both active and standby for \(topicPartition)")
         }
     }
 
     public func released(_ partitions: [TopicPartition], by member: Int) {
-        for topicPartition in partitions where owners[topicPartition] == member { owners[topicPartition] = nil }
+        for topicPartition in partitions where owners[topicPartition] == member {
+            owners[topicPartition] = nil
+        }
     }
 
     public func removeMember(_ member: Int) { owners = owners.filter { $0.value != member } }
@@ -77,10 +86,13 @@ public final class GroupHistory {
     ) {
         if owners[topicPartition] != member {
             guard !possiblyExpelled.contains(member) else {
-                highestPositions[topicPartition] = max(highestPositions[topicPartition] ?? .zero, next)
+                highestPositions[topicPartition] = max(
+                    highestPositions[topicPartition] ?? .zero, next)
                 return
             }
-            report(.partitionOwnershipIsExclusive, "member \(member) reads \(topicPartition), which it does not own")
+            report(
+                .partitionOwnershipIsExclusive,
+                "member \(member) reads \(topicPartition), which it does not own")
         }
         if unreadPartitions.remove(topicPartition) != nil {
             let least = committedOffsets[topicPartition] ?? .zero
@@ -103,6 +115,9 @@ public final class GroupHistory {
 
     public func committed(_ offsets: [TopicPartition: Offset]) {
         commitCount += 1
-        for (topicPartition, offset) in offsets { committedOffsets[topicPartition] = max(committedOffsets[topicPartition] ?? .zero, offset) }
+        for (topicPartition, offset) in offsets {
+            committedOffsets[topicPartition] = max(
+                committedOffsets[topicPartition] ?? .zero, offset)
+        }
     }
 }

@@ -117,7 +117,9 @@ public final class InvariantChecker {
     public func markFsyncIgnored(_ node: BrokerID) { disks.markFsyncIgnored(node) }
 
     /// Returns the batches of a node's replica that are safe to corrupt, because all other replicas have them.
-    public func repairableBatches(_ topicPartition: TopicPartition, on node: BrokerID) -> [ClosedSegmentBatch] {
+    public func repairableBatches(_ topicPartition: TopicPartition, on node: BrokerID)
+        -> [ClosedSegmentBatch]
+    {
         metadata.key(of: topicPartition).map { partitions.repairableBatches($0, on: node) } ?? []
     }
 
@@ -132,11 +134,14 @@ public final class InvariantChecker {
     }
 
     /// Records the topic's `retention.bytes`, the amount of data that each partition must retain.
-    func setRetentionBytes(_ bytes: Int, of topic: Identifier) { partitions.retained[topic] = bytes }
+    func setRetentionBytes(_ bytes: Int, of topic: Identifier) {
+        partitions.retained[topic] = bytes
+    }
 
     /// Records that a client requested the deletion of records below `offset`.
     func allowDeletion(_ topicPartition: TopicPartition, upTo offset: Offset) {
-        partitions.deletions[topicPartition] = max(partitions.deletions[topicPartition] ?? .zero, offset)
+        partitions.deletions[topicPartition] = max(
+            partitions.deletions[topicPartition] ?? .zero, offset)
     }
 
     /// Returns the offset below which all records of the partition are committed.
@@ -146,7 +151,8 @@ public final class InvariantChecker {
 
     /// Returns the highest log start offset observed on any replica of the partition.
     func highestStart(of topicPartition: TopicPartition) -> Offset {
-        metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0]?.committed.start } ?? .zero
+        metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0]?.committed.start }
+            ?? .zero
     }
 
     /// Returns the ISR that the controller committed most recently, with the leader last.
@@ -171,11 +177,14 @@ public final class InvariantChecker {
     ) {
         electionFiles.check(at: incarnation.node)
         // Skip unchanged state, which is the common case. Always check leaders, because they must step down in time.
-        let observation = QuorumObservation(incarnation: incarnation, status: status, observedVoteCount: votes.observedVoteCount)
+        let observation = QuorumObservation(
+            incarnation: incarnation, status: status, observedVoteCount: votes.observedVoteCount)
         guard status.isLeader || quorumObservations[incarnation.node] != observation else { return }
         quorumObservations[incarnation.node] = observation
         votes.observe(status, of: incarnation.node)
-        guard quorum.observe(status, of: incarnation, at: timeline.now, voters: voters) else { return }
+        guard quorum.observe(status, of: incarnation, at: timeline.now, voters: voters) else {
+            return
+        }
         timeline.add("node \(incarnation.node.rawValue) leads term \(status.term.rawValue)")
     }
 
@@ -206,10 +215,13 @@ public final class InvariantChecker {
 
     /// Returns the partition's most recently observed leader and leader epoch, or nil if no leader was observed.
     public func leadership(of topicPartition: TopicPartition) -> LeaderEpochProbe.Leadership? {
-        guard let key = metadata.key(of: topicPartition), let seen = partitions.latestTenure(of: key) else {
+        guard let key = metadata.key(of: topicPartition),
+            let seen = partitions.latestTenure(of: key)
+        else {
             return nil
         }
-        return LeaderEpochProbe.Leadership(topicPartition: topicPartition, node: seen.node, epoch: seen.epoch)
+        return LeaderEpochProbe.Leadership(
+            topicPartition: topicPartition, node: seen.node, epoch: seen.epoch)
     }
 
     /// The record values in a node's replica of a partition. Empty once the node has removed the replica: a failed
@@ -220,7 +232,9 @@ public final class InvariantChecker {
     }
 
     /// Returns the partition's key in the topic that has this name now or had it last.
-    func key(of topicPartition: TopicPartition) -> PartitionKey? { metadata.key(of: topicPartition) }
+    func key(of topicPartition: TopicPartition) -> PartitionKey? {
+        metadata.key(of: topicPartition)
+    }
 
     /// Returns the previous leader if it was fenced and replaced but still acts as leader. Otherwise returns nil.
     func replacedLeader(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
@@ -260,8 +274,11 @@ public final class InvariantChecker {
 
     /// Records the requests and responses between share consumers and partition leaders in `violationLog`.
     func observeShareTraffic(for violationLog: ShareGroupHistory) {
-        shareObserver = ShareTrafficObserver(violationLog, now: { [timeline] in timeline.now }) { [partitions] key in
-            partitions.latestTenure(of: key).map { ShareGroupHistory.LeaderTenure(node: $0.node, epoch: $0.epoch) }
+        shareObserver = ShareTrafficObserver(violationLog, now: { [timeline] in timeline.now }) {
+            [partitions] key in
+            partitions.latestTenure(of: key).map {
+                ShareGroupHistory.LeaderTenure(node: $0.node, epoch: $0.epoch)
+            }
         }
     }
 
@@ -270,7 +287,8 @@ public final class InvariantChecker {
         guard let end = missedEnd(offset, of: topicPartition) else { return }
         report(
             .acknowledgedIsCommitted,
-            "\(topicPartition)@\(offset.rawValue) is acknowledged, but the committed end is \(end.rawValue)")
+            "\(topicPartition)@\(offset.rawValue) is acknowledged, but the committed end is \(end.rawValue)"
+        )
     }
 
     /// Checks that a record returned to a consumer is committed.
@@ -278,7 +296,8 @@ public final class InvariantChecker {
         guard let end = missedEnd(offset, of: topicPartition) else { return }
         report(
             .readsAreCommitted,
-            "\(topicPartition)@\(offset.rawValue) was read, but the committed end is \(end.rawValue)")
+            "\(topicPartition)@\(offset.rawValue) was read, but the committed end is \(end.rawValue)"
+        )
     }
 
     /// Checks the latest offset that a leader returned for its partition.
@@ -288,13 +307,15 @@ public final class InvariantChecker {
         _ end: Offset, of leadership: LeaderEpochProbe.Leadership, acknowledged: Offset
     ) {
         let topicPartition = leadership.topicPartition
-        let prefix = "\(topicPartition): node \(leadership.node.rawValue) returned latest offset \(end.rawValue)"
+        let prefix =
+            "\(topicPartition): node \(leadership.node.rawValue) returned latest offset \(end.rawValue)"
         let committed = committedEnd(of: topicPartition)
         if end > committed {
             report(.endsAreCurrent, "\(prefix), but the committed end is \(committed.rawValue)")
         }
         // A stale leader cannot know about the records that its successor acknowledged.
-        guard end < acknowledged, self.leadership(of: topicPartition)?.epoch == leadership.epoch else {
+        guard end < acknowledged, self.leadership(of: topicPartition)?.epoch == leadership.epoch
+        else {
             return
         }
         report(.endsAreCurrent, "\(prefix), but \(acknowledged.rawValue) was already acknowledged")
@@ -302,7 +323,9 @@ public final class InvariantChecker {
 
     /// Returns the committed end offset if the record at `offset` is not committed. Otherwise returns nil.
     private func missedEnd(_ offset: Offset, of topicPartition: TopicPartition) -> Offset? {
-        guard let key = metadata.key(of: topicPartition), !partitions.isVolatile(key) else { return nil }
+        guard let key = metadata.key(of: topicPartition), !partitions.isVolatile(key) else {
+            return nil
+        }
         // A leader keeps committing until it applies the topic deletion, but the checker no longer tracks it.
         guard partitions.partitionStates[key]?.isDeleted != true else { return nil }
         let end = partitions.committedEnd(of: key)

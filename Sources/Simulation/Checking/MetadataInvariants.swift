@@ -41,7 +41,8 @@ final class MetadataInvariants {
                 var changedKeys: [PartitionKey] = []
                 while let record = try cursor.next() {
                     guard let value = record.value else { continue }
-                    changedKeys += replayed(try referenceImage.apply(try MetadataRecord(framed: value)))
+                    changedKeys += replayed(
+                        try referenceImage.apply(try MetadataRecord(framed: value)))
                 }
                 notifyChanges(changedKeys)
             }
@@ -51,8 +52,10 @@ final class MetadataInvariants {
     }
 
     private func notifyChanges(_ changedKeys: [PartitionKey]) {
-        for (index, key) in changedKeys.enumerated() where !changedKeys[(index + 1)...].contains(key) {
-            guard let topic = referenceImage.topic(key.topicID), let state = topic.partition(key.partition)
+        for (index, key) in changedKeys.enumerated()
+        where !changedKeys[(index + 1)...].contains(key) {
+            guard let topic = referenceImage.topic(key.topicID),
+                let state = topic.partition(key.partition)
             else { continue }
             changed(key, TopicPartition(topic.name, key.partition), state)
         }
@@ -68,7 +71,8 @@ final class MetadataInvariants {
             default: []
             }
         return keys.filter { key in
-            guard let topic = referenceImage.topic(key.topicID), let state = topic.partition(key.partition)
+            guard let topic = referenceImage.topic(key.topicID),
+                let state = topic.partition(key.partition)
             else { return false }
             let name = TopicPartition(topic.name, key.partition)
             return recordState(state, of: key, name, from: "the committed log")
@@ -85,7 +89,8 @@ final class MetadataInvariants {
             if known != content {
                 violations.report(
                     .metadataAgrees,
-                    "node \(node.rawValue) differs from another node at metadata offset \(offset.rawValue)")
+                    "node \(node.rawValue) differs from another node at metadata offset \(offset.rawValue)"
+                )
             }
             return
         }
@@ -98,7 +103,8 @@ final class MetadataInvariants {
         image.forEachPartition { topic, key, partition in
             let name = TopicPartition(topic.name, key.partition)
             checkFenced(fenced, name, partition, at: offset)
-            guard recordState(partition, of: key, name, from: "node \(node.rawValue)"), isNewest else {
+            guard recordState(partition, of: key, name, from: "node \(node.rawValue)"), isNewest
+            else {
                 return
             }
             changed(key, name, partition)
@@ -172,7 +178,8 @@ final class MetadataInvariants {
         var found: String?
         latest.forEachPartition { topic, key, partition in
             guard found == nil else { return }
-            let isFullyReplicated = partition.leader != nil && partition.isr.count == partition.replicas.count
+            let isFullyReplicated =
+                partition.leader != nil && partition.isr.count == partition.replicas.count
             guard !isFullyReplicated else { return }
             found =
                 "\(topic.name)-\(key.partition) has leader \(partition.leader?.rawValue ?? -1) and ISR "

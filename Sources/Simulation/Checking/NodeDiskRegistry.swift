@@ -44,7 +44,8 @@ final class NodeDiskRegistry {
 
     /// Records that a node's replica of the partition is now in `directory`.
     func recordLocation(_ partition: TopicPartition, on node: BrokerID, in directory: String) {
-        locations[ReplicaName(node: node, partition: partition)] = LogLocation(partition, in: directory)
+        locations[ReplicaName(node: node, partition: partition)] = LogLocation(
+            partition, in: directory)
     }
 
     func add(_ node: BrokerID, _ disk: SimulatedDisk, _ directoryID: DirectoryID) {
@@ -73,7 +74,8 @@ final class NodeDiskRegistry {
     /// Returns the file that would have `name` in the directory `path` after a power loss. Returns nil if there is none
     /// or if the disk ignores fsync.
     func durableFile(_ name: String, of node: BrokerID, in path: String) -> DiskFile? {
-        guard !nodesIgnoringFsync.contains(node), let directory = disks[node]?.directory(at: path) else {
+        guard !nodesIgnoringFsync.contains(node), let directory = disks[node]?.directory(at: path)
+        else {
             return nil
         }
         guard case .file(let file)? = directory.durable[name] else { return nil }
@@ -81,7 +83,9 @@ final class NodeDiskRegistry {
     }
 
     /// Returns the node's log of a partition, from whichever log directory holds it.
-    func log(of node: BrokerID, _ partition: TopicPartition, _ depth: OnDiskLogView.ContentView) -> OnDiskLogView? {
+    func log(of node: BrokerID, _ partition: TopicPartition, _ depth: OnDiskLogView.ContentView)
+        -> OnDiskLogView?
+    {
         log(of: node, in: location(of: partition, of: node, on: disks[node]).path, depth)
     }
 
@@ -95,7 +99,8 @@ final class NodeDiskRegistry {
     /// Returns the partition's log on the node's replaced disk, or nil if no disk was replaced.
     func formerLog(of node: BrokerID, _ partition: TopicPartition) -> OnDiskLogView? {
         formerIDs[node].flatMap { id in
-            durableLog(of: node, id, in: location(of: partition, of: node, on: formerDisks[id]).path)
+            durableLog(
+                of: node, id, in: location(of: partition, of: node, on: formerDisks[id]).path)
         }
     }
 
@@ -119,11 +124,14 @@ final class NodeDiskRegistry {
             return .zero
         }
         return recoveryPoints.offset(
-            of: partition, in: file, at: RecoveryPointCache.LogDirectoryKey(node: node, directory: directory))
+            of: partition, in: file,
+            at: RecoveryPointCache.LogDirectoryKey(node: node, directory: directory))
     }
 
     /// Returns the log in the directory `path`, or nil if the node is not registered.
-    func log(of node: BrokerID, in path: String, _ depth: OnDiskLogView.ContentView) -> OnDiskLogView? {
+    func log(of node: BrokerID, in path: String, _ depth: OnDiskLogView.ContentView)
+        -> OnDiskLogView?
+    {
         disks[node].map { log(on: $0, of: node, nil, in: path, depth) }
     }
 

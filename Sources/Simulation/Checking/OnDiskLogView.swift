@@ -48,7 +48,9 @@ final class OnDiskLogView {
     private(set) var start = Offset.zero
 
     /// The offset after the last complete batch.
-    var end: Offset { segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero }
+    var end: Offset {
+        segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero
+    }
 
     /// The end offset of the last segment. It exceeds `end` if compaction removed the trailing batches.
     var compactedEnd: Offset { segments.last?.end ?? .zero }
@@ -76,7 +78,9 @@ final class OnDiskLogView {
             let content = depth == .durable ? segment.file.durableContent : segment.file.content
             let first = segment.fingerprints.firstIndexAfter { $0.baseOffset >= range.lowerBound }
             for index in first..<segment.fingerprints.count {
-                guard segment.fingerprints[index].baseOffset < range.upperBound else { return found }
+                guard segment.fingerprints[index].baseOffset < range.upperBound else {
+                    return found
+                }
                 let start = index == 0 ? 0 : segment.ends[index - 1]
                 let bytes = content.read(at: start, count: segment.ends[index] - start)
                 do throws(RecordBatchError) {
@@ -99,7 +103,8 @@ final class OnDiskLogView {
                 while let record = try cursor.next() {
                     guard range.contains(record.offset) else { continue }
                     found.append(
-                        RecordFingerprint(offset: record.offset, key: record.key, value: record.value))
+                        RecordFingerprint(
+                            offset: record.offset, key: record.key, value: record.value))
                 }
             } catch {
                 // Skip a batch that cannot be decoded. The comparison then reports its records as missing.

@@ -64,5 +64,7 @@ final class PartitionCheckState {
     var candidates: [BrokerID] { (newest?.isr ?? []) + (newest?.eligibleLeaderReplicas ?? []) }
 
     /// Returns whether the node is allowed to lack committed records.
-    func isExempt(_ node: BrokerID) -> Bool { exempted.contains(node) || corruptReplicas.contains(node) }
+    func isExempt(_ node: BrokerID) -> Bool {
+        exempted.contains(node) || corruptReplicas.contains(node)
+    }
 }

@@ -5,7 +5,8 @@ internal import Model
 /// The invariants of a log's checkpoints: the leader epoch cache and the recovery point.
 extension PartitionInvariants {
     func checkCheckpoints(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState,
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState,
         _ before: PartitionCheckState.ReplicaObservation?
     ) {
         checkEpochs(status, incarnation, track, before)
@@ -17,7 +18,8 @@ extension PartitionInvariants {
     /// Checks that compaction stays below the recovery point, because recovery treats offset gaps as corruption
     /// (decision 0020). A log that was just moved has no checkpoint entry and is covered by a marker instead.
     private func checkCompaction(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
     ) {
         let point = disks.recoveryPoint(of: incarnation.node, track.name)
         guard point > .zero, status.cleanedUpTo > point else { return }
@@ -30,7 +32,8 @@ extension PartitionInvariants {
     /// Checks that no leader epoch starts beyond the log end offset. A new leader's epoch may start exactly there,
     /// because the leader records it before the first append.
     private func checkEpochs(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState,
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState,
         _ before: PartitionCheckState.ReplicaObservation?
     ) {
         guard let start = status.newestEpochStart, start >= status.logEndOffset else { return }
@@ -49,7 +52,10 @@ extension PartitionInvariants {
 
     /// Checks that a log start offset higher than any observed before is justified. Other replicas may then advance to
     /// it too.
-    func checkStart(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
+    func checkStart(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
+    ) {
         let start = status.logStartOffset
         let prefix =
             "\(track.name): the log of node \(incarnation.node.rawValue) begins at \(start.rawValue)"
@@ -63,13 +69,15 @@ extension PartitionInvariants {
             track.name.topic != Self.shareStateTopic
         else { return }
         guard let kept = retained[track.name.topic] else {
-            return violations.report(.logStartRespectsRetention, "\(prefix), but the topic must retain all records")
+            return violations.report(
+                .logStartRespectsRetention, "\(prefix), but the topic must retain all records")
         }
         guard let log = disks.log(of: incarnation.node, track.name, .visible) else { return }
         let left = log.byteCount(from: start)
         guard left < kept else { return }
         violations.report(
-            .logStartRespectsRetention, "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
+            .logStartRespectsRetention,
+            "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
     /// Checks that a replica that leaves the adding set of a reassignment is either in the ISR or being removed.
@@ -89,8 +97,13 @@ extension PartitionInvariants {
 
     /// Checks that a replica did not leave a longer log behind in its previous log directory. Called when the replica
     /// is first observed after a restart or has moved.
-    func checkPreviousDirectory(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
-        guard let home = track.lastDirectories.updateValue(status.directory, forKey: incarnation.node),
+    func checkPreviousDirectory(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
+    ) {
+        guard
+            let home = track.lastDirectories.updateValue(
+                status.directory, forKey: incarnation.node),
             home != status.directory, !track.removedReplicas.contains(incarnation.node),
             let left = disks.log(of: incarnation.node, in: "\(home)/\(track.name)", .visible)
         else { return }
@@ -105,7 +118,8 @@ extension PartitionInvariants {
     /// Checks that the batches just appended from `offset` onward are either above the recovery point or already
     /// durable.
     private func checkRecoveryPoint(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState, from offset: Offset
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState, from offset: Offset
     ) {
         guard status.logEndOffset > offset, !track.isExempt(incarnation.node) else { return }
         let end = min(status.logEndOffset, disks.recoveryPoint(of: incarnation.node, track.name))
@@ -117,6 +131,6 @@ extension PartitionInvariants {
         violations.report(
             .recoveryPointsHold,
             "\(track.name): node \(incarnation.node.rawValue) writes at \(offset.rawValue), but log recovery "
-            + "would not validate the unsynced data below \(end.rawValue)")
+                + "would not validate the unsynced data below \(end.rawValue)")
     }
 }

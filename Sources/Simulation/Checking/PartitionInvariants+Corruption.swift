@@ -26,7 +26,9 @@ extension PartitionInvariants {
     }
 
     /// Records that a node's replica of the partition is corrupt.
-    func recordCorruption(_ key: PartitionKey, on node: BrokerID) { partitionStates[key]?.corruptReplicas.insert(node) }
+    func recordCorruption(_ key: PartitionKey, on node: BrokerID) {
+        partitionStates[key]?.corruptReplicas.insert(node)
+    }
 
     /// Describes unrepaired corruption in the partitions `keys`. Returns nil if there is none.
     func unrepairedCorruption(of keys: [PartitionKey]) -> String? {

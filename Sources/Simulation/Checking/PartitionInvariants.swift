@@ -21,11 +21,15 @@ final class PartitionInvariants {
     }
 
     /// Returns the offset below which all records are committed.
-    func committedEnd(of key: PartitionKey) -> Offset { partitionStates[key]?.committed.end ?? .zero }
+    func committedEnd(of key: PartitionKey) -> Offset {
+        partitionStates[key]?.committed.end ?? .zero
+    }
 
     /// Returns the highest leader epoch in which a leader was observed, with that leader.
     func latestTenure(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
-        guard let tenure = partitionStates[key]?.tenures.max(by: { $0.key < $1.key }) else { return nil }
+        guard let tenure = partitionStates[key]?.tenures.max(by: { $0.key < $1.key }) else {
+            return nil
+        }
         return (tenure.value.incarnation.node, tenure.key)
     }
 
@@ -34,7 +38,8 @@ final class PartitionInvariants {
         guard let track = partitionStates[key], let newest = track.newest else { return nil }
         let former = track.tenures.filter { $0.key < newest.leaderEpoch }
         guard let (epoch, tenure) = former.max(by: { $0.key < $1.key }),
-            tenure.incarnation.node != newest.leader, let observation = track.observations[tenure.incarnation],
+            tenure.incarnation.node != newest.leader,
+            let observation = track.observations[tenure.incarnation],
             observation.isLeader, observation.leaderEpoch == epoch
         else { return nil }
         return (tenure.incarnation.node, epoch)
@@ -115,7 +120,9 @@ final class PartitionInvariants {
             checkPreviousDirectory(status, incarnation, track)
             disks.recordLocation(status.partition, on: incarnation.node, in: observation.directory)
         }
-        if let before, observation.logEndOffset < before.logEndOffset { onTruncation(incarnation.node) }
+        if let before, observation.logEndOffset < before.logEndOffset {
+            onTruncation(incarnation.node)
+        }
         checkCheckpoints(status, incarnation, track, before)
         if status.isLeader {
             checkLeaderTenure(status, incarnation, track)
@@ -131,27 +138,34 @@ final class PartitionInvariants {
         if status.logStartOffset > track.committed.start { checkStart(status, incarnation, track) }
     }
 
-    private func checkLeaderTenure(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
+    private func checkLeaderTenure(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
+    ) {
         if let tenure = track.tenures[status.leaderEpoch] {
             if tenure.incarnation.node != incarnation.node {
                 violations.report(
                     .oneLeaderPerLeaderEpoch,
                     "\(track.name) epoch \(status.leaderEpoch.rawValue) has two leaders, "
                         + "\(tenure.incarnation.node.rawValue) and \(incarnation.node.rawValue)")
-            } else if tenure.incarnation == incarnation, status.highWatermark < tenure.highWatermark {
+            } else if tenure.incarnation == incarnation, status.highWatermark < tenure.highWatermark
+            {
                 violations.report(
                     .highWatermarkNeverFalls,
                     "\(track.name) epoch \(status.leaderEpoch.rawValue): the high watermark fell from "
                         + "\(tenure.highWatermark.rawValue) to \(status.highWatermark.rawValue)")
             }
         }
-        if track.tenures[status.leaderEpoch]?.incarnation != incarnation { checkNewLeader(status, incarnation, track) }
+        if track.tenures[status.leaderEpoch]?.incarnation != incarnation {
+            checkNewLeader(status, incarnation, track)
+        }
         track.tenures[status.leaderEpoch] = PartitionCheckState.LeaderTenure(
             incarnation: incarnation, highWatermark: status.highWatermark)
     }
 
     private func checkNewLeader(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
     ) {
         guard !track.corruptReplicas.contains(incarnation.node),
             let log = disks.log(of: incarnation.node, track.name, .visible)
@@ -171,7 +185,8 @@ final class PartitionInvariants {
     }
 
     private func checkISR(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState,
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState,
         _ committed: (PartitionEpoch) -> PartitionImage?
     ) {
         let isr = status.inSyncReplicas.sorted()
@@ -189,7 +204,10 @@ final class PartitionInvariants {
         )
     }
 
-    private func commit(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
+    private func commit(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
+    ) {
         guard let log = disks.log(of: incarnation.node, track.name, .visible) else { return }
         if (track.committed.end.next...status.highWatermark).contains(status.logStartOffset) {
             track.committed.unseenEnd = status.logStartOffset
@@ -238,7 +256,8 @@ final class PartitionInvariants {
     }
 
     private func checkMatch(
-        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState, from: Offset
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState, from: Offset
     ) {
         guard !track.isVolatile, !track.isExempt(incarnation.node) else { return }
         guard let log = disks.log(of: incarnation.node, track.name, .visible) else { return }
@@ -256,7 +275,10 @@ final class PartitionInvariants {
     }
 
     /// Checks that an ISR member never truncates below the committed end offset.
-    private func checkMember(_ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation, _ track: PartitionCheckState) {
+    private func checkMember(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
+    ) {
         guard !track.isVolatile, !track.isExempt(incarnation.node) else { return }
         guard track.newest?.isr.contains(incarnation.node) == true else { return }
         guard status.logEndOffset < track.committed.end else { return }
@@ -272,7 +294,8 @@ extension LocalReplicaStatus {
     /// ISR that it used was not observed. That ISR was either the previously observed one or one committed later in the
     /// same leader epoch, so this method uses their intersection.
     fileprivate func asLeader(
-        _ before: PartitionCheckState.ReplicaObservation, _ committed: (PartitionEpoch) -> PartitionImage?
+        _ before: PartitionCheckState.ReplicaObservation,
+        _ committed: (PartitionEpoch) -> PartitionImage?
     ) -> LocalReplicaStatus {
         var members = before.inSyncReplicas
         var epoch = before.partitionEpoch.next

@@ -100,16 +100,19 @@ public final class ProduceConsumeHistory {
             longestGap = max(longestGap, now - last)
         }
         lastAcknowledgement = now
-        guard offset != .none, kinds[value.producer]?.guaranteesDurability == true, !isVolatile else { return }
+        guard offset != .none, kinds[value.producer]?.guaranteesDurability == true, !isVolatile
+        else { return }
         let slot = RecordLocation(topicPartition: topicPartition, offset: offset)
         if let other = acknowledgedValues[slot], other != value {
             report(
                 .offsetsAreUnique,
-                "\(topicPartition)@\(offset.rawValue) was acknowledged for \(other) and for \(value)")
+                "\(topicPartition)@\(offset.rawValue) was acknowledged for \(other) and for \(value)"
+            )
         }
         acknowledgedValues[slot] = value
         acknowledgedRecords.append((slot, value))
-        lastAcknowledgedOffsets[topicPartition] = max(lastAcknowledgedOffsets[topicPartition] ?? offset, offset)
+        lastAcknowledgedOffsets[topicPartition] = max(
+            lastAcknowledgedOffsets[topicPartition] ?? offset, offset)
     }
 
     public func recordFailure() { failedCount += 1 }
@@ -124,13 +127,16 @@ public final class ProduceConsumeHistory {
     // MARK: Consumers
 
     /// Returns the offset after the last record that the consumer has received from a partition.
-    func readEnd(of topicPartition: TopicPartition) -> Offset { lastRead[topicPartition]?.next ?? .zero }
+    func readEnd(of topicPartition: TopicPartition) -> Offset {
+        lastRead[topicPartition]?.next ?? .zero
+    }
 
     /// Checks and stores a record that a consumer received.
     ///
     /// - Parameter highestLogStart: The highest log start offset of any replica of the partition.
     public func recordRead(
-        _ text: String, at offset: Offset, of topicPartition: TopicPartition, highestLogStart: Offset = .zero
+        _ text: String, at offset: Offset, of topicPartition: TopicPartition,
+        highestLogStart: Offset = .zero
     ) {
         recordReread(text, at: offset, of: topicPartition)
         guard !isVolatile else { return }
@@ -161,15 +167,20 @@ public final class ProduceConsumeHistory {
     private func checkSent(
         _ text: String, _ offset: Offset, _ topicPartition: TopicPartition
     ) -> Value? {
-        if let value = Value(text), value.partition == topicPartition.partition, sent.contains(value) {
+        if let value = Value(text), value.partition == topicPartition.partition,
+            sent.contains(value)
+        {
             return value
         }
-        report(.onlyWhatWasSent, "\(topicPartition)@\(offset.rawValue): \(text) was never sent there")
+        report(
+            .onlyWhatWasSent, "\(topicPartition)@\(offset.rawValue): \(text) was never sent there")
         return nil
     }
 
     /// Returns the offset that a consumer must reach to have read every record that must not be lost.
-    public func end(of topicPartition: TopicPartition) -> Offset { lastAcknowledgedOffsets[topicPartition]?.next ?? .zero }
+    public func end(of topicPartition: TopicPartition) -> Offset {
+        lastAcknowledgedOffsets[topicPartition]?.next ?? .zero
+    }
 
     /// Returns the offsets of the partition's acknowledged records that must not be lost.
     func acknowledgedOffsets(of topicPartition: TopicPartition) -> [Offset] {
@@ -184,14 +195,18 @@ public final class ProduceConsumeHistory {
         for topicPartition in read.keys.sorted() {
             let records = read[topicPartition] ?? []
             checkOrder(records, of: topicPartition)
-            for (offset, text) in records { found[RecordLocation(topicPartition: topicPartition, offset: offset)] = text }
+            for (offset, text) in records {
+                found[RecordLocation(topicPartition: topicPartition, offset: offset)] = text
+            }
         }
         guard !isVolatile else { return }
         let newest = newest(of: found)
         func isDeleted(_ slot: RecordLocation) -> Bool {
-            allowsRetention && slot.offset < read[slot.topicPartition]?.first?.offset ?? Offset(.max)
+            allowsRetention
+                && slot.offset < read[slot.topicPartition]?.first?.offset ?? Offset(.max)
         }
-        for (slot, value) in acknowledgedRecords where found[slot] != value.description && !isDeleted(slot) {
+        for (slot, value) in acknowledgedRecords
+        where found[slot] != value.description && !isDeleted(slot) {
             if isSuperseded(value.description, slot, found, newest) { continue }
             report(
                 .acknowledgedIsKept,
@@ -238,7 +253,8 @@ public final class ProduceConsumeHistory {
 
     /// Returns whether a missing record has a later record with the same key, so compaction may have removed it.
     private func isSuperseded(
-        _ text: String, _ slot: RecordLocation, _ found: [RecordLocation: String], _ newest: [Key: Offset]
+        _ text: String, _ slot: RecordLocation, _ found: [RecordLocation: String],
+        _ newest: [Key: Offset]
     ) -> Bool {
         guard found[slot] == nil, let key = key(of: text, slot.topicPartition) else { return false }
         return newest[key].map { $0 > slot.offset } ?? false
@@ -252,7 +268,8 @@ public final class ProduceConsumeHistory {
         for (offset, text) in records {
             if offset <= lastOffset {
                 report(
-                    .offsetsRise, "\(topicPartition): offset \(offset.rawValue) after \(lastOffset.rawValue)"
+                    .offsetsRise,
+                    "\(topicPartition): offset \(offset.rawValue) after \(lastOffset.rawValue)"
                 )
             }
             lastOffset = offset
@@ -262,7 +279,9 @@ public final class ProduceConsumeHistory {
             else { continue }
             if let last = lastIndex[value.producer], value.index <= last {
                 let word = value.index == last ? "twice" : "after \(last)"
-                report(.onceAndInOrder, "\(topicPartition)@\(offset.rawValue): \(value) appears \(word)")
+                report(
+                    .onceAndInOrder,
+                    "\(topicPartition)@\(offset.rawValue): \(value) appears \(word)")
             }
             lastIndex[value.producer] = value.index
         }

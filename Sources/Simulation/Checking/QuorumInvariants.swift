@@ -51,7 +51,8 @@ final class QuorumInvariants {
     /// - Parameter voters: Called only when new records are committed.
     /// - Returns: True if this is the first observation of the term's leader.
     func observe(
-        _ status: NodeQuorumStatus, of incarnation: InvariantChecker.Incarnation, at now: Instant, voters: () -> [ReplicaKey]
+        _ status: NodeQuorumStatus, of incarnation: InvariantChecker.Incarnation, at now: Instant,
+        voters: () -> [ReplicaKey]
     ) -> Bool {
         checkSteppedDown(status, incarnation, now)
         checkVoterChange(status, incarnation)
@@ -66,14 +67,19 @@ final class QuorumInvariants {
         let isNewLeader = status.isLeader && checkLeader(status, incarnation)
         if let end = status.highWatermark, end != before?.highWatermark {
             // A leader may commit and step down in the same turn.
-            let term = status.isLeader ? status.term : before.flatMap { $0.isLeader ? $0.term : nil }
-            if let term, end > committed.end { commit(upTo: end, in: term, by: incarnation, voters()) }
+            let term =
+                status.isLeader ? status.term : before.flatMap { $0.isLeader ? $0.term : nil }
+            if let term, end > committed.end {
+                commit(upTo: end, in: term, by: incarnation, voters())
+            }
             checkMatch(incarnation, from: before?.highWatermark ?? .zero, to: end)
         }
         return isNewLeader
     }
 
-    private func checkSteppedDown(_ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation, _ now: Instant) {
+    private func checkSteppedDown(
+        _ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation, _ now: Instant
+    ) {
         let timeoutExtension = max(extensions[incarnation] ?? .zero, status.timeoutExtension)
         extensions[incarnation] = status.isLeader ? timeoutExtension : nil
         guard status.isLeader, let newest = leaders.keys.max(), newest > status.term,
@@ -95,7 +101,9 @@ final class QuorumInvariants {
                 + "\(newest.rawValue) has a leader")
     }
 
-    private func checkVoterChange(_ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation) {
+    private func checkVoterChange(
+        _ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation
+    ) {
         if status.votersOffset >= status.logEnd {
             violations.report(
                 .votersAreOfTheLog,
@@ -104,7 +112,9 @@ final class QuorumInvariants {
         }
         let before = voterSets.updateValue(status.votersOffset, forKey: incarnation)
         guard let before, status.isLeader, status.votersOffset > before else { return }
-        if status.votersOffset >= status.highWatermark ?? .zero { onVoterSetAppended(incarnation.node) }
+        if status.votersOffset >= status.highWatermark ?? .zero {
+            onVoterSetAppended(incarnation.node)
+        }
         guard before >= status.highWatermark ?? .zero else { return }
         violations.report(
             .votersChangeOneByOne,
@@ -112,7 +122,10 @@ final class QuorumInvariants {
                 + "at \(before.rawValue) are not committed")
     }
 
-    private func checkMonotonicity(_ before: ObservedState, _ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation) {
+    private func checkMonotonicity(
+        _ before: ObservedState, _ status: NodeQuorumStatus,
+        _ incarnation: InvariantChecker.Incarnation
+    ) {
         if status.term < before.term {
             violations.report(
                 .quorumNeverGoesBack,
@@ -127,7 +140,9 @@ final class QuorumInvariants {
         }
     }
 
-    private func checkLeader(_ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation) -> Bool {
+    private func checkLeader(
+        _ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation
+    ) -> Bool {
         if let known = leaders[status.term] {
             if known != incarnation.node {
                 violations.report(
@@ -138,18 +153,22 @@ final class QuorumInvariants {
             return false
         }
         leaders[status.term] = incarnation.node
-        guard let log = disks.log(of: incarnation.node, in: Self.path, .visible) else { return true }
+        guard let log = disks.log(of: incarnation.node, in: Self.path, .visible) else {
+            return true
+        }
         let end = committed.end(through: LeaderEpoch(status.term.rawValue))
         if let difference = committed.difference(from: log, in: .zero..<end) {
             violations.report(
                 .quorumLeaderIsComplete,
-                "leader \(incarnation.node.rawValue) of term \(status.term.rawValue): \(difference)")
+                "leader \(incarnation.node.rawValue) of term \(status.term.rawValue): \(difference)"
+            )
         }
         return true
     }
 
     private func commit(
-        upTo end: Offset, in term: Term, by incarnation: InvariantChecker.Incarnation, _ voters: [ReplicaKey]
+        upTo end: Offset, in term: Term, by incarnation: InvariantChecker.Incarnation,
+        _ voters: [ReplicaKey]
     ) {
         guard let log = disks.log(of: incarnation.node, in: Self.path, .visible) else { return }
         let from = committed.end
@@ -202,8 +221,12 @@ final class QuorumInvariants {
         }
     }
 
-    private func checkMatch(_ incarnation: InvariantChecker.Incarnation, from: Offset, to end: Offset) {
-        guard from < end, let log = disks.log(of: incarnation.node, in: Self.path, .visible) else { return }
+    private func checkMatch(
+        _ incarnation: InvariantChecker.Incarnation, from: Offset, to end: Offset
+    ) {
+        guard from < end, let log = disks.log(of: incarnation.node, in: Self.path, .visible) else {
+            return
+        }
         if end > committed.end {
             violations.report(
                 .quorumLogsMatch,

@@ -20,7 +20,8 @@ final class RecoveryPointCache {
     /// The parsed checkpoint file of each log directory.
     private var known: [LogDirectoryKey: ParsedCheckpoint] = [:]
 
-    func offset(of partition: TopicPartition, in file: DiskFile, at key: LogDirectoryKey) -> Offset {
+    func offset(of partition: TopicPartition, in file: DiskFile, at key: LogDirectoryKey) -> Offset
+    {
         if let rows = known[key], rows.file === file, rows.version == file.durableVersion {
             return rows.offsets[partition] ?? .zero
         }

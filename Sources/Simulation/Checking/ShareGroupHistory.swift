@@ -77,7 +77,9 @@ public final class ShareGroupHistory {
     /// - Parameters:
     ///   - lockDuration: The duration of the acquisition lock.
     ///   - deliveriesMax: The delivery count at which a record is archived.
-    public init(lockDuration: Duration, deliveriesMax: Int16, report: @escaping (Invariant, String) -> Void) {
+    public init(
+        lockDuration: Duration, deliveriesMax: Int16, report: @escaping (Invariant, String) -> Void
+    ) {
         self.lockDuration = lockDuration
         self.deliveriesMax = deliveriesMax
         self.report = report
@@ -87,7 +89,8 @@ public final class ShareGroupHistory {
 
     /// Checks and records the acquired records in a ShareFetch response that a member has just received.
     public func recordAcquisition(
-        _ offsets: ClosedRange<Offset>, of key: PartitionKey, deliveries: Int16, by tenure: LeaderTenure?,
+        _ offsets: ClosedRange<Offset>, of key: PartitionKey, deliveries: Int16,
+        by tenure: LeaderTenure?,
         for request: ObservedRequest, now: Instant
     ) {
         if !(1...deliveriesMax).contains(deliveries) {
@@ -121,7 +124,8 @@ public final class ShareGroupHistory {
         if let doneAt = former.doneAt, doneAt < entry.request.receivedAt {
             report(
                 .acknowledgedIsNotRedelivered,
-                "\(topicPartition) is delivered to \(entry.request.member) after its final acknowledgement")
+                "\(topicPartition) is delivered to \(entry.request.member) after its final acknowledgement"
+            )
         }
         guard let tenure = entry.tenure, tenure == former.tenure else { return }
         let first = min(former.request.receivedAt, entry.request.receivedAt)
@@ -150,7 +154,8 @@ public final class ShareGroupHistory {
 
     /// Records that a leader received a member's acknowledgement.
     public func recordAcknowledgement(
-        _ type: AcknowledgementType, of offsets: ClosedRange<Offset>, _ key: PartitionKey, by member: Identifier
+        _ type: AcknowledgementType, of offsets: ClosedRange<Offset>, _ key: PartitionKey,
+        by member: Identifier
     ) {
         change(offsets, key) { entry in
             if type.isTerminal { entry.hasTerminalAcknowledgement = true }
@@ -160,7 +165,8 @@ public final class ShareGroupHistory {
 
     /// Records that a member received a successful response to its acknowledgement.
     public func confirmAcknowledgement(
-        _ type: AcknowledgementType, of offsets: ClosedRange<Offset>, _ key: PartitionKey, now: Instant
+        _ type: AcknowledgementType, of offsets: ClosedRange<Offset>, _ key: PartitionKey,
+        now: Instant
     ) {
         guard type.isTerminal else { return }
         change(offsets, key) { entry in
@@ -201,7 +207,9 @@ public final class ShareGroupHistory {
     // MARK: The group
 
     /// Returns the share partition's start offset, as most recently reported by the group's coordinator.
-    public func start(of topicPartition: TopicPartition) -> Offset { starts[topicPartition] ?? .zero }
+    public func start(of topicPartition: TopicPartition) -> Offset {
+        starts[topicPartition] ?? .zero
+    }
 
     /// Checks and records a start offset from the coordinator. The request must have been sent after the previous
     /// response arrived.
@@ -209,24 +217,28 @@ public final class ShareGroupHistory {
         if let former = starts[topicPartition], start < former {
             report(
                 .shareStartsRise,
-                "\(topicPartition) has share start offset \(start.rawValue), down from \(former.rawValue)")
+                "\(topicPartition) has share start offset \(start.rawValue), down from \(former.rawValue)"
+            )
         }
         starts[topicPartition] = start
     }
 
     /// Verifies at the end of the run that the start offset skipped none of the `written` records.
-    public func verify(_ written: [Offset], of topicPartition: TopicPartition, _ key: PartitionKey) {
+    public func verify(_ written: [Offset], of topicPartition: TopicPartition, _ key: PartitionKey)
+    {
         let end = start(of: topicPartition)
         for offset in written where offset < end {
             let entry = entries[key]?[offset]
             let deliveries = entry?.deliveries ?? 0
-            if entry?.hasTerminalAcknowledgement == true || deliveries + Self.lostDeliveriesMax >= deliveriesMax {
+            if entry?.hasTerminalAcknowledgement == true
+                || deliveries + Self.lostDeliveriesMax >= deliveriesMax
+            {
                 continue
             }
             report(
                 .shareStartSkipsNoRecord,
                 "\(topicPartition)@\(offset.rawValue) was skipped after \(deliveries) deliveries, but no "
-                + "member accepted or rejected it")
+                    + "member accepted or rejected it")
         }
     }
 }

@@ -29,7 +29,8 @@ final class ShareTrafficObserver {
     private let now: () -> Instant
     var onStateWrite: (_ leader: BrokerID, _ coordinator: BrokerID) -> Void = { _, _ in }
     private var pendingRequests: [RequestKey: PendingRequest] = [:]
-    private var tenures: [PartitionKey: (tenure: ShareGroupHistory.LeaderTenure, since: Instant)] = [:]
+    private var tenures: [PartitionKey: (tenure: ShareGroupHistory.LeaderTenure, since: Instant)] =
+        [:]
 
     init(
         _ history: ShareGroupHistory, now: @escaping () -> Instant,
@@ -59,9 +60,12 @@ final class ShareTrafficObserver {
                 try isFetch
                 ? Self.parts(of: ShareFetchRequest(from: &reader, version: version))
                 : Self.parts(of: ShareAcknowledgeRequest(from: &reader, version: version))
-            for one in acknowledgements { history.recordAcknowledgement(one.type, of: one.offsets, one.key, by: member) }
+            for one in acknowledgements {
+                history.recordAcknowledgement(one.type, of: one.offsets, one.key, by: member)
+            }
             if epoch <= 0 { history.sessionEnded(of: member) }
-            pendingRequests[RequestKey(connection: connection, correlationID: header.correlationID)] =
+            pendingRequests[
+                RequestKey(connection: connection, correlationID: header.correlationID)] =
                 PendingRequest(
                     version: version, isFetch: isFetch, acknowledgements: acknowledgements,
                     observed: ShareGroupHistory.ObservedRequest(
@@ -95,7 +99,8 @@ final class ShareTrafficObserver {
             for part in topic.partitions {
                 let key = PartitionKey(TopicID(topic.topicID), part.partitionIndex)
                 for batch in part.acknowledgementBatches {
-                    all += acknowledgements(key, batch.firstOffset, batch.lastOffset, batch.acknowledgeTypes)
+                    all += acknowledgements(
+                        key, batch.firstOffset, batch.lastOffset, batch.acknowledgeTypes)
                 }
             }
         }
@@ -110,7 +115,8 @@ final class ShareTrafficObserver {
             for part in topic.partitions {
                 let key = PartitionKey(TopicID(topic.topicID), part.partitionIndex)
                 for batch in part.acknowledgementBatches {
-                    all += acknowledgements(key, batch.firstOffset, batch.lastOffset, batch.acknowledgeTypes)
+                    all += acknowledgements(
+                        key, batch.firstOffset, batch.lastOffset, batch.acknowledgeTypes)
                 }
             }
         }
@@ -129,7 +135,8 @@ final class ShareTrafficObserver {
         }
         return zip(first...last, types).compactMap { offset, type in
             ShareGroupHistory.AcknowledgementType(rawValue: type).map {
-                ObservedAcknowledgement(key: key, offsets: Offset(offset)...Offset(offset), type: $0)
+                ObservedAcknowledgement(
+                    key: key, offsets: Offset(offset)...Offset(offset), type: $0)
             }
         }
     }
@@ -161,16 +168,21 @@ final class ShareTrafficObserver {
     private func handleResponse(_ response: ShareAcknowledgeResponse, _ request: PendingRequest) {
         for topic in response.responses {
             for part in topic.partitions where part.errorCode == .none {
-                confirmAcknowledgements(PartitionKey(TopicID(topic.topicID), part.partitionIndex), request)
+                confirmAcknowledgements(
+                    PartitionKey(TopicID(topic.topicID), part.partitionIndex), request)
             }
         }
     }
 
-    private func handleResponse(_ response: ShareFetchResponse, from node: BrokerID, _ request: PendingRequest) {
+    private func handleResponse(
+        _ response: ShareFetchResponse, from node: BrokerID, _ request: PendingRequest
+    ) {
         for topic in response.responses {
             for part in topic.partitions {
                 let key = PartitionKey(TopicID(topic.topicID), part.partitionIndex)
-                if part.acknowledgeErrorCode == ErrorCode.none.rawValue { confirmAcknowledgements(key, request) }
+                if part.acknowledgeErrorCode == ErrorCode.none.rawValue {
+                    confirmAcknowledgements(key, request)
+                }
                 guard part.errorCode == .none else { continue }
                 let tenure = refreshLeader(at: key)
                 // Attribute the acquisition to this leader only if it already led when the request arrived.
@@ -197,7 +209,9 @@ final class ShareTrafficObserver {
 
     /// Updates and returns the partition's leader and the time at which it was first observed.
     @discardableResult
-    private func refreshLeader(at key: PartitionKey) -> (tenure: ShareGroupHistory.LeaderTenure, since: Instant)? {
+    private func refreshLeader(at key: PartitionKey) -> (
+        tenure: ShareGroupHistory.LeaderTenure, since: Instant
+    )? {
         guard let newest = latestTenure(key) else { return nil }
         if let known = tenures[key], known.tenure == newest { return known }
         tenures[key] = (newest, now())

@@ -67,10 +67,14 @@ final class VoteInvariants {
             let candidate = BrokerID(partitionData.replicaID)
             let key = RequestKey(connection: connection, correlationID: header.correlationID)
             pendingRequests[key] = PendingVoteRequest(
-                candidate: candidate, voterDirectoryID: Self.directoryID(partitionData.voterDirectoryID),
-                term: partitionData.replicaEpoch, isPreVote: partitionData.preVote, version: header.requestApiVersion)
+                candidate: candidate,
+                voterDirectoryID: Self.directoryID(partitionData.voterDirectoryID),
+                term: partitionData.replicaEpoch, isPreVote: partitionData.preVote,
+                version: header.requestApiVersion)
             guard !partitionData.preVote else { return }
-            recordCandidacy(candidate, Self.directoryID(partitionData.replicaDirectoryID), partitionData.replicaEpoch)
+            recordCandidacy(
+                candidate, Self.directoryID(partitionData.replicaDirectoryID),
+                partitionData.replicaEpoch)
         } catch {
             // A malformed request is not a vote. The receiver rejects it too.
         }
@@ -80,7 +84,8 @@ final class VoteInvariants {
         uuid == .zero ? nil : DirectoryID(uuid)
     }
 
-    private func recordCandidacy(_ candidate: BrokerID, _ directoryID: DirectoryID?, _ term: Int32) {
+    private func recordCandidacy(_ candidate: BrokerID, _ directoryID: DirectoryID?, _ term: Int32)
+    {
         recordVote(candidate, directoryID, votesFor: candidate, in: term)
         guard candidacies.insert(Candidacy(candidate: candidate, term: term)).inserted else {
             return
@@ -156,7 +161,8 @@ final class VoteInvariants {
         // A voter that knows the term's leader grants no further votes, so it does not have to remember its own.
         let isOfTerm = status.term.rawValue == voter.term
         if isOfTerm, status.leader != nil || status.voted == candidate { return }
-        let prefix = "node \(node.rawValue) has voted for \(candidate.rawValue) in term \(voter.term)"
+        let prefix =
+            "node \(node.rawValue) has voted for \(candidate.rawValue) in term \(voter.term)"
         guard isOfTerm else {
             return violations.report(
                 .votesAreRemembered, "\(prefix), and is in term \(status.term.rawValue)")

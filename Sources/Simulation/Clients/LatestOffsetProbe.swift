@@ -33,9 +33,11 @@ final class LatestOffsetProbe: @unchecked Sendable {
                 OutgoingRequest(request, versions: 7...7), to: .node(leadership.node)
             ) { [self] result in
                 let response: ListOffsetsResponse? = SimulatedAdmin.decodedResponse(result)
-                guard let partitionResult = response?.topics.first?.partitions.first, partitionResult.errorCode == .none
+                guard let partitionResult = response?.topics.first?.partitions.first,
+                    partitionResult.errorCode == .none
                 else { return }
-                checker.checkLatestOffset(Offset(partitionResult.offset), of: leadership, acknowledged: acknowledged)
+                checker.checkLatestOffset(
+                    Offset(partitionResult.offset), of: leadership, acknowledged: acknowledged)
             }
         }
     }

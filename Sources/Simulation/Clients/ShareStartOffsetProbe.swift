@@ -19,7 +19,8 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
     private var coordinator: BrokerID?
 
     init(
-        on host: SimulatedClientHost, group: Identifier, _ workload: Workload, history: ShareGroupHistory
+        on host: SimulatedClientHost, group: Identifier, _ workload: Workload,
+        history: ShareGroupHistory
     ) {
         self.host = host
         self.group = group
@@ -54,7 +55,8 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
             OutgoingRequest(request), to: .node(coordinator), within: Self.requestTimeout
         ) { [weak self] result in
             guard let self else { return }
-            let response: DescribeShareGroupOffsetsResponse? = SimulatedAdmin.decodedResponse(result)
+            let response: DescribeShareGroupOffsetsResponse? = SimulatedAdmin.decodedResponse(
+                result)
             if let group = response?.groups.first, group.errorCode == .none {
                 recordStartOffsets(group)
             } else {

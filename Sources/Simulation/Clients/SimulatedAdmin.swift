@@ -153,13 +153,15 @@ public final class SimulatedAdmin: @unchecked Sendable {
         var request = AlterReplicaLogDirsRequest()
         request.dirs = [target]
         perform(
-            "move \(topicPartition) of \(broker.rawValue) into \(directory)", request, to: .node(broker),
+            "move \(topicPartition) of \(broker.rawValue) into \(directory)", request,
+            to: .node(broker),
             attemptsMax: 1
         ) { _ in .none }
     }
 
     /// Asks the partition's leader to delete the records below `offset`. The request is not retried.
-    func deleteRecords(of topicPartition: TopicPartition, upTo offset: Offset, on leader: BrokerID) {
+    func deleteRecords(of topicPartition: TopicPartition, upTo offset: Offset, on leader: BrokerID)
+    {
         var partition = DeleteRecordsRequest.DeleteRecordsPartition()
         partition.partitionIndex = topicPartition.partition
         partition.offset = offset.rawValue
@@ -170,7 +172,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
         perform(
-            "delete records below \(offset.rawValue) of \(topicPartition)", request, to: .node(leader),
+            "delete records below \(offset.rawValue) of \(topicPartition)", request,
+            to: .node(leader),
             attemptsMax: 1
         ) { _ in .none }
     }
@@ -210,7 +213,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     private func sendAttempt<Request: RequestMessage>(
-        _ operation: String, _ request: Request, to destination: RequestDestination, attemptsLeft: Int,
+        _ operation: String, _ request: Request, to destination: RequestDestination,
+        attemptsLeft: Int,
         _ handler: ResponseHandler<Request.Response>
     ) {
         attemptCount += 1

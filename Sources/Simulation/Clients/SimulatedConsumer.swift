@@ -65,7 +65,8 @@ public final class SimulatedConsumer: @unchecked Sendable {
         topicPartitions.allSatisfy { topicPartition in
             // Retention may have deleted the remaining records, in which case the position skips past them.
             let next = history.allowsRetention ? driver?.position(of: topicPartition) : nil
-            return max(positions[topicPartition] ?? .zero, next ?? .zero) >= history.end(of: topicPartition)
+            return max(positions[topicPartition] ?? .zero, next ?? .zero)
+                >= history.end(of: topicPartition)
         }
     }
 

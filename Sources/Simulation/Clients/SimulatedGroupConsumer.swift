@@ -132,7 +132,8 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
     private func tick() {
         guard driver != nil else { return }
         commit()
-        host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + Self.commitInterval) { [weak self] in
+        host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + Self.commitInterval) {
+            [weak self] in
             self?.tick()
         }
     }

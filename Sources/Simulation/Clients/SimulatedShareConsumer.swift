@@ -133,13 +133,16 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
         schedule(workTime()) { $0.acknowledge(records) }
     }
 
-    private func randomInt(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
+    private func randomInt(_ range: ClosedRange<Int>) -> Int {
+        Int.random(in: range, using: &random)
+    }
 
     /// Returns a random processing time, which occasionally exceeds the acquisition lock.
     private func workTime() -> Duration {
         if acceptsEverything { return .milliseconds(1) }
         return randomInt(0...19) == 0
-            ? lockDuration + .milliseconds(randomInt(-100...1_000)) : .milliseconds(randomInt(1...60))
+            ? lockDuration + .milliseconds(randomInt(-100...1_000))
+            : .milliseconds(randomInt(1...60))
     }
 
     private func acknowledge(_ records: [ShareRecord]) {

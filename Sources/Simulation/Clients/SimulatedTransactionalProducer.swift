@@ -143,10 +143,13 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
         request.acks = -1
         request.timeoutMs = 2_000
         request.topicData = [topic]
-        sendWithRetries(request, in: usesTransactionV2 ? 12 : 11, of: .leader(partition)) { response in
+        sendWithRetries(request, in: usesTransactionV2 ? 12 : 11, of: .leader(partition)) {
+            response in
             response.responses.first?.partitionResponses.first?.errorCode ?? .unknownServerError
         } then: { [self] error, _ in
-            guard error == .none else { return failed("write \(transaction.text(partition))", error) }
+            guard error == .none else {
+                return failed("write \(transaction.text(partition))", error)
+            }
             sequences[partition, default: 0] += 1
             write(transaction, index + 1)
         }
@@ -183,7 +186,9 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
                 epoch = response.producerEpoch
                 sequences = [:]
             }
-            isDone = isFinishing && transaction.partitions.count == Int(partitionCount) && transaction.isCommit
+            isDone =
+                isFinishing && transaction.partitions.count == Int(partitionCount)
+                && transaction.isCommit
             if !isDone { open() }
         }
     }
@@ -217,7 +222,9 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
         then: @escaping (ErrorCode, Request.Response) -> Void
     ) {
         guard let node = nodes[target] else {
-            findDestination(target) { $0.sendWithRetries(request, in: version, of: target, code, then: then) }
+            findDestination(target) {
+                $0.sendWithRetries(request, in: version, of: target, code, then: then)
+            }
             return
         }
         call(request, version, .node(node)) { [self] response in
@@ -249,7 +256,9 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
         }
     }
 
-    private func findDestination(_ target: Target, _ then: @escaping (SimulatedTransactionalProducer) -> Void) {
+    private func findDestination(
+        _ target: Target, _ then: @escaping (SimulatedTransactionalProducer) -> Void
+    ) {
         let found: (BrokerID) -> Void = { [self] node in
             if node != .none { nodes[target] = node }
             schedule(then)
@@ -266,7 +275,9 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
             var request = MetadataRequest()
             request.topics = [topic]
             call(request, 9, .any) { response in
-                let partitionResult = response?.topics.first?.partitions.first { $0.partitionIndex == partition }
+                let partitionResult = response?.topics.first?.partitions.first {
+                    $0.partitionIndex == partition
+                }
                 found(BrokerID(partitionResult?.leaderID ?? -1))
             }
         }

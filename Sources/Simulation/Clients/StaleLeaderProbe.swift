@@ -21,7 +21,8 @@ final class StaleLeaderProbe {
 
     /// Produces a record to the previous leader of `topicPartition` if that leader was fenced and replaced.
     func sendProbe(_ topicPartition: TopicPartition) {
-        guard let key = checker.key(of: topicPartition), let former = checker.replacedLeader(of: key)
+        guard let key = checker.key(of: topicPartition),
+            let former = checker.replacedLeader(of: key)
         else { return }
         let value = ProduceConsumeHistory.Value(
             producer: Self.number, partition: topicPartition.partition, index: nextIndex)

@@ -32,7 +32,9 @@ public final class Workload {
         self.topic = topic
         self.partitionCount = partitionCount
         self.settings = settings
-        history = ProduceConsumeHistory(isVolatile: isVolatile, keyCount: keyCount, allowsRetention: allowsRetention) {
+        history = ProduceConsumeHistory(
+            isVolatile: isVolatile, keyCount: keyCount, allowsRetention: allowsRetention
+        ) {
             [checker = cluster.checker] in
             checker.report($0, $1)
         }
@@ -76,7 +78,9 @@ public final class Workload {
         let reader = makeReader(in: rack)
         reader.onRecord = { [history, checker = cluster.checker] text, offset, topicPartition in
             checker.checkConsumed(offset, of: topicPartition)
-            history.recordRead(text, at: offset, of: topicPartition, highestLogStart: checker.highestStart(of: topicPartition))
+            history.recordRead(
+                text, at: offset, of: topicPartition,
+                highestLogStart: checker.highestStart(of: topicPartition))
         }
         self.reader = reader
         reader.start()
@@ -99,7 +103,9 @@ public final class Workload {
         let reader = SimulatedConsumer(
             on: cluster.makeClient(), topic: topic, partitionCount: partitionCount, rack: rack,
             isolation: isolation, timeline: cluster.timeline)
-        reader.onCorruptBatch = { [checker = cluster.checker] in checker.report(.damageIsNotSent, $0) }
+        reader.onCorruptBatch = { [checker = cluster.checker] in
+            checker.report(.damageIsNotSent, $0)
+        }
         return reader
     }
 

@@ -107,5 +107,7 @@ public final class SimulatedCluster {
             servers: nodes.filter(\.role.isBroker).map { ($0.host, SimulatedNode.brokerPort) })
     }
 
-    public func randomInt(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
+    public func randomInt(_ range: ClosedRange<Int>) -> Int {
+        Int.random(in: range, using: &random)
+    }
 }

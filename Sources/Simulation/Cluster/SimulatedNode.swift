@@ -92,7 +92,8 @@ public final class SimulatedNode: @unchecked Sendable {
             try fileSystem.createDirectory(Self.dataDirectory, withParents: true)
             try fileSystem.syncDirectory("/")
             try SnapshotStore.writeBootstrap(
-                try BootstrapSnapshots.bytes(now: time.wallTime), in: Self.dataDirectory, on: fileSystem)
+                try BootstrapSnapshots.bytes(now: time.wallTime), in: Self.dataDirectory,
+                on: fileSystem)
             if !voters.isEmpty {
                 let store = SnapshotStore(in: Self.dataDirectory, on: fileSystem)
                 var writer = try store.create(OffsetAndEpoch(offset: .zero, epoch: .zero))
@@ -215,7 +216,9 @@ public final class SimulatedNode: @unchecked Sendable {
         for loop in dataLoops { watch(server, loop, incarnation) }
     }
 
-    private func observeMetadataLoop(at server: BrokerServer, _ incarnation: InvariantChecker.Incarnation) {
+    private func observeMetadataLoop(
+        at server: BrokerServer, _ incarnation: InvariantChecker.Incarnation
+    ) {
         let status = server.quorumStatus
         if self.incarnation == incarnation.number, isRunning { isController = status.isLeader }
         checker.observe(status, of: incarnation) { server.quorumVoters }
@@ -228,13 +231,17 @@ public final class SimulatedNode: @unchecked Sendable {
         checker.observe(image, of: incarnation.node)
     }
 
-    private func watch(_ server: BrokerServer, _ loop: SimulatedLoop, _ incarnation: InvariantChecker.Incarnation) {
+    private func watch(
+        _ server: BrokerServer, _ loop: SimulatedLoop, _ incarnation: InvariantChecker.Incarnation
+    ) {
         // The last observed state of each replica, in the loop's iteration order. Unchanged replicas are skipped.
         var seen: [ReplicaFingerprint] = []
         loop.afterTurn = { [checker, disk] in
             guard let brokerStatus = server.shardStatus(on: loop) else { return }
             if brokerStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
-                checker.report(.healthyNodesKeepRunning, "node \(incarnation.node.rawValue) took a healthy directory offline")
+                checker.report(
+                    .healthyNodesKeepRunning,
+                    "node \(incarnation.node.rawValue) took a healthy directory offline")
             }
             let isSuspect = checker.observe(brokerStatus, of: incarnation.node) {
                 server.shardImage(on: loop)

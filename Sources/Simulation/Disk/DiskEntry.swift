@@ -138,7 +138,9 @@ final class DiskFile {
                 while position < bytes.count {
                     let toBoundary = Self.sectorBytes - (offset + position) % Self.sectorBytes
                     let end = min(bytes.count, position + toBoundary)
-                    if random.below(2) == 0 { left.write(bytes[position..<end], at: offset + position) }
+                    if random.below(2) == 0 {
+                        left.write(bytes[position..<end], at: offset + position)
+                    }
                     position = end
                 }
             }

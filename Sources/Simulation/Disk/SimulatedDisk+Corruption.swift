@@ -53,7 +53,9 @@ extension SimulatedDisk {
 
     /// Durably removes a file, or a directory and its contents.
     public func remove(_ path: String) {
-        guard let location = location(of: path), let entry = location.directory.entries[location.name] else {
+        guard let location = location(of: path),
+            let entry = location.directory.entries[location.name]
+        else {
             return
         }
         let removal = DirectoryEntryChange(removed: location, entry: entry)

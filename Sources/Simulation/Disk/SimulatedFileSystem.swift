@@ -83,7 +83,9 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
                     .alreadyExists, operation: "mkdir", path: walked, reason: "File exists")
             case nil:
                 guard !disk.isFull else { throw noSpace("mkdir", walked) }
-                guard let location = disk.location(of: walked) else { throw missing("mkdir", walked) }
+                guard let location = disk.location(of: walked) else {
+                    throw missing("mkdir", walked)
+                }
                 let created = DiskDirectory(number: disk.makeNumber())
                 disk.change(DirectoryEntryChange(added: location, entry: .directory(created)))
             }
@@ -92,7 +94,8 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func remove(_ path: String) throws(FileError) {
         try check("unlink", path)
-        guard let location = disk.location(of: path), let entry = location.directory.entries[location.name],
+        guard let location = disk.location(of: path),
+            let entry = location.directory.entries[location.name],
             case .file = entry
         else { throw missing("unlink", path) }
         disk.change(DirectoryEntryChange(removed: location, entry: entry))
@@ -100,7 +103,8 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func removeTree(_ path: String) throws(FileError) {
         try check("rmdir", path)
-        guard let location = disk.location(of: path), let entry = location.directory.entries[location.name]
+        guard let location = disk.location(of: path),
+            let entry = location.directory.entries[location.name]
         else { return }
         if case .directory(let directory) = entry {
             for name in directory.entries.keys.sorted() { try removeTree("\(path)/\(name)") }
@@ -110,7 +114,8 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func rename(_ from: String, to: String) throws(FileError) {
         try check("rename", from)
-        guard let source = disk.location(of: from), let entry = source.directory.entries[source.name],
+        guard let source = disk.location(of: from),
+            let entry = source.directory.entries[source.name],
             let target = disk.location(of: to)
         else { throw missing("rename", from) }
         disk.change(DirectoryEntryChange(removed: source, added: target, entry: entry))

@@ -97,7 +97,9 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     }
 
     private func notifyCompletion(_ turn: FlushQueue.SyncBatch, _ failures: [FileError?]) {
-        guard process.mayRun(orLater: { [self] in notifyCompletion(turn, failures) }) else { return }
+        guard process.mayRun(orLater: { [self] in notifyCompletion(turn, failures) }) else {
+            return
+        }
         for (request, failure) in zip(turn.requests, failures) {
             let completion = request.completion
             request.loop.post { completion(failure) }

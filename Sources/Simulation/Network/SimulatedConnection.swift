@@ -113,11 +113,14 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         time.schedule(after: delay) { self.attemptConnect(at: address, retryAfter: .seconds(1)) }
     }
 
-    private func attemptConnect(at address: SimulatedNetwork.Address, retryAfter backoff: Duration) {
+    private func attemptConnect(at address: SimulatedNetwork.Address, retryAfter backoff: Duration)
+    {
         time.schedule(after: time.lag + network.packetDelay()) { [self] in
             guard phase == .connecting, process.isAlive else { return }
             guard isPeerReachable else {
-                time.schedule(after: backoff) { self.attemptConnect(at: address, retryAfter: backoff * 2) }
+                time.schedule(after: backoff) {
+                    self.attemptConnect(at: address, retryAfter: backoff * 2)
+                }
                 return
             }
             guard let listener = network.listener(at: address) else {
@@ -182,7 +185,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
                     let bytes = try file.read(at: offset, count: count)
                     guard bytes.count == count else {
                         return finish(
-                            .failed(error(.failed, "\(file.path) is shorter than the region to send")))
+                            .failed(
+                                error(.failed, "\(file.path) is shorter than the region to send")))
                     }
                     // The simulator does not model the page cache, so it verifies every file region.
                     if let check, check.validPrefixLength(bytes) == nil {
@@ -397,7 +401,9 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     private func notifyObserverOfClose() {
-        guard let observer = network.observer, let number = isAccepted ? remote?.number : self.number else {
+        guard let observer = network.observer,
+            let number = isAccepted ? remote?.number : self.number
+        else {
             return
         }
         observer.connectionEnded(number)

@@ -38,7 +38,8 @@ final class SimulatedListener: Listener, @unchecked Sendable {
 
     /// Accepts a duplicate of the client's connection attempt.
     func acceptDuplicate(of client: SimulatedConnection) {
-        make(from: client, peer: "\(client.process.host):\(network.allocatePort())").acceptedDuplicate()
+        make(from: client, peer: "\(client.process.host):\(network.allocatePort())")
+            .acceptedDuplicate()
     }
 
     private func make(from client: SimulatedConnection, peer: String) -> SimulatedConnection {

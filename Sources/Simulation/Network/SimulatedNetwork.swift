@@ -87,7 +87,9 @@ public final class SimulatedNetwork: @unchecked Sendable {
         }
         length += quality.extraDelay
         var backoff = Self.retransmission
-        while quality.lossOneIn > 0, backoff < Self.retransmissionLimit, time.randomInt(1...quality.lossOneIn) == 1 {
+        while quality.lossOneIn > 0, backoff < Self.retransmissionLimit,
+            time.randomInt(1...quality.lossOneIn) == 1
+        {
             length += backoff
             backoff = backoff * 2
         }
@@ -182,7 +184,9 @@ public final class SimulatedNetwork: @unchecked Sendable {
 
     func isRunning(_ host: String) -> Bool { hosts.contains(host) }
     /// Returns whether the host has lost power and has not been started again.
-    func isPoweredOff(_ host: String) -> Bool { !poweredOffHosts.isEmpty && poweredOffHosts.contains(host) }
+    func isPoweredOff(_ host: String) -> Bool {
+        !poweredOffHosts.isEmpty && poweredOffHosts.contains(host)
+    }
     func isKnown(_ host: String) -> Bool { host.hasPrefix("10.") }
 
     /// Powers the host on. Its peers' stale connections are reset shortly afterwards, whereas real TCP would reset them

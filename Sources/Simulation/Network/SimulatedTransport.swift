@@ -58,7 +58,8 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
         var subject: String? { nil }
 
         func reload(
-            _ settings: TLSSettings, validateOnly: Bool, done: @escaping @Sendable (TLSReloadResult) -> Void
+            _ settings: TLSSettings, validateOnly: Bool,
+            done: @escaping @Sendable (TLSReloadResult) -> Void
         ) { done(.unchanged) }
     }
 

@@ -49,9 +49,13 @@ final class AdminWorkload {
         shortLivedTopics.writeToRandomPartition()
         guard isIdle, !isScenarioRunning else { return }
         if !moving.isEmpty, cluster.randomInt(0...3) == 0 { return reassign() }
-        if !movingBetweenDirectories.isEmpty, cluster.randomInt(0...3) == 0 { return moveBetweenDirectories() }
+        if !movingBetweenDirectories.isEmpty, cluster.randomInt(0...3) == 0 {
+            return moveBetweenDirectories()
+        }
         if let trimmed, cluster.randomInt(0...3) == 0 { return deleteRecords(of: trimmed) }
-        if lowersMinISRWhileLeaderPaused, cluster.randomInt(0...5) == 0 { return lowerMinISRWhileLeaderIsPaused() }
+        if lowersMinISRWhileLeaderPaused, cluster.randomInt(0...5) == 0 {
+            return lowerMinISRWhileLeaderIsPaused()
+        }
         switch cluster.randomInt(0...17) {
         case 0, 1: create()
         case 2: remove()
@@ -62,9 +66,11 @@ final class AdminWorkload {
             admin.configure(
                 tunable, "flush.before.ack", cluster.randomInt(0...1) == 0 ? "true" : "false")
         case 7:
-            admin.configure(tunable, "internal.segment.bytes", "\(cluster.randomInt(4...64) * 1_024)")
+            admin.configure(
+                tunable, "internal.segment.bytes", "\(cluster.randomInt(4...64) * 1_024)")
         case 8, 9:
-            admin.configure(drawGuarded().topic, "min.insync.replicas", "\(cluster.randomInt(2...3))")
+            admin.configure(
+                drawGuarded().topic, "min.insync.replicas", "\(cluster.randomInt(2...3))")
         case 10, 11, 12, 13: raiseMinISRWhileReplicaLags()
         case 14, 15, 16: replace()
         default: checkProducerIDIsUnique()
@@ -91,7 +97,8 @@ final class AdminWorkload {
             cluster.delayMetadata(to: leader, by: .milliseconds(cluster.randomInt(700...1_300)))
             admin.configure(topic, "min.insync.replicas", "3")
         }
-        cluster.time.schedule(after: rise + .milliseconds(cluster.randomInt(1_000...2_500))) { [self] in
+        cluster.time.schedule(after: rise + .milliseconds(cluster.randomInt(1_000...2_500))) {
+            [self] in
             admin.configure(topic, "min.insync.replicas", "2")
         }
     }
@@ -130,7 +137,8 @@ final class AdminWorkload {
 
     /// Deletes records up to shortly before the committed end offset, so that some remain to be read.
     private func deleteRecords(of workload: Workload) {
-        let topicPartition = workload.partitions[cluster.randomInt(0...workload.partitions.count - 1)]
+        let topicPartition = workload.partitions[
+            cluster.randomInt(0...workload.partitions.count - 1)]
         guard let leader = cluster.checker.leadership(of: topicPartition)?.node else { return }
         let end = cluster.checker.committedEnd(of: topicPartition)
         let offset = max(.zero, end - Int64(cluster.randomInt(10...200)))
@@ -161,7 +169,8 @@ final class AdminWorkload {
 
     /// Moves a random replica to a random log directory of its broker.
     private func moveBetweenDirectories() {
-        let topicPartition = movingBetweenDirectories[cluster.randomInt(0...movingBetweenDirectories.count - 1)]
+        let topicPartition = movingBetweenDirectories[
+            cluster.randomInt(0...movingBetweenDirectories.count - 1)]
         let brokers = cluster.nodes.filter(\.role.isBroker)
         let directories = cluster.plan.directories
         admin.move(
@@ -196,7 +205,8 @@ final class AdminWorkload {
             }
             admin.deleteTopic(topic.name) { [self] in
                 admin.createTopic(topic.name, partitionCount: topic.partitionCount) { [self] in
-                    cluster.time.schedule(after: .milliseconds(cluster.randomInt(20...500))) { [self] in
+                    cluster.time.schedule(after: .milliseconds(cluster.randomInt(20...500))) {
+                        [self] in
                         shortLivedTopics.writeEverywhere(topic)
                     }
                 }

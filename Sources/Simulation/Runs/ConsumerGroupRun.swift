@@ -124,7 +124,8 @@ public final class ConsumerGroupRun {
         group.sessionTimeout = Self.sessionTimeout
         group.heartbeatInterval = .milliseconds(500)
         return SimulatedGroupConsumer(
-            on: cluster.makeClient(), number: memberCount, group, topic: workload.topic, history: history)
+            on: cluster.makeClient(), number: memberCount, group, topic: workload.topic,
+            history: history)
     }
 
     /// The first instance id that no current or leaving member uses.
@@ -178,13 +179,20 @@ public final class ConsumerGroupRun {
     private func recover() {
         endOutage()
         guard !cluster.time.isHalted else { return }
-        let topicPartitions = (0..<workload.partitionCount).map { TopicPartition(workload.topic, $0) }
-        let shareCount = topicPartitions.count * (kind == .streams ? SimulatedStreamThread.subtopologyCount : 1)
+        let topicPartitions = (0..<workload.partitionCount).map {
+            TopicPartition(workload.topic, $0)
+        }
+        let shareCount =
+            topicPartitions.count * (kind == .streams ? SimulatedStreamThread.subtopologyCount : 1)
         let count = members.count
         let settles = cluster.time.advance(atMost: Self.convergenceTimeout) { [self] in
-            history.ownedCount == shareCount && history.partitionCountsByOwner.count == min(count, shareCount)
+            history.ownedCount == shareCount
+                && history.partitionCountsByOwner.count == min(count, shareCount)
         }
-        guard expect(settles, "the members own \(history.partitionCountsByOwner) of \(shareCount) partitions")
+        guard
+            expect(
+                settles,
+                "the members own \(history.partitionCountsByOwner) of \(shareCount) partitions")
         else {
             return
         }

@@ -37,7 +37,8 @@ extension FaultInjector {
         let start = fault.milliseconds(500...2_000)
         let length = fault.milliseconds(2_000...4_500)
         fault.end = cluster.time.now + start + length
-        cluster.time.schedule(after: start) { [weak self] in self?.beginCheckpointFault(for: length) }
+        cluster.time.schedule(after: start) { [weak self] in self?.beginCheckpointFault(for: length)
+        }
         return true
     }
 

@@ -60,7 +60,8 @@ extension FaultInjector {
             cluster.nodes.first { $0.id == id }
         }
         guard let last = inSync.popLast() else { return }
-        cluster.timeline.add("node \(last.id.rawValue) will be the last ISR member of \(topicPartition)")
+        cluster.timeline.add(
+            "node \(last.id.rawValue) will be the last ISR member of \(topicPartition)")
         var delay = Duration.zero
         for node in inSync {
             delay += .milliseconds(cluster.randomInt(50...600))

@@ -11,7 +11,8 @@ extension FaultInjector {
 
     /// Called when a client or node sends `bytes` on the connection `connection`. May inject a fault if they expand an ISR.
     func requestSent(_ bytes: SharedBytes, by connection: SimulatedConnection) {
-        guard connection.port == SimulatedNode.controllerPort, !isOver, cluster.time.now >= nextISRFaultTime,
+        guard connection.port == SimulatedNode.controllerPort, !isOver,
+            cluster.time.now >= nextISRFaultTime,
             let (leader, joiner) = expansion(in: bytes), cluster.randomInt(0...1) == 0
         else { return }
         faultCount += 1
@@ -30,7 +31,8 @@ extension FaultInjector {
     ) {
         let delay = Duration.milliseconds(cluster.randomInt(400...2_500))
         cluster.timeline.add(
-            "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; request delayed by \(delay)")
+            "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; request delayed by \(delay)"
+        )
         connection.delay(until: cluster.time.now + delay)
         soon { [self] in
             switch cluster.randomInt(0...2) {
@@ -39,7 +41,9 @@ extension FaultInjector {
             default: break
             }
             joiner.kill()
-            cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...1_500))) { joiner.start() }
+            cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...1_500))) {
+                joiner.start()
+            }
         }
     }
 
@@ -53,10 +57,13 @@ extension FaultInjector {
             "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; the response is dropped"
         )
         let network = cluster.network
-        network.delayAll(from: connection.remoteHost, to: leader.host, port: connection.port, by: delay)
+        network.delayAll(
+            from: connection.remoteHost, to: leader.host, port: connection.port, by: delay)
         network.delayAll(
             from: leader.host, to: joiner.host, port: SimulatedNode.brokerPort, by: delay * 2)
-        cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...50))) { connection.closeSilently() }
+        cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...50))) {
+            connection.closeSilently()
+        }
     }
 
     /// Runs `injectFault` after a short delay, because the request is sent in the middle of a node's turn.

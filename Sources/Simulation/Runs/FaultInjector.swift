@@ -50,7 +50,8 @@ final class FaultInjector {
     ///   - corruptiblePartitions: Partitions in which bits flip on disk.
     ///   - features: The optional faults that are enabled in this run.
     init(
-        of cluster: SimulatedCluster, durablePartitions: [TopicPartition], corruptiblePartitions: [TopicPartition],
+        of cluster: SimulatedCluster, durablePartitions: [TopicPartition],
+        corruptiblePartitions: [TopicPartition],
         _ features: FaultRunFeatures
     ) {
         self.cluster = cluster
@@ -78,7 +79,9 @@ final class FaultInjector {
         faultCount += 1
         if lacksDescriptors { changeDescriptorSupply(of: drawNode()) }
         let node = drawNode()
-        if !corruptiblePartitions.isEmpty, cluster.randomInt(0...2) == 0 { return flipBit(on: node) }
+        if !corruptiblePartitions.isEmpty, cluster.randomInt(0...2) == 0 {
+            return flipBit(on: node)
+        }
         if node.directories.count > 1, cluster.randomInt(0...7) == 0 {
             return cluster.randomInt(0...1) == 0 ? failDirectory(of: node) : shrinkISRToOneReplica()
         }
@@ -113,7 +116,9 @@ final class FaultInjector {
     }
 
     private func losePowerDuringWrite(_ node: SimulatedNode) {
-        if !nodesIgnoringFsync.contains(node.id) { node.losePower(afterOperations: cluster.randomInt(0...40)) }
+        if !nodesIgnoringFsync.contains(node.id) {
+            node.losePower(afterOperations: cluster.randomInt(0...40))
+        }
     }
 
     /// Marks the node's disk as faulty, so that `healAllFaults` restarts the node to bring offline directories back.
@@ -191,10 +196,12 @@ final class FaultInjector {
 
     /// Flips one bit in a batch that all other replicas have.
     private func flipBit(on node: SimulatedNode) {
-        guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id else {
+        guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
+        else {
             return
         }
-        let topicPartition = corruptiblePartitions[cluster.randomInt(0...corruptiblePartitions.count - 1)]
+        let topicPartition = corruptiblePartitions[
+            cluster.randomInt(0...corruptiblePartitions.count - 1)]
         let batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         guard !batches.isEmpty else { return }
         let batch = batches[cluster.randomInt(0...batches.count - 1)]
@@ -261,7 +268,8 @@ final class FaultInjector {
 
     private func slowLinks(of node: SimulatedNode) {
         let quality = SimulatedNetwork.LinkQuality(
-            extraDelay: .milliseconds(cluster.randomInt(0...100)), lossOneIn: cluster.randomInt(0...20))
+            extraDelay: .milliseconds(cluster.randomInt(0...100)),
+            lossOneIn: cluster.randomInt(0...20))
         cluster.timeline.add("links of node \(node.id.rawValue) are slow")
         for other in others(than: node) {
             cluster.network.degrade(from: node.host, to: other.host, quality)

@@ -79,23 +79,28 @@ public final class FaultRun {
                 ], paddingBytes: features.paddingBytes),
             Workload(
                 on: cluster, topic: "events", partitionCount: 2,
-                settings: features.flipsBits ? [("internal.segment.bytes", features.segmentBytes)] : [],
+                settings: features.flipsBits
+                    ? [("internal.segment.bytes", features.segmentBytes)] : [],
                 paddingBytes: features.paddingBytes),
             Workload(on: cluster, topic: "guesses", partitionCount: 1, isVolatile: true),
         ]
         if features.compacts { workloads.append(Self.compactedWorkload(on: cluster, features)) }
         let retentionWorkload = features.hasRetention ? Self.retentionWorkload(on: cluster) : nil
         if let retentionWorkload { workloads.append(retentionWorkload) }
-        zeroRetentionWorkload = features.hasZeroRetention ? Self.zeroRetentionWorkload(on: cluster) : nil
+        zeroRetentionWorkload =
+            features.hasZeroRetention ? Self.zeroRetentionWorkload(on: cluster) : nil
         if let zeroRetentionWorkload { workloads.append(zeroRetentionWorkload) }
         self.workloads = workloads
         faultInjector = FaultInjector(
             of: cluster, durablePartitions: workloads[..<2].flatMap(\.partitions),
-            corruptiblePartitions: features.flipsBits ? workloads[..<2].flatMap(\.partitions) : [], features)
+            corruptiblePartitions: features.flipsBits ? workloads[..<2].flatMap(\.partitions) : [],
+            features)
         adminWorkload = AdminWorkload(
-            on: cluster, tunable: "guesses", guarded: Array(workloads[..<2]), trimmed: retentionWorkload,
+            on: cluster, tunable: "guesses", guarded: Array(workloads[..<2]),
+            trimmed: retentionWorkload,
             moving: features.reassigns ? workloads.flatMap(\.partitions) : [],
-            movingBetweenDirectories: features.hasTwoDirectories ? workloads.flatMap(\.partitions) : [])
+            movingBetweenDirectories: features.hasTwoDirectories
+                ? workloads.flatMap(\.partitions) : [])
         adminWorkload.lowersMinISRWhileLeaderPaused = features.targetsISRChanges
         // In half of the cases, a consumer reads the corrupt batch before the scrubber finds it.
         faultInjector.onBitFlip = { [cluster, workloads] topicPartition in
@@ -118,7 +123,9 @@ public final class FaultRun {
     }
 
     /// Returns a workload whose topic is compacted continuously.
-    private static func compactedWorkload(on cluster: SimulatedCluster, _ features: FaultRunFeatures) -> Workload {
+    private static func compactedWorkload(
+        on cluster: SimulatedCluster, _ features: FaultRunFeatures
+    ) -> Workload {
         Workload(
             on: cluster, topic: "ledger", partitionCount: 2,
             settings: [
@@ -196,7 +203,8 @@ public final class FaultRun {
             recover()
         }
         if cluster.time.hasExceededEventLimit {
-            cluster.checker.report(.noBusyLoop, "the event limit was exceeded, which indicates a busy loop")
+            cluster.checker.report(
+                .noBusyLoop, "the event limit was exceeded, which indicates a busy loop")
         }
     }
 
@@ -208,7 +216,8 @@ public final class FaultRun {
         }
         for workload in workloads {
             guard workload.createTopic() else {
-                cluster.checker.report(.clusterRecovers, "topic \(workload.topic) could not be created")
+                cluster.checker.report(
+                    .clusterRecovers, "topic \(workload.topic) could not be created")
                 return false
             }
             let near = cluster.nodes.filter(\.role.isBroker)
@@ -218,14 +227,16 @@ public final class FaultRun {
         }
         // A higher load would take longer without finding bugs sooner. See docs/testing.md.
         workloads[0].start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .idempotent)
-        workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .atLeastOnce)
+        workloads[1].start(
+            1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .atLeastOnce)
         workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .acksOne)
         workloads[2].start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .idempotent)
         workloads[2].start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .acksZero)
         zeroRetentionWorkload?.start(1, every: .milliseconds(900), kind: .idempotent)
         for workload in workloads[3...] where workload !== zeroRetentionWorkload {
             workload.start(1, every: .milliseconds(90), burstMax: Self.burstMax, kind: .idempotent)
-            workload.start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .atLeastOnce)
+            workload.start(
+                1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .atLeastOnce)
             // These `acks=1` producers keep appending while the ISR is too small to commit.
             if workload.history.allowsRetention {
                 workload.start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .acksOne)
@@ -238,11 +249,15 @@ public final class FaultRun {
         let end = cluster.time.now + size.faultTime
         while cluster.time.now < end, !cluster.time.isHalted {
             cluster.time.advance(.milliseconds(cluster.randomInt(50...1_200)))
-            if !adminWorkload.isScenarioRunning, !faultInjector.injectCheckpointFault() { faultInjector.injectFault() }
+            if !adminWorkload.isScenarioRunning, !faultInjector.injectCheckpointFault() {
+                faultInjector.injectFault()
+            }
             adminWorkload.performRandomOperation()
             voterChangeWorkload?.performRandomOperation()
             probeLeader()
-            for topicPartition in workloads[0].partitions { staleLeaderProbe.sendProbe(topicPartition) }
+            for topicPartition in workloads[0].partitions {
+                staleLeaderProbe.sendProbe(topicPartition)
+            }
         }
         faultInjector.end()
     }
@@ -255,7 +270,8 @@ public final class FaultRun {
         guard let leadership = cluster.checker.leadership(of: topicPartition) else { return }
         probe.sendProbe(leadership)
         guard !workload.history.isVolatile else { return }
-        latestOffsetProbe.sendProbe(leadership, acknowledged: workload.history.end(of: topicPartition))
+        latestOffsetProbe.sendProbe(
+            leadership, acknowledged: workload.history.end(of: topicPartition))
     }
 
     private func recover() {
@@ -271,7 +287,8 @@ public final class FaultRun {
         guard expect(serves, "some nodes did not resume serving") else { return }
         let decisionTime = cluster.time.now + Self.leaderlessWaitMax
         _ = cluster.time.advance(atMost: Self.recoveryTimeout) {
-            cluster.checker.unhealthyReason == nil || cluster.time.now > decisionTime && needsUncleanElection
+            cluster.checker.unhealthyReason == nil
+                || cluster.time.now > decisionTime && needsUncleanElection
         }
         let isHealthy = cluster.checker.unhealthyReason == nil
         guard isHealthy || !needsUncleanElection else { return }
@@ -279,7 +296,8 @@ public final class FaultRun {
         guard isRepaired() else { return }
         for workload in workloads { workload.stopSending() }
         let settles = cluster.time.advance(atMost: Self.convergenceTimeout) {
-            (voterChangeWorkload?.finish() ?? true) && adminWorkload.isIdle && workloads.allSatisfy(\.isIdle)
+            (voterChangeWorkload?.finish() ?? true) && adminWorkload.isIdle
+                && workloads.allSatisfy(\.isIdle)
         }
         guard expect(settles, "the producers or admin clients did not finish") else { return }
         for workload in workloads { workload.check() }
@@ -292,7 +310,9 @@ public final class FaultRun {
         let end = cluster.time.now + Self.recoveryTimeout
         while let unrepairedCorruption = cluster.checker.unrepairedCorruption(of: topicPartitions) {
             guard cluster.time.now < end, !cluster.time.isHalted else {
-                if !cluster.time.isHalted { cluster.checker.report(.damageIsRepaired, unrepairedCorruption) }
+                if !cluster.time.isHalted {
+                    cluster.checker.report(.damageIsRepaired, unrepairedCorruption)
+                }
                 return false
             }
             cluster.time.advance(.milliseconds(500))

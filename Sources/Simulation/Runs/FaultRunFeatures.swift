@@ -77,8 +77,10 @@ struct FaultRunFeatures {
             (flipsBits, "bits flip"), (compacts, "compaction"),
             (hasTwoDirectories, "two directories"), (reassigns, "reassignment"),
             (changesVoters, "voters change"),
-            (hasRetention, "retention"), (hasZeroRetention, "empty logs"), (fetchesFromFollowers, "follower fetching"),
-            (losesPowerAfterTruncation, "power loss after truncation"), (failsCheckpoints, "checkpoint faults"),
+            (hasRetention, "retention"), (hasZeroRetention, "empty logs"),
+            (fetchesFromFollowers, "follower fetching"),
+            (losesPowerAfterTruncation, "power loss after truncation"),
+            (failsCheckpoints, "checkpoint faults"),
             (targetsISRChanges, "ISR faults"), (paddingBytes > 0, "large records"),
             (lacksDescriptors, "few descriptors"),
         ]

@@ -48,7 +48,8 @@ public struct IsolatedLeaderCheck {
         }
         // Some seeds cut a node's power when it truncates a log. The limit does not apply after such a second fault.
         let isSingleFault =
-            cluster.nodes.allSatisfy(\.isRunning) && cluster.nodes.map(\.incarnation) == incarnations
+            cluster.nodes.allSatisfy(\.isRunning)
+            && cluster.nodes.map(\.incarnation) == incarnations
         if let first = stalled.first, isSingleFault, !cluster.time.isHalted {
             let isWritable = history.end(of: first.partition) > first.end
             checker.report(

@@ -20,7 +20,8 @@ public enum RegressionSeeds {
         (101, "a broker behind a cut link kept its lease while a reset got it fenced"),
         (130, "the checker did not keep the contents of a replaced disk"),
         (163, "the checker treated a batch with a torn offset as part of the log"),
-        (174, "same bug, in the metadata log"), (177, "a fenced broker on a slow link kept its lease"),
+        (174, "same bug, in the metadata log"),
+        (177, "a fenced broker on a slow link kept its lease"),
         (99, "a leader committed without an ELR member, using a stale min.insync.replicas"),
         (217, "a broker never learned the address of a controller whose id it knew at startup"),
         (
@@ -53,7 +54,10 @@ public enum RegressionSeeds {
             "the checker compared records below the log start offset; "
                 + "recovery truncated a log at a flipped bit below the recovery point"
         ),
-        (78, "a deleted topic's log on a dead disk counted as a duplicate of a recreated topic's log"),
+        (
+            78,
+            "a deleted topic's log on a dead disk counted as a duplicate of a recreated topic's log"
+        ),
         (339, "the checker missed that a leader may rely on a replica that was just removed"),
         (
             345,
@@ -91,7 +95,10 @@ public enum RegressionSeeds {
             "a leader did not repair corruption above a high watermark that waited for the repair"
         ),
         (5_655, "a replica move resumed from a copy in which a power loss had emptied a segment"),
-        (6_003, "a leader kept redirecting a consumer to a follower with a higher log start offset"),
+        (
+            6_003,
+            "a leader kept redirecting a consumer to a follower with a higher log start offset"
+        ),
         (
             771,
             "recovery could truncate a moved compacted log until the next checkpoint"
@@ -120,8 +127,14 @@ public enum RegressionSeeds {
 
     private static let ofLongFaults: [(seed: UInt64, bug: String)] = [
         (1_798_196_374, "a recreated topic adopted a log that lost its topic id in a power loss"),
-        (1_798_145_553, "the checker missed that a leader learned of a smaller ISR as it stepped down"),
+        (
+            1_798_145_553,
+            "the checker missed that a leader learned of a smaller ISR as it stepped down"
+        ),
         (1_798_153_944, "a node failed to start when its recovered disk had a replica's old log"),
-        (1_798_153_836, "the checker did not let a consumer reset after its next record was deleted"),
+        (
+            1_798_153_836,
+            "the checker did not let a consumer reset after its next record was deleted"
+        ),
     ]
 }

@@ -64,7 +64,8 @@ public final class ShareGroupRun {
         let report: (Invariant, String) -> Void = { [checker = cluster.checker] in
             checker.report($0, $1)
         }
-        let history = ShareGroupHistory(lockDuration: Self.lock, deliveriesMax: Self.deliveriesMax, report: report)
+        let history = ShareGroupHistory(
+            lockDuration: Self.lock, deliveriesMax: Self.deliveriesMax, report: report)
         self.history = history
         let isCommitted = victim == nil && cluster.randomInt(0...1) == 0
         transactions = isCommitted ? TransactionHistory(report: report) : nil
@@ -72,7 +73,8 @@ public final class ShareGroupRun {
         let workload = Workload(on: cluster, topic: "orders", partitionCount: 3)
         self.workload = workload
         admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
-        probe = ShareStartOffsetProbe(on: cluster.makeClient(), group: Self.group, workload, history: history)
+        probe = ShareStartOffsetProbe(
+            on: cluster.makeClient(), group: Self.group, workload, history: history)
     }
 
     deinit { cluster.end() }
@@ -126,7 +128,8 @@ public final class ShareGroupRun {
             on: cluster.makeClient(), number: memberCount, group: Self.group,
             topic: workload.topic, lockDuration: Self.lock, timeline: cluster.timeline)
         member.onRecord = { [weak self] text, topicPartition, offset in
-            guard let self, let transactions, seen.insert("\(topicPartition)@\(offset.rawValue)").inserted
+            guard let self, let transactions,
+                seen.insert("\(topicPartition)@\(offset.rawValue)").inserted
             else { return }
             transactions.read(text)
         }
@@ -205,7 +208,8 @@ public final class ShareGroupRun {
         transactions?.verify()
         for topicPartition in workload.partitions {
             guard let key = cluster.checker.key(of: topicPartition) else { continue }
-            history.verify(workload.history.acknowledgedOffsets(of: topicPartition), of: topicPartition, key)
+            history.verify(
+                workload.history.acknowledgedOffsets(of: topicPartition), of: topicPartition, key)
         }
     }
 

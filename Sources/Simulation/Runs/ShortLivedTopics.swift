@@ -71,9 +71,11 @@ final class ShortLivedTopics {
     private func deleted(_ id: TopicID) {
         guard let topic = leaving else { return }
         let topicPartitions = (0..<topic.partitionCount).map { TopicPartition(topic.name, $0) }
-        for topicPartition in topicPartitions where cluster.checker.key(of: topicPartition)?.topicID == id {
+        for topicPartition in topicPartitions
+        where cluster.checker.key(of: topicPartition)?.topicID == id {
             for _ in 0..<Self.recordsDuringDeletion {
-                cluster.time.schedule(after: .microseconds(cluster.randomInt(0...2_500))) { [self] in
+                cluster.time.schedule(after: .microseconds(cluster.randomInt(0...2_500))) {
+                    [self] in
                     write(to: topicPartition)
                 }
             }
@@ -92,12 +94,15 @@ final class ShortLivedTopics {
     /// the same name.
     private func write(to topicPartition: TopicPartition) {
         let checker = cluster.checker
-        guard let key = checker.key(of: topicPartition), let leader = checker.leadership(of: topicPartition)?.node
+        guard let key = checker.key(of: topicPartition),
+            let leader = checker.leadership(of: topicPartition)?.node
         else { return }
         let text = "\(key.topicID)"
         writer.write(text, to: key, on: leader) { _ in
             guard checker.key(of: topicPartition) == key,
-                let other = checker.values(of: topicPartition, on: leader).first(where: { $0 != text })
+                let other = checker.values(of: topicPartition, on: leader).first(where: {
+                    $0 != text
+                })
             else { return }
             checker.report(.onlyWhatWasSent, "\(topicPartition) of topic \(text) has \(other)")
         }

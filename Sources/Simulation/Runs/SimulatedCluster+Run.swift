@@ -23,7 +23,8 @@ extension SimulatedCluster {
     ///   - injectFault: Called repeatedly during `faultTime`, after random delays from `faultIntervals` in milliseconds.
     ///   - recover: Heals all faults and verifies the result.
     func runScenario(
-        _ workload: Workload, faultTime: Duration, faultIntervals: ClosedRange<Int>, begin: () -> Void,
+        _ workload: Workload, faultTime: Duration, faultIntervals: ClosedRange<Int>,
+        begin: () -> Void,
         injectFault: () -> Void, recover: () -> Void
     ) {
         start()
@@ -38,6 +39,8 @@ extension SimulatedCluster {
             injectFault()
         }
         recover()
-        if time.hasExceededEventLimit { checker.report(.noBusyLoop, "the event limit was exceeded, which indicates a busy loop") }
+        if time.hasExceededEventLimit {
+            checker.report(.noBusyLoop, "the event limit was exceeded, which indicates a busy loop")
+        }
     }
 }

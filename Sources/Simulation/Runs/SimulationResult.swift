@@ -12,7 +12,9 @@ public struct SimulationResult {
     public let details: String
 
     /// Runs a seed. The timeline is recorded only on request, so a failing seed is run again to record it.
-    public static func of(_ config: SimulationConfig, _ options: SimulatorOptions) -> SimulationResult {
+    public static func of(_ config: SimulationConfig, _ options: SimulatorOptions)
+        -> SimulationResult
+    {
         let run = config.makeRun(recordsTimeline: options.showsTimeline)
         run.execute()
         var hasPassed = run.hasPassed
@@ -24,7 +26,8 @@ public struct SimulationResult {
             if again.cluster.time.trace != run.cluster.time.trace {
                 hasPassed = false
                 summary = "FAILED, " + summary
-                details.append("seedIsDeterministic: the second run had a different trace: \(again.summary)")
+                details.append(
+                    "seedIsDeterministic: the second run had a different trace: \(again.summary)")
             }
         }
         if options.showsTimeline {

@@ -49,7 +49,9 @@ public struct SimulatorOptions: Equatable, Sendable {
                 guard let count = Self.number(arguments.popFirst(), in: 3...9) else { return nil }
                 size.nodeCount = count
             case "--seconds":
-                guard let count = Self.number(arguments.popFirst(), in: 1...3_600) else { return nil }
+                guard let count = Self.number(arguments.popFirst(), in: 1...3_600) else {
+                    return nil
+                }
                 size.faultTime = .seconds(count)
             case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow":
                 kind = SimulationKind(rawValue: argument)

@@ -66,7 +66,8 @@ public final class TransactionRun {
         incarnationCount += 1
         let producer = SimulatedTransactionalProducer(
             on: cluster.makeClient(), id: id, incarnation: incarnationCount, workload,
-            usesTransactionV2: cluster.randomInt(0...1) == 0, history: history, timeline: cluster.timeline)
+            usesTransactionV2: cluster.randomInt(0...1) == 0, history: history,
+            timeline: cluster.timeline)
         producer.start()
         return producer
     }
@@ -96,7 +97,8 @@ public final class TransactionRun {
     /// Moves a partition's leadership without a failure and delays the third node's metadata. That node then sends its
     /// transaction markers to the previous leader.
     private func moveLeader() {
-        let topicPartition = workload.partitions[cluster.randomInt(0...workload.partitions.count - 1)]
+        let topicPartition = workload.partitions[
+            cluster.randomInt(0...workload.partitions.count - 1)]
         let inSync = cluster.checker.inSync(topicPartition)
         guard inSync.count > 1, let next = inSync.first, let leader = inSync.last else { return }
         let others = cluster.nodes.filter { $0.id != next }

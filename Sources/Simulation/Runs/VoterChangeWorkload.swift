@@ -42,7 +42,8 @@ final class VoterChangeWorkload {
 
     /// True if all controllers are certain to be voters, so one of them may lose its disk.
     var areAllControllersVoters: Bool {
-        guard case .complete = state, admin.isIdle, concurrentAdmin == nil || requestCount == 0 else { return false }
+        guard case .complete = state, admin.isIdle, concurrentAdmin == nil || requestCount == 0
+        else { return false }
         return admin.attemptCount == requestCount && replacedDiskIndex == nil
     }
 
@@ -57,7 +58,8 @@ final class VoterChangeWorkload {
     func performRandomOperation() {
         guard isIdle else { return }
         switch state {
-        case .without(let node): add(node, waitsForCommit: concurrentAdmin == nil || cluster.randomInt(0...3) == 0)
+        case .without(let node):
+            add(node, waitsForCommit: concurrentAdmin == nil || cluster.randomInt(0...3) == 0)
         case .complete:
             if let index = replacedDiskIndex {
                 remove(index)
@@ -86,7 +88,8 @@ final class VoterChangeWorkload {
     /// Called when the quorum leader is isolated right after it appended a voter set. The `concurrentAdmin` client can still
     /// reach it and asks it to remove the voter that was just added.
     func leaderCutOff(_ leader: SimulatedNode) {
-        guard leader.role.isBroker, let concurrentAdmin, concurrentAdmin.isIdle, let node = adding else { return }
+        guard leader.role.isBroker, let concurrentAdmin, concurrentAdmin.isIdle, let node = adding
+        else { return }
         possiblyRemoved = node
         concurrentAdmin.removeVoter(node.asVoter, through: leader.id, attemptsMax: 5)
     }

@@ -43,7 +43,11 @@ struct EventQueue {
     /// Cancels the event unless it has already run.
     mutating func cancel(_ handle: EventHandle) {
         guard closures.cancel(handle.slot, sequence: handle.sequence) else { return }
-        if handle.isNear { near.recordCancellation(&closures) } else { far.recordCancellation(&closures) }
+        if handle.isNear {
+            near.recordCancellation(&closures)
+        } else {
+            far.recordCancellation(&closures)
+        }
     }
 
     /// Removes and returns the earliest event. The queue must not be empty.

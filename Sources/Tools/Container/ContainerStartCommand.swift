@@ -15,7 +15,8 @@ enum ContainerStartCommand: Tool {
     static let helpExitCode: Int32 = ExitCode.success
     static let flags = [
         Flag(
-            "mounted", .value("directory"), "The directory of a mounted server.properties. Default: /mnt/shared/config."
+            "mounted", .value("directory"),
+            "The directory of a mounted server.properties. Default: /mnt/shared/config."
         ),
         Flag(
             "config-dir", .value("directory"),
@@ -34,7 +35,8 @@ enum ContainerStartCommand: Tool {
     private static let pendingTopicsSuffix = ".topics-pending"
     private static let initScriptsDirectory = "/docker-entrypoint-initdb.d"
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32 {
+    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    {
         let container = try ContainerHost.current(host)
         if let file = arguments.value("create-topics") {
             try await createTopics(file, container, host)
@@ -169,7 +171,7 @@ enum ContainerStartCommand: Tool {
         if !isFormatted {
             host.output.error(
                 "No voters are configured, so this controller waits to join an existing quorum. To form "
-                + "one, set KAFKA_CONTROLLER_QUORUM_VOTERS, or STORAGE_FORMAT_ARGS to --standalone on one "
+                    + "one, set KAFKA_CONTROLLER_QUORUM_VOTERS, or STORAGE_FORMAT_ARGS to --standalone on one "
                     + "controller or to the same --initial-controllers … on all.")
         }
         return ["--no-initial-controllers"]

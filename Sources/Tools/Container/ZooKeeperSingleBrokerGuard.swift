@@ -71,8 +71,10 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
             for server in servers {
                 let result = await withCheckedContinuation { continuation in
                     runtime.loop.post {
-                        ZooKeeperConnectionHandler(request: request) { continuation.resume(returning: $0) }
-                            .start(server, runtime, timeout: Self.requestTimeout)
+                        ZooKeeperConnectionHandler(request: request) {
+                            continuation.resume(returning: $0)
+                        }
+                        .start(server, runtime, timeout: Self.requestTimeout)
                     }
                 }
                 if let holder = Self.holder(in: result.frames) { return holder }

@@ -34,12 +34,15 @@ extension ClusterChecks {
         ]
     }
 
-    private static func unavailability(of node: NodeDescription, _ snapshot: ClusterSnapshot) -> String? {
+    private static func unavailability(of node: NodeDescription, _ snapshot: ClusterSnapshot)
+        -> String?
+    {
         if node.isFenced { return "is fenced" }
         switch snapshot.reachability[node.id] ?? .notProbed {
         case .down: return "is down or unreachable"
         case .unresponsive: return "accepts connections but does not respond"
-        case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode: return nil
+        case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode:
+            return nil
         }
     }
 

@@ -161,11 +161,14 @@ extension ClusterChecks {
     static func replication(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         // Count fenced brokers too, because a temporary outage does not justify a lower replication factor.
         let count = snapshot.cluster.nodes.count
-        return excessiveReplicationConfigs(snapshot, count) + topicReplicationFindings(snapshot) + uncleanElections(snapshot)
+        return excessiveReplicationConfigs(snapshot, count) + topicReplicationFindings(snapshot)
+            + uncleanElections(snapshot)
     }
 
     /// Reports configs that require more replicas than there are brokers.
-    static func excessiveReplicationConfigs(_ snapshot: ClusterSnapshot, _ count: Int) -> [HealthFinding] {
+    static func excessiveReplicationConfigs(_ snapshot: ClusterSnapshot, _ count: Int)
+        -> [HealthFinding]
+    {
         var found: [String: [(broker: BrokerID, value: Int)]] = [:]
         for numbers in snapshot.replicationConfigs {
             for name in ClusterSnapshot.replicaSettings {

@@ -40,7 +40,8 @@ enum ClusterChecks {
                     .error, "fenced-broker",
                     "Broker \(id) is fenced: it is down, frozen, disconnected or still starting.",
                     evidence: "\(evidence) (\(address))",
-                    remedy: "start it, or read its log; if it is decommissioned, run martlet cluster "
+                    remedy:
+                        "start it, or read its log; if it is decommissioned, run martlet cluster "
                         + "unregister --id \(id)")
             }
             switch snapshot.reachability[node.id] ?? .notProbed {
@@ -65,7 +66,7 @@ enum ClusterChecks {
                     "Broker \(id) accepts connections but does not respond: it is frozen or overloaded.",
                     evidence: "\(address): \(reason)" + staleLeadership(of: node.id, snapshot),
                     remedy: "check the process of broker \(id), its log and its disks, and restart "
-                    + "it if it does not recover")
+                        + "it if it does not recover")
             case .otherCluster(let cluster):
                 return HealthFinding(
                     .error, "advertised-listener",
@@ -174,7 +175,9 @@ enum ClusterChecks {
                         remedy: "synchronize both clocks with NTP"))
             }
         }
-        let ahead = snapshot.maxTimestamps.filter { $0.time - snapshot.now > maxFutureTimestampSkew }
+        let ahead = snapshot.maxTimestamps.filter {
+            $0.time - snapshot.now > maxFutureTimestampSkew
+        }
         if let worst = ahead.max(by: { $0.time < $1.time }) {
             let seconds = (worst.time - snapshot.now).inMilliseconds / 1000
             findings.append(

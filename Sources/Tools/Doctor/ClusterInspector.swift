@@ -20,12 +20,17 @@ struct ClusterInspector: Sendable {
         var snapshot = probed
         let reachesController = HealthAssessment(.snapshot(probed)).suspected.isEmpty
         async let addingReplicas = reachesController ? addingReplicas() : [:]
-        let unchecked = snapshot.unfencedBrokers.filter { [.reachable, .notProbed].contains(snapshot.reachability[$0.id]) }
-        snapshot.reachability.merge(await reachability(unchecked, of: snapshot.cluster.clusterID)) { $1 }
+        let unchecked = snapshot.unfencedBrokers.filter {
+            [.reachable, .notProbed].contains(snapshot.reachability[$0.id])
+        }
+        snapshot.reachability.merge(await reachability(unchecked, of: snapshot.cluster.clusterID)) {
+            $1
+        }
         for node in snapshot.unfencedBrokers where snapshot.reachability[node.id] == .reachable {
             snapshot.directories.append(
                 .init(broker: node.id, result: await directories(of: node.id)))
-            snapshot.replicationConfigs.append(.init(broker: node.id, settings: await replicationConfigs(of: node.id)))
+            snapshot.replicationConfigs.append(
+                .init(broker: node.id, settings: await replicationConfigs(of: node.id)))
         }
         do {
             snapshot.topics = try await topics()
@@ -173,7 +178,9 @@ struct ClusterInspector: Sendable {
     private func maxTimestamps(
         _ snapshot: ClusterSnapshot
     ) async -> [(partition: TopicPartition, time: Timestamp)] {
-        let reachable = snapshot.partitions.filter { snapshot.reachability[$0.partition.leader] == .reachable }
+        let reachable = snapshot.partitions.filter {
+            snapshot.reachability[$0.partition.leader] == .reachable
+        }
         let led = reachable.map { topic, partition in
             TopicPartition(topic.description.name, partition.partition)
         }

@@ -53,7 +53,7 @@ enum NodeConfigChecks {
             return HealthFinding(
                 hasRemotePeers ? .error : .warning, "advertised-listener",
                 "The listener \(endpoint.listener) advertises a loopback address, so remote "
-                + "clients cannot connect to it.",
+                    + "clients cannot connect to it.",
                 evidence: "\(endpoint)",
                 remedy:
                     "set advertised.listeners to a name that clients and the other nodes resolve")

@@ -109,7 +109,9 @@ struct NodeInspector: Sendable {
         do throws(FileError) {
             let usable = try host.fileSystem.freeBytes(at: directory)
             let total = try host.fileSystem.totalBytes(at: directory)
-            if let finding = ClusterChecks.lowDiskSpaceFinding(usable, of: total, at: directory, "this node") {
+            if let finding = ClusterChecks.lowDiskSpaceFinding(
+                usable, of: total, at: directory, "this node")
+            {
                 found.findings.append(finding)
             }
         } catch {
@@ -158,8 +160,10 @@ struct NodeInspector: Sendable {
             let isWildcard = HostAndPort(host: endpoint.host, port: endpoint.port).isWildcard
             let address = ServerAddress(
                 host: isWildcard ? "127.0.0.1" : endpoint.host, port: endpoint.port)
-            let listener = ProbeTarget(address, endpoint.listener, isController: isController, of: node)
-            guard let conflictingServer = await conflictingServer(at: listener, node, clusterID) else {
+            let listener = ProbeTarget(
+                address, endpoint.listener, isController: isController, of: node)
+            guard let conflictingServer = await conflictingServer(at: listener, node, clusterID)
+            else {
                 continue
             }
             findings.append(
@@ -289,7 +293,8 @@ struct NodeInspector: Sendable {
                 findings.append(
                     HealthFinding(
                         .error, "other-cluster", "A controller belongs to another cluster.",
-                        evidence: "\(address) belongs to cluster \(found), log.dirs to \(clusterID)",
+                        evidence:
+                            "\(address) belongs to cluster \(found), log.dirs to \(clusterID)",
                         remedy: "correct the addresses of the controllers, or log.dirs"))
             }
         }

@@ -83,7 +83,8 @@ extension ClusterProbe {
     private func addOffsetsReplicationFactor(to snapshot: inout ClusterSnapshot) async {
         let key = "offsets.topic.replication.factor"
         let reach = snapshot.reachability
-        guard let node = snapshot.unfencedBrokers.first(where: { reach[$0.id] == .reachable }) else { return }
+        guard let node = snapshot.unfencedBrokers.first(where: { reach[$0.id] == .reachable })
+        else { return }
         let result = await request(to: node.address) { admin throws(ClientError) in
             try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: node.id))])
         }

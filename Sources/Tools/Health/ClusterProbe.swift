@@ -115,7 +115,8 @@ actor ClusterProbe {
             return .snapshot(snapshot)
         }
         await checkSharedAddresses(&snapshot)
-        let isHealthy = !round.hasFailures && snapshot.unfencedBrokers.count == snapshot.cluster.nodes.count
+        let isHealthy =
+            !round.hasFailures && snapshot.unfencedBrokers.count == snapshot.cluster.nodes.count
         await addTopics(to: &snapshot, from: source.address, skipsListing: isQuick && isHealthy)
         return .snapshot(snapshot)
     }
@@ -240,7 +241,9 @@ actor ClusterProbe {
 
     /// Finds out which broker really listens at an address that several brokers advertise.
     private func checkSharedAddresses(_ snapshot: inout ClusterSnapshot) async {
-        let responding = snapshot.unfencedBrokers.filter { snapshot.reachability[$0.id] == .reachable }
+        let responding = snapshot.unfencedBrokers.filter {
+            snapshot.reachability[$0.id] == .reachable
+        }
         for node in responding where responding.count(where: { $0.address == node.address }) > 1 {
             let result = await request(to: node.address) { admin throws(ClientError) in
                 try await admin.probe(for: node.id, within: Self.requestTimeout)

@@ -90,7 +90,8 @@ struct ProbeRound: Sendable {
             snapshot.reachability[node.id] = reach
         }
         if !isControllers, leader(through: source.address) != nil, !snapshot.isQuorumLost {
-            snapshot.isolatedBrokers = source.cluster.nodes.filter { foundNoController($0.address) }.map(\.id)
+            snapshot.isolatedBrokers = source.cluster.nodes.filter { foundNoController($0.address) }
+                .map(\.id)
         }
         return snapshot
     }
@@ -109,14 +110,16 @@ struct ProbeRound: Sendable {
         of node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> ClusterSnapshot.Reachability {
         switch clusters[node.address] {
-        case nil, .failure(.authenticationFailed)?, .failure(.unsupportedVersion)?: return .notProbed
+        case nil, .failure(.authenticationFailed)?, .failure(.unsupportedVersion)?:
+            return .notProbed
         case .success(let cluster)?:
             return cluster.clusterID == snapshot.cluster.clusterID
                 ? .reachable : .otherCluster(cluster.clusterID)
         case .failure(let error)?:
             if error.isTimeout { return .unresponsive(reason: error.probeReason) }
             return isRunning(node, failingFor: failingFor, snapshot)
-                ? .advertisedAddressUnreachable(reason: error.probeReason) : .down(reason: error.probeReason)
+                ? .advertisedAddressUnreachable(reason: error.probeReason)
+                : .down(reason: error.probeReason)
         }
     }
 
@@ -124,7 +127,8 @@ struct ProbeRound: Sendable {
     private func isRunning(
         _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {
-        if case .success(let quorum) = snapshot.quorum, let age = quorum.timeSinceFetch(of: node.id) {
+        if case .success(let quorum) = snapshot.quorum, let age = quorum.timeSinceFetch(of: node.id)
+        {
             return age <= QuorumDescription.fetchTimeout && age + Self.livenessMargin < failingFor
         }
         // A bootstrap server responded. If no advertised address does, those addresses must be wrong.

@@ -32,7 +32,8 @@ extension ToolContext {
     ) async throws(ToolFailure) -> Admin {
         try await connect(
             configuration,
-            within: arguments.has("timeout-ms") ? Self.bootstrapTimeout : Self.diagnosticConnectTimeout)
+            within: arguments.has("timeout-ms")
+                ? Self.bootstrapTimeout : Self.diagnosticConnectTimeout)
     }
 
     private func connect(

@@ -54,7 +54,8 @@ extension OngoingReassignment: JSONConvertible {
 extension DirectoryReplica: JSONConvertible {
     var jsonValue: JSONOutputValue {
         partition.jsonValue.merging([
-            "sizeBytes": size, "offsetLag": JSONOutputValue.nonNegative(offsetLag), "isFuture": isFuture,
+            "sizeBytes": size, "offsetLag": JSONOutputValue.nonNegative(offsetLag),
+            "isFuture": isFuture,
         ])
     }
 }
@@ -85,7 +86,8 @@ extension ProducerDescription: JSONConvertible {
         [
             "producerId": id, "producerEpoch": epoch,
             "coordinatorEpoch": JSONOutputValue.nonNegative(coordinatorEpoch),
-            "lastSequence": JSONOutputValue.nonNegative(lastSequence), "lastTimestamp": lastTimestamp,
+            "lastSequence": JSONOutputValue.nonNegative(lastSequence),
+            "lastTimestamp": lastTimestamp,
             "transactionStartOffset": transactionStart,
         ]
     }

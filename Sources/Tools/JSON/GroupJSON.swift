@@ -9,7 +9,9 @@ enum GroupJSON {
     }
 
     /// The fields that every `--describe` view of a share group has.
-    static func shareGroup(_ group: GroupDescription) -> JSONOutputValue { summary(group, type: "Share") }
+    static func shareGroup(_ group: GroupDescription) -> JSONOutputValue {
+        summary(group, type: "Share")
+    }
 
     /// The fields that every `--describe` view of a streams group has.
     static func streamsGroup(_ group: StreamsGroupDescription) -> JSONOutputValue {
@@ -44,7 +46,8 @@ enum GroupJSON {
 extension GroupListing: JSONConvertible {
     var jsonValue: JSONOutputValue {
         [
-            "groupId": id, "type": JSONOutputValue.nonEmpty(type), "state": JSONOutputValue.nonEmpty(state),
+            "groupId": id, "type": JSONOutputValue.nonEmpty(type),
+            "state": JSONOutputValue.nonEmpty(state),
             "protocolType": JSONOutputValue.nonEmpty(protocolType.text),
         ]
     }
@@ -77,9 +80,12 @@ extension GroupReport.OffsetRow: JSONConvertible {
 extension GroupRebalance: JSONConvertible {
     var jsonValue: JSONOutputValue {
         [
-            "startTimestamp": startTime, "durationMs": duration.inMilliseconds, "generation": generation,
-            "memberCount": memberCount, "cause": cause, "memberId": JSONOutputValue.nonEmpty(member.text),
-            "lastAwaitedMemberId": JSONOutputValue.nonEmpty(waitedFor.text), "isTimedOut": hasTimedOut,
+            "startTimestamp": startTime, "durationMs": duration.inMilliseconds,
+            "generation": generation,
+            "memberCount": memberCount, "cause": cause,
+            "memberId": JSONOutputValue.nonEmpty(member.text),
+            "lastAwaitedMemberId": JSONOutputValue.nonEmpty(waitedFor.text),
+            "isTimedOut": hasTimedOut,
         ]
     }
 }

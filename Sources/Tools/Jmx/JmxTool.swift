@@ -200,7 +200,9 @@ struct MBeanReport {
     // MARK: Printing
 
     /// Formats the values of one scrape.
-    func lines(_ keys: [Key], _ beans: MBeanSnapshot, _ time: Timestamp) throws(ToolFailure) -> [String] {
+    func lines(_ keys: [Key], _ beans: MBeanSnapshot, _ time: Timestamp) throws(ToolFailure)
+        -> [String]
+    {
         var cells = [("time", date?.render(time) ?? "\(time.rawValue)")]
         for key in keys {
             guard let value = beans.attributes[key.bean]?[key.attribute] else {

@@ -34,7 +34,8 @@ enum MBeanCatalogue {
             self.name = name
             self.metricType = metricType
             self.metric =
-                MBeanCatalogue.normalized("\(domain)_\(type)_") + (metric ?? Self.metricSuffix(name, metricType))
+                MBeanCatalogue.normalized("\(domain)_\(type)_")
+                + (metric ?? Self.metricSuffix(name, metricType))
         }
 
         private static func metricSuffix(_ name: String, _ metricType: MetricType) -> String {
@@ -154,7 +155,8 @@ enum MBeanCatalogue {
         MBeanMapping("kafka.network", "RequestMetrics", "RequestsPerSec", .meter("requests")),
         MBeanMapping("kafka.network", "RequestMetrics", "TotalTimeMs", .histogram),
         MBeanMapping("kafka.log", "LogFlushStats", "LogFlushRateAndTimeMs", .timer),
-        MBeanMapping("kafka.server", "ShareGroupMetrics", "RecordAcknowledgementsPerSec", .meter("records")),
+        MBeanMapping(
+            "kafka.server", "ShareGroupMetrics", "RecordAcknowledgementsPerSec", .meter("records")),
         MBeanMapping(
             "kafka.server", "ShareGroupMetrics", "PartitionLoadTimeMs", .maximum,
             metric: "partitionloadtimems_max"),

@@ -96,8 +96,9 @@ struct MBeanSnapshot {
 
     /// Maps a metric to a named attribute, such as `kafka_server_raftmetrics_current_leader` to `current-leader`.
     /// String attributes are the labels of the metric that has no suffix.
-    private mutating func ingestAttribute(_ line: MetricLine, _ type: (type: String, prefix: String))
-    {
+    private mutating func ingestAttribute(
+        _ line: MetricLine, _ type: (type: String, prefix: String)
+    ) {
         let end = line.name.dropFirst(type.prefix.count)
         func dashed(_ text: some StringProtocol) -> String {
             String(text.map { $0 == "_" ? "-" : $0 })

@@ -16,7 +16,7 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
         guard !text.hasPrefix("service:jmx:") else {
             throw .failed(
                 "Martlet has no JVM and does not support JMX. Pass the node's metrics URL "
-                + "(http.listener), as in --jmx-url \(Self.standard)")
+                    + "(http.listener), as in --jmx-url \(Self.standard)")
         }
         guard text.hasPrefix("http://") else {
             throw .usage("'\(text)' is not a metrics URL. Use the form \(Self.standard)")
@@ -99,7 +99,9 @@ struct MetricsReader: Sendable {
         guard words.count == 2, words[0].hasPrefix("HTTP/") else {
             throw .invalidResponse("the response is not HTTP")
         }
-        guard words[1].hasPrefix("200") else { throw .invalidResponse("the HTTP status is '\(words[1])'") }
+        guard words[1].hasPrefix("200") else {
+            throw .invalidResponse("the HTTP status is '\(words[1])'")
+        }
         let body = response[(end + 4)...]
         let length = head.first { $0.lowercased().hasPrefix("content-length:") }?
             .split(separator: ":").last.flatMap { Int($0.filter { $0 != " " }) }

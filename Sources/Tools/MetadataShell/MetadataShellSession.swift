@@ -6,7 +6,9 @@ struct MetadataShellSession {
         var isFailure = false
         var shouldExit = false
 
-        static func failure(_ line: String) -> CommandResult { CommandResult(lines: [line], isFailure: true) }
+        static func failure(_ line: String) -> CommandResult {
+            CommandResult(lines: [line], isFailure: true)
+        }
     }
 
     /// The maximum number of history entries.
@@ -47,7 +49,8 @@ struct MetadataShellSession {
         case "ls": return list(rest)
         case "man": return man(rest)
         case "pwd": return CommandResult(lines: [Self.text(of: directory)])
-        case "tree": return each(of: rest, command) { CommandResult(lines: treeLines($0, depth: 0)) }
+        case "tree":
+            return each(of: rest, command) { CommandResult(lines: treeLines($0, depth: 0)) }
         default:
             return .failure("\(command): no such command. Try help.")
         }
@@ -101,7 +104,9 @@ struct MetadataShellSession {
         of words: [String], _ command: String, defaultsToCurrentDirectory: Bool = true,
         _ body: ([String]) -> CommandResult
     ) -> CommandResult {
-        guard defaultsToCurrentDirectory || !words.isEmpty else { return .failure("\(command): a file is needed") }
+        guard defaultsToCurrentDirectory || !words.isEmpty else {
+            return .failure("\(command): a file is needed")
+        }
         var result = CommandResult()
         for word in words.isEmpty ? ["."] : words {
             let paths = tree.matches(MetadataTree.resolve(word, from: directory))
@@ -146,7 +151,8 @@ struct MetadataShellSession {
         let indent = String(repeating: "  ", count: depth)
         let name = path.last ?? "/"
         if let text = node.text { return ["\(indent)\(name): \(text)"] }
-        return ["\(indent)\(name):"] + node.names.flatMap { treeLines(path + [$0], depth: depth + 1) }
+        return ["\(indent)\(name):"]
+            + node.names.flatMap { treeLines(path + [$0], depth: depth + 1) }
     }
 
     static func text(of path: [String]) -> String { "/" + path.joined(separator: "/") }

@@ -62,7 +62,9 @@ struct ProgressIndicator {
         guard done > 0, seconds > 0 else { return line }
         let rate = Double(done) / seconds
         line += ", \(TextFormatting.fixed(rate, 1)) per second"
-        if done < total { line += ", \(TextFormatting.fixed(Double(total - done) / rate, 0)) s left" }
+        if done < total {
+            line += ", \(TextFormatting.fixed(Double(total - done) / rate, 0)) s left"
+        }
         return line
     }
 }

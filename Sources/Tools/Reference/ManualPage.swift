@@ -8,7 +8,10 @@ enum ManualPage {
         if !page.synopsis.isEmpty { lines.append(escaped(page.synopsis)) }
         lines.append("[flags]")
         if let script = page.scripts.first {
-            lines += [".SH DESCRIPTION", "Also available as", ".B \(escaped(script))", "with the same options."]
+            lines += [
+                ".SH DESCRIPTION", "Also available as", ".B \(escaped(script))",
+                "with the same options.",
+            ]
         }
         lines.append(".SH OPTIONS")
         for flag in page.shownFlags {

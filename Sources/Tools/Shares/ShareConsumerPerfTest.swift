@@ -108,7 +108,8 @@ struct ShareConsumerPerfRun: Sendable {
     private static let pollTimeout = Duration.milliseconds(100)
 
     init(
-        targetRecordCount: Int64, topic: Identifier, timeout: Duration, interval: Duration, isDetailed: Bool,
+        targetRecordCount: Int64, topic: Identifier, timeout: Duration, interval: Duration,
+        isDetailed: Bool,
         date: DatePattern?, output: ToolOutput
     ) {
         self.targetRecordCount = targetRecordCount
@@ -123,7 +124,8 @@ struct ShareConsumerPerfRun: Sendable {
     /// Runs all members until they have consumed `targetRecordCount` records in total or no record arrives within the timeout.
     func read(_ members: [Member], showsMembers: Bool) async throws(ToolFailure) {
         let begin = SystemClock.wall()
-        let results = await withTaskGroup(of: (Int, Result<ConsumedTotals, ClientError>).self) { group in
+        let results = await withTaskGroup(of: (Int, Result<ConsumedTotals, ClientError>).self) {
+            group in
             for member in members {
                 group.addTask {
                     do throws(ClientError) {
@@ -169,7 +171,9 @@ struct ShareConsumerPerfRun: Sendable {
         var count = ConsumedTotals()
         var reported = (count: count, at: SystemClock.wall())
         var last = SystemClock.monotonic()
-        while total.records.load(ordering: .relaxed) < targetRecordCount, !InterruptHandler.isInterrupted {
+        while total.records.load(ordering: .relaxed) < targetRecordCount,
+            !InterruptHandler.isInterrupted
+        {
             let records = try await member.consumer.poll(timeout: Self.pollTimeout)
             let now = SystemClock.monotonic()
             guard !records.isEmpty else {
@@ -210,7 +214,8 @@ struct ShareConsumerPerfRun: Sendable {
         return [
             date.render(begin), date.render(end), TextFormatting.fixed(megabytes, 4),
             TextFormatting.fixed(Double(window.bytes) / 1_048_576 / seconds, 4),
-            TextFormatting.fixed(Double(window.records) / seconds, 4), "\(total.records)", "\(length)",
+            TextFormatting.fixed(Double(window.records) / seconds, 4), "\(total.records)",
+            "\(length)",
         ].joined(separator: ", ")
     }
 }

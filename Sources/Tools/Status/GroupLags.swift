@@ -24,7 +24,9 @@ struct GroupLags: Sendable {
 
     /// Fetches the committed offsets and high watermarks from all reachable brokers in parallel.
     static func fetch(_ snapshot: ClusterSnapshot, using probe: ClusterProbe) async -> GroupLags {
-        let reachable = snapshot.unfencedBrokers.filter { snapshot.reachability[$0.id] == .reachable }
+        let reachable = snapshot.unfencedBrokers.filter {
+            snapshot.reachability[$0.id] == .reachable
+        }
         var result = GroupLags()
         for part in await onEach(reachable, { await committedOffsets(at: $0, probe) }) {
             // While a coordinator moves, two brokers can list the same group.

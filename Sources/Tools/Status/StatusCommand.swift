@@ -41,7 +41,8 @@ enum StatusCommand: Tool {
             let lines = try await refresh(probe, isJSON: isJSON)
             var text = lines.map { $0 + "\n" }.joined()
             if !isJSON {
-                let screen = "\(TimestampFormat.render(SystemClock.wall()).dropLast(4)) UTC\n" + text
+                let screen =
+                    "\(TimestampFormat.render(SystemClock.wall()).dropLast(4)) UTC\n" + text
                 text = StandardStreams.isOutputTerminal ? clearScreen + screen : screen + "\n"
             }
             host.output.text(text)
@@ -66,7 +67,8 @@ enum StatusCommand: Tool {
         return isJSON ? [report.json.rendered] : report.lines
     }
 
-    private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async -> StatusReport
+    private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async
+        -> StatusReport
     {
         StatusReport(snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe))
     }

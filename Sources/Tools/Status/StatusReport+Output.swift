@@ -91,7 +91,8 @@ extension StatusReport {
     /// The report as a JSON object.
     var json: JSONOutputValue {
         [
-            "clusterId": snapshot.cluster.clusterID, "health": health.rawValue, "quorum": quorumJSON,
+            "clusterId": snapshot.cluster.clusterID, "health": health.rawValue,
+            "quorum": quorumJSON,
             "nodes": nodes.map(Self.json(of:)), "partitionCount": snapshot.partitions.count,
             "underReplicatedPartitions": partitions.map(Self.json(of:)),
             "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),

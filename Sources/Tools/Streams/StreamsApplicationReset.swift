@@ -20,7 +20,9 @@ enum StreamsApplicationReset: Tool {
                 "internal-topics", .values("topic,..."),
                 "Delete only these internal topics."),
             Flag("force", "Remove the group's remaining members."),
-        ] + StreamsOffsetResetter.flags + [Flag("dry-run", "Show the actions without performing them.")]
+        ] + StreamsOffsetResetter.flags + [
+            Flag("dry-run", "Show the actions without performing them.")
+        ]
 
     static func run(
         _ arguments: Arguments, on host: ToolContext

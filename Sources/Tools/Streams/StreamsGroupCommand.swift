@@ -25,7 +25,8 @@ enum StreamsGroupCommand: Tool {
                 "With --describe: show the group state. With --list: show states, or filter by them."
             ),
             Flag("verbose", "With --describe: show more columns."),
-            Flag("topology", .unimplemented(requires: "the topology descriptions of Kafka 4.4"), ""),
+            Flag(
+                "topology", .unimplemented(requires: "the topology descriptions of Kafka 4.4"), ""),
             Flag(
                 "input-topic", .values("topic[:0,1]"),
                 "An input topic, optionally with partitions. Repeatable."),
@@ -233,7 +234,9 @@ struct StreamsGroupOffsetResetHandler: GroupOffsetResetHandler {
             return await topics.delete(all, of: group, admin)
         }
         // A topic that the user names may not be an internal topic, and must then not be deleted.
-        for topic in named where !all.contains(topic) { topics.reportNonInternalTopic(topic, of: group) }
+        for topic in named where !all.contains(topic) {
+            topics.reportNonInternalTopic(topic, of: group)
+        }
         let mine = named.filter(all.contains)
         return await topics.delete(mine, of: group, admin) && mine.count == named.count
     }

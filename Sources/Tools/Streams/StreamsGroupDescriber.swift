@@ -9,7 +9,9 @@ struct StreamsGroupDescriber {
 
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
         var names = arguments.identifiers("group")
-        if arguments.has("all-groups") { names = try await StreamsGroupCommand.listStreamsGroups(admin).map(\.id) }
+        if arguments.has("all-groups") {
+            names = try await StreamsGroupCommand.listStreamsGroups(admin).map(\.id)
+        }
         var allSucceeded = true
         var groups: [JSONOutputValue] = []
         for name in Set(names).sorted() {

@@ -195,7 +195,8 @@ struct StreamsOffsetResetter {
             throw .failed("ERROR: Error parsing reset plan CSV file. It is empty,")
         }
         if let unexpected = read.keys.sorted().first(where: { !partitions.contains($0) }) {
-            throw .failed("ERROR: The reset plan names \(unexpected), which is not an input partition.")
+            throw .failed(
+                "ERROR: The reset plan names \(unexpected), which is not an input partition.")
         }
         var plan: [(partition: TopicPartition, offset: Offset)] = []
         for partition in partitions {

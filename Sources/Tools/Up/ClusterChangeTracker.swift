@@ -24,7 +24,8 @@ struct ClusterChangeTracker: Sendable {
     /// Records a probe result and returns one line per change. The first result only sets the baseline.
     mutating func record(_ snapshot: ClusterSnapshot) -> [String] {
         defer { isKnown = true }
-        serving = Set(snapshot.unfencedBrokers.map(\.id).filter { snapshot.reachability[$0] == .reachable })
+        serving = Set(
+            snapshot.unfencedBrokers.map(\.id).filter { snapshot.reachability[$0] == .reachable })
         let lines = recordController(snapshot) + recordBrokers(snapshot) + recordLeaders(snapshot)
         return isKnown ? lines : []
     }

@@ -151,7 +151,8 @@ struct LocalClusterSupervisor {
 
     /// Starts a node. A shell redirects the output to the node's log and then executes the server.
     @discardableResult
-    private mutating func start(_ node: LocalClusterLayout.Node) throws(ToolFailure) -> ChildProcess {
+    private mutating func start(_ node: LocalClusterLayout.Node) throws(ToolFailure) -> ChildProcess
+    {
         let feed = events.continuation
         do {
             let process = try ChildProcess(

@@ -24,7 +24,9 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
     }
 
     /// Submits the request and waits until the supervisor has carried it out.
-    func submit(node id: Int32, in directory: String, on host: ToolContext) async throws(ToolFailure) {
+    func submit(node id: Int32, in directory: String, on host: ToolContext)
+        async throws(ToolFailure)
+    {
         let nodeDirectory = "\(directory)/node-\(id)"
         guard host.fileSystem.exists(nodeDirectory) else {
             throw .failed(

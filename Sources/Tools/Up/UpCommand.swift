@@ -44,7 +44,8 @@ enum UpCommand: Tool {
             try await request.submit(node: Int32(id), in: directory, on: host)
             return ExitCode.success
         }
-        let plan = LocalClusterLayout(nodeCount: count, basePort: UInt16(basePort), directory: directory)
+        let plan = LocalClusterLayout(
+            nodeCount: count, basePort: UInt16(basePort), directory: directory)
         try plan.checkMarkerFile(host)
         if let stop = plan.stopCommand(host) {
             throw .failed(
@@ -54,7 +55,8 @@ enum UpCommand: Tool {
         let runtime = try host.runtime()
         try await checkPorts(plan, runtime)
         try plan.prepare(host, entropy: runtime.entropy, now: SystemClock.wall())
-        var supervisor = LocalClusterSupervisor(plan: plan, program: program, host: host, runtime: runtime)
+        var supervisor = LocalClusterSupervisor(
+            plan: plan, program: program, host: host, runtime: runtime)
         return try await supervisor.run()
     }
 

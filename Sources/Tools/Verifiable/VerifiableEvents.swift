@@ -21,11 +21,15 @@ enum VerifiableEvent {
         ] + partitionFields(record.partition) + [("offset", .number(record.offset.rawValue))]
     }
 
-    static func partitions(_ partitions: [TopicPartition]) -> [(name: String, value: JSONOutputValue)] {
+    static func partitions(_ partitions: [TopicPartition]) -> [(
+        name: String, value: JSONOutputValue
+    )] {
         [("partitions", .list(partitions.map { .object(partitionFields($0)) }))]
     }
 
-    static func partitionFields(_ partition: TopicPartition) -> [(name: String, value: JSONOutputValue)] {
+    static func partitionFields(_ partition: TopicPartition) -> [(
+        name: String, value: JSONOutputValue
+    )] {
         [
             ("topic", .text(partition.topic.text)),
             ("partition", .number(Int64(partition.partition))),
@@ -37,7 +41,8 @@ extension ToolOutput {
     /// Prints an event with the current time. Flushes the output if `shouldFlush` is set, because test harnesses wait for
     /// these lines.
     func event(
-        _ name: String, _ members: [(name: String, value: JSONOutputValue)] = [], shouldFlush: Bool = true
+        _ name: String, _ members: [(name: String, value: JSONOutputValue)] = [],
+        shouldFlush: Bool = true
     ) {
         line(VerifiableEvent.line(name, at: SystemClock.wall(), members))
         if shouldFlush { flush() }
@@ -63,8 +68,10 @@ extension ClientError {
         case .authenticationFailed: name = "SaslAuthentication"
         case .recordTooLarge: name = "RecordTooLarge"
         case .unsupportedVersion: name = "UnsupportedVersion"
-        case .invalidServer, .malformedResponse, .corruptBatch, .unknownPartition, .offsetOutOfRange,
-            .limitExceeded, .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired,
+        case .invalidServer, .malformedResponse, .corruptBatch, .unknownPartition,
+            .offsetOutOfRange,
+            .limitExceeded, .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged,
+            .recordNotAcquired,
             .closed:
             return "class org.apache.kafka.common.KafkaException"
         }

@@ -24,7 +24,9 @@ enum VerifiableProducer: Tool {
             "The timestamp of the first record, or -1 to use the current time.",
             aliases: ["message.create.time"]),
         Flag("value-prefix", .value("number"), "Prefix each value with this number and a dot."),
-        Flag("repeating-keys", .value("number"), "Cycle through keys from 0 to this number, exclusive."),
+        Flag(
+            "repeating-keys", .value("number"),
+            "Cycle through keys from 0 to this number, exclusive."),
     ]
 
     static func run(
@@ -122,14 +124,16 @@ struct VerifiableProducerRun: Sendable {
         while !InterruptHandler.isInterrupted, sentCount < plan.limit ?? .max {
             let elapsed = SystemClock.monotonic() - start
             let sendableCount = min(
-                Self.chunkMax, (plan.limit ?? .max) - sentCount, plan.allowed(after: elapsed) - sentCount)
+                Self.chunkMax, (plan.limit ?? .max) - sentCount,
+                plan.allowed(after: elapsed) - sentCount)
             guard sendableCount > 0 else {
                 output.flush()
                 let pause = Duration.nanoseconds(1_000_000_000 / (plan.rate ?? 1))
                 await admin.sleep(for: min(max(pause, .milliseconds(1)), Self.maxSleep))
                 continue
             }
-            await send(sentCount..<sentCount + sendableCount, after: elapsed, to: producer, acknowledged)
+            await send(
+                sentCount..<sentCount + sendableCount, after: elapsed, to: producer, acknowledged)
             sentCount += sendableCount
             output.flush()
         }
@@ -162,7 +166,8 @@ struct VerifiableProducerRun: Sendable {
 
     /// Returns the success or error event for a completed send.
     static func outcome(
-        of number: Int64, _ result: Result<RecordMetadata, ClientError>, _ plan: VerifiableProducerWorkload
+        of number: Int64, _ result: Result<RecordMetadata, ClientError>,
+        _ plan: VerifiableProducerWorkload
     ) -> (name: String, members: [(name: String, value: JSONOutputValue)]) {
         let content: [(name: String, value: JSONOutputValue)] = [
             ("key", .text(plan.key(of: number))), ("value", .text(plan.value(of: number))),

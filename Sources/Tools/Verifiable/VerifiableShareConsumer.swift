@@ -21,7 +21,9 @@ enum VerifiableShareConsumer: Tool {
         Flag(
             "ack-pattern", .value("types"),
             "The acknowledgement types to cycle through by offset: accept, release, reject, renew."),
-        Flag("offset-reset-strategy", .value("name"), "The group's reset strategy: earliest or latest."),
+        Flag(
+            "offset-reset-strategy", .value("name"),
+            "The group's reset strategy: earliest or latest."),
     ]
 
     static func run(

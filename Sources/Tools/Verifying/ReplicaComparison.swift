@@ -100,7 +100,8 @@ struct ReplicaComparison {
         guard let lacking, let model, !isCompacted else { return nil }
         return Difference(
             offset: offset,
-            message: "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "
+            message:
+                "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "
                 + "has: \(Self.describe(model.piece))")
     }
 

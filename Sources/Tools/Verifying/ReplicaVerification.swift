@@ -61,14 +61,18 @@ struct ReplicaVerification: Sendable {
             return outcome.findings.map { "\(partition): \($0)" }
         }
         let replicaList = outcome.compared.map { String($0.rawValue) }.joined(separator: ",")
-        guard !outcome.range.isEmpty else { return ["\(partition): replicas \(replicaList) are empty"] }
+        guard !outcome.range.isEmpty else {
+            return ["\(partition): replicas \(replicaList) are empty"]
+        }
         return [
             "\(partition): replicas \(replicaList) agree on offsets \(outcome.range.lowerBound.rawValue) to "
                 + "\(outcome.range.upperBound.rawValue - 1)"
         ]
     }
 
-    private func verify(_ plan: PartitionTarget, _ progress: inout ProgressIndicator) async -> Outcome {
+    private func verify(_ plan: PartitionTarget, _ progress: inout ProgressIndicator) async
+        -> Outcome
+    {
         var outcome = Outcome()
         for attempt in 0...Self.restartsMax {
             await findRange(plan, &outcome)
@@ -107,7 +111,8 @@ struct ReplicaVerification: Sendable {
         }
     }
 
-    private func bounds(_ plan: PartitionTarget, _ outcome: inout Outcome) async -> [Range<Offset>] {
+    private func bounds(_ plan: PartitionTarget, _ outcome: inout Outcome) async -> [Range<Offset>]
+    {
         var found: [Range<Offset>] = []
         for replica in plan.replicas {
             do {

@@ -65,7 +65,9 @@ struct ControllerHandlerTests {
 
     private static let directory = UUID(high: 1_000, low: 1_000)
 
-    private func awaitResponse<Response>(_ send: (@escaping (Response) -> Void) -> Void) throws -> Response {
+    private func awaitResponse<Response>(_ send: (@escaping (Response) -> Void) -> Void) throws
+        -> Response
+    {
         var response: Response?
         send { response = $0 }
         log.commit(to: driver)

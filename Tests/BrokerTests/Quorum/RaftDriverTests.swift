@@ -16,7 +16,9 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
         let driver = try #require(quorum.members[0].driver)
         for name in ["a", "b", "c"] {
-            _ = try driver.propose([RecordingQuorumListener.record(name), RecordingQuorumListener.record(name)], in: driver.raft.term)
+            _ = try driver.propose(
+                [RecordingQuorumListener.record(name), RecordingQuorumListener.record(name)],
+                in: driver.raft.term)
         }
         #expect(quorum.members[0].listener.names == [], "Records commit only after a sync.")
         quorum.loop.run(.milliseconds(100))
@@ -35,13 +37,16 @@ struct RaftDriverTests {
             let driver = try #require(quorum.members[index].driver)
             let listener = quorum.members[index].listener
             listener.onActive = { term in
-                let end = driver.append([RecordingQuorumListener.record("first")], versions: .newest, in: term)
+                let end = driver.append(
+                    [RecordingQuorumListener.record("first")], versions: .newest, in: term)
                 #expect(end != nil && driver.raft.log.end == driver.logEndOffset)
             }
             listener.onCommit = { batch in
                 guard driver.raft.isLeader, listener.names == ["first"] else { return }
                 #expect(
-                    driver.append([RecordingQuorumListener.record("second")], versions: .newest, in: driver.raft.term)
+                    driver.append(
+                        [RecordingQuorumListener.record("second")], versions: .newest,
+                        in: driver.raft.term)
                         != nil)
                 #expect(driver.raft.log.end == driver.logEndOffset, "Raft sees the append at once.")
             }
@@ -74,7 +79,8 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(3))
         for member in quorum.members { #expect(member.listener.names == ["a", "b", "c", "d"]) }
         #expect(throws: RaftDriver.ProposeError.self) {
-            try quorum.members[first].driver?.propose([RecordingQuorumListener.record("x")], in: Term(1))
+            try quorum.members[first].driver?.propose(
+                [RecordingQuorumListener.record("x")], in: Term(1))
         }
     }
 
@@ -186,7 +192,8 @@ struct RaftDriverTests {
         let others = (0..<3).filter { $0 != first }
         for index in others { quorum.kill(index) }
         for _ in 0..<20 {
-            _ = deposed.append([RecordingQuorumListener.record("lost")], versions: .newest, in: deposed.raft.term)
+            _ = deposed.append(
+                [RecordingQuorumListener.record("lost")], versions: .newest, in: deposed.raft.term)
         }
         quorum.loop.run(.milliseconds(100))
         quorum.kill(first)
@@ -267,7 +274,9 @@ struct RaftDriverTests {
         for step in 0..<250 {
             quorum.loop.run(.milliseconds(random.below(40)))
             if let leader = quorum.leader, let driver = quorum.members[leader].driver {
-                _ = driver.append([RecordingQuorumListener.record("\(step)")], versions: .newest, in: driver.raft.term)
+                _ = driver.append(
+                    [RecordingQuorumListener.record("\(step)")], versions: .newest,
+                    in: driver.raft.term)
             }
             quorum.loop.run(.milliseconds(random.below(5)))
             check()
@@ -292,7 +301,9 @@ struct RaftDriverTests {
         let leader = try #require(quorum.leader)
         let driver = try #require(quorum.members[leader].driver)
         #expect(
-            driver.append([RecordingQuorumListener.record("last")], versions: .newest, in: driver.raft.term) != nil)
+            driver.append(
+                [RecordingQuorumListener.record("last")], versions: .newest, in: driver.raft.term)
+                != nil)
         quorum.loop.run(.seconds(1))
         check()
         #expect(committed.count > 5)

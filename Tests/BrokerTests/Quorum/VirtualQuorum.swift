@@ -182,14 +182,14 @@ final class VirtualQuorum {
     /// The ApiVersions response of a controller listener.
     private static var versions: ApiVersionsResponse {
         var response = ApiVersionsResponse()
-        response.apiKeys = APITable.supported.entries.filter { $0.listeners.contains(.controller) }.map
-        { entry in
-            var advertised = ApiVersionsResponse.ApiVersion()
-            advertised.apiKey = entry.key.rawValue
-            advertised.minVersion = entry.versions.lowerBound
-            advertised.maxVersion = entry.versions.upperBound
-            return advertised
-        }
+        response.apiKeys = APITable.supported.entries.filter { $0.listeners.contains(.controller) }
+            .map { entry in
+                var advertised = ApiVersionsResponse.ApiVersion()
+                advertised.apiKey = entry.key.rawValue
+                advertised.minVersion = entry.versions.lowerBound
+                advertised.maxVersion = entry.versions.upperBound
+                return advertised
+            }
         return response
     }
 

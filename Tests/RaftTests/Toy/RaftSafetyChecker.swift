@@ -101,7 +101,9 @@ struct RaftSafetyChecker {
             holders >= voters?.majority ?? 0,
             "Q4: committed without a majority on disk, seed \(seed)")
         if let raft = nodes[index].raft, raft.isLeader {
-            #expect(prefix.last?.term == raft.term.rawValue, "Q11: committed an earlier term's entry directly")
+            #expect(
+                prefix.last?.term == raft.term.rawValue,
+                "Q11: committed an earlier term's entry directly")
         }
     }
 

@@ -31,7 +31,9 @@ struct RaftScenarioRunner {
                 isDynamic: words[0] == "dynamic-voters", seed: 7)
         case "elected": elect(voters: numbers[0])
         case "dynamic":
-            elect(voters: numbers[0], joiners: numbers[1], isAutoJoinEnabled: words.last == "auto-join")
+            elect(
+                voters: numbers[0], joiners: numbers[1],
+                isAutoJoinEnabled: words.last == "auto-join")
         case "add": cluster.add(peer, at: node)
         case "add-early": cluster.add(peer, at: node, waitsForCommit: false)
         case "remove": cluster.remove(cluster.key(peer), at: node)

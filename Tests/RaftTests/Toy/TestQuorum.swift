@@ -130,7 +130,8 @@ struct TestQuorum {
         case .request(let request):
             nextToken += 1
             let token = Raft.RequestToken(nextToken)
-            pendingRequests[nextToken] = PendingRequest(from: message.from, id: message.id, incarnation: message.incarnation)
+            pendingRequests[nextToken] = PendingRequest(
+                from: message.from, id: message.id, incarnation: message.incarnation)
             let wallTime = Timestamp(now.nanoseconds / 1_000_000)
             nodes[to].apply {
                 $0.requestReceived(
@@ -146,7 +147,8 @@ struct TestQuorum {
     /// Drops a message and, if it is a request, reports the failure to its sender.
     mutating func fail(_ position: Int) {
         let message = network.remove(at: position)
-        guard case .request = message.content, message.incarnation == incarnations[message.from] else { return }
+        guard case .request = message.content, message.incarnation == incarnations[message.from]
+        else { return }
         let now = now
         nodes[message.from].apply { $0.requestFailed(message.id, now: now, &$1) }
         perform(message.from)
@@ -299,7 +301,8 @@ struct TestQuorum {
         if let bootstrap = change.bootstrap {
             entries.append(TestLogEntry(term: term, kind: .kraftVersion, value: 1))
             entries.append(
-                TestLogEntry(term: term, kind: .voters, value: TestLogEntry.value(bootstrap.voters)))
+                TestLogEntry(term: term, kind: .voters, value: TestLogEntry.value(bootstrap.voters))
+            )
         }
         nodes[index].append(entries, now: now)
     }
@@ -316,7 +319,8 @@ struct TestQuorum {
         if let level = record.kraftVersion {
             entries.append(TestLogEntry(term: term, kind: .kraftVersion, value: Int64(level)))
         }
-        entries.append(TestLogEntry(term: term, kind: .voters, value: TestLogEntry.value(record.voters)))
+        entries.append(
+            TestLogEntry(term: term, kind: .voters, value: TestLogEntry.value(record.voters)))
         nodes[index].append(entries, now: now)
     }
 

@@ -55,7 +55,8 @@ extension ConsumerStateMachine {
         _ partitions: [TopicPartition], isAwaitingListener: Bool, metadata: inout MetadataCache
     ) {
         for partition in partitions {
-            var cursor = withFreshGeneration(PartitionPosition(awaitingCommittedOffsetOf: partition))
+            var cursor = withFreshGeneration(
+                PartitionPosition(awaitingCommittedOffsetOf: partition))
             cursor.isAwaitingListener = isAwaitingListener
             cursors.append(cursor)
         }
@@ -70,7 +71,8 @@ extension ConsumerStateMachine {
     /// Initializes the position from the committed offset, or by `auto.offset.reset` if there is none. Does nothing if
     /// the application has already called `seek`.
     mutating func initializePosition(_ partition: TopicPartition, at offset: CommittedOffset?) {
-        guard let index = index(of: partition), cursors[index].state == .awaitingCommittedOffset else {
+        guard let index = index(of: partition), cursors[index].state == .awaitingCommittedOffset
+        else {
             return
         }
         guard let offset else { return cursors[index].reset(to: configuration.offsetReset) }

@@ -66,7 +66,8 @@ extension ConsumerStateMachine {
             }
             guard reset != .none else {
                 guard now >= cursors[index].notBefore else { continue }
-                let missingOffset = ClientError.offsetOutOfRange(cursors[index].partition, offset: .none)
+                let missingOffset = ClientError.offsetOutOfRange(
+                    cursors[index].partition, offset: .none)
                 fail(index, missingOffset, now: now)
                 continue
             }
@@ -79,7 +80,8 @@ extension ConsumerStateMachine {
             byNode[view.leader, default: []].append(index)
         }
         for node in nodes {
-            sendListOffsets(byNode[node] ?? [], at: node, network: &network, metadata: metadata, now: now)
+            sendListOffsets(
+                byNode[node] ?? [], at: node, network: &network, metadata: metadata, now: now)
         }
     }
 
@@ -178,7 +180,8 @@ extension ConsumerStateMachine {
     }
 
     private mutating func fetch(
-        _ indices: [Int], from node: BrokerID, network: inout NetworkClient, metadata: MetadataCache,
+        _ indices: [Int], from node: BrokerID, network: inout NetworkClient,
+        metadata: MetadataCache,
         now: Instant
     ) {
         // From version 12, the leader detects log divergence from the last fetched epoch in the request.
@@ -239,7 +242,8 @@ extension ConsumerStateMachine {
         return request
     }
 
-    private func forgotten(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest.ForgottenTopic] {
+    private func forgotten(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest.ForgottenTopic]
+    {
         var topics: [FetchRequest.ForgottenTopic] = []
         for entry in entries {
             if topics.last?.topic == entry.partition.topic {

@@ -168,7 +168,8 @@ extension ConsumerStateMachine {
         let isCommitted = configuration.isolationLevel == .readCommitted
         bufferBatches(
             records, for: index, highWatermark: Offset(result.highWatermark),
-            aborted: AbortedTransactionFilter(isCommitted ? result.abortedTransactions : nil), now: now)
+            aborted: AbortedTransactionFilter(isCommitted ? result.abortedTransactions : nil),
+            now: now)
     }
 
     /// Handles log truncation, which means that an unclean election lost records that the consumer has fetched. Resumes
@@ -212,7 +213,10 @@ extension ConsumerStateMachine {
             return cursors[index].reset(to: configuration.offsetReset)
         }
         let isTransient = Self.transientErrors.contains(code)
-        guard isTransient ? cursors[index].failures < Self.transientFailuresMax : code.retryPolicy != .fail else {
+        guard
+            isTransient
+                ? cursors[index].failures < Self.transientFailuresMax : code.retryPolicy != .fail
+        else {
             let place = "\(partition) at offset \(cursors[index].fetchOffset.rawValue)"
             let message = "\(place) cannot be read: \(code.name)"
             return fail(index, .rejected(code, message: message), now: now)
@@ -226,7 +230,8 @@ extension ConsumerStateMachine {
 
     /// Validates and buffers the batches of a fetch response, up to the first corrupt batch.
     private mutating func bufferBatches(
-        _ records: SharedBytes, for index: Int, highWatermark: Offset, aborted: AbortedTransactionFilter,
+        _ records: SharedBytes, for index: Int, highWatermark: Offset,
+        aborted: AbortedTransactionFilter,
         now: Instant
     ) {
         var aborted = aborted

@@ -67,11 +67,14 @@ struct ConsumerStateMachine {
         let before = cursors
         cursors = assignment.map { entry in
             switch entry.start {
-            case .offset(let offset): return withFreshGeneration(PartitionPosition(entry.partition, at: offset))
-            case .reset(let reset): return withFreshGeneration(PartitionPosition(entry.partition, at: reset))
+            case .offset(let offset):
+                return withFreshGeneration(PartitionPosition(entry.partition, at: offset))
+            case .reset(let reset):
+                return withFreshGeneration(PartitionPosition(entry.partition, at: reset))
             case .current:
                 return before.first { $0.partition == entry.partition }
-                    ?? withFreshGeneration(PartitionPosition(entry.partition, at: configuration.offsetReset))
+                    ?? withFreshGeneration(
+                        PartitionPosition(entry.partition, at: configuration.offsetReset))
             }
         }
         let generations = Dictionary(
@@ -106,7 +109,9 @@ struct ConsumerStateMachine {
             for view in metadata.topics[name]?.partitions ?? [] {
                 let partition = TopicPartition(name, view.partition)
                 guard !known.contains(partition) else { continue }
-                cursors.append(withFreshGeneration(PartitionPosition(partition, at: configuration.offsetReset)))
+                cursors.append(
+                    withFreshGeneration(PartitionPosition(partition, at: configuration.offsetReset))
+                )
             }
         }
     }

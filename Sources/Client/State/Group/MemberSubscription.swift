@@ -83,7 +83,9 @@ enum ConsumerProtocol {
     }
 
     /// Encodes the user data of the eager sticky assignor: the owned partitions by topic, then the generation.
-    private static func encodeStickyUserData(_ owned: [TopicPartition], generation: Int32) -> SharedBytes {
+    private static func encodeStickyUserData(_ owned: [TopicPartition], generation: Int32)
+        -> SharedBytes
+    {
         var writer = ByteWriter()
         let topics = byTopic(owned)
         writer.int32(Int32(topics.count))

@@ -81,7 +81,8 @@ extension MembershipStateMachine {
             var entry = JoinGroupRequest.JoinGroupRequestProtocol()
             entry.name = Identifier(assignor.rawValue)
             entry.metadata = ConsumerProtocol.subscription(
-                topics: rebalance.matched, owned: owned, generation: epoch, rack: rack, for: assignor)
+                topics: rebalance.matched, owned: owned, generation: epoch, rack: rack,
+                for: assignor)
             return entry
         }
         phase = .joining
@@ -93,7 +94,8 @@ extension MembershipStateMachine {
     }
 
     mutating func handleJoinGroupResponse(
-        version: Int16, body: SharedBytes, network: inout NetworkClient, consumer: inout ConsumerStateMachine,
+        version: Int16, body: SharedBytes, network: inout NetworkClient,
+        consumer: inout ConsumerStateMachine,
         metadata: inout MetadataCache, now: Instant
     ) throws(DecodeError) {
         var reader = ByteReader(body)
@@ -201,7 +203,8 @@ extension MembershipStateMachine {
     }
 
     mutating func handleSyncGroupResponse(
-        version: Int16, body: SharedBytes, network: inout NetworkClient, consumer: inout ConsumerStateMachine,
+        version: Int16, body: SharedBytes, network: inout NetworkClient,
+        consumer: inout ConsumerStateMachine,
         metadata: inout MetadataCache, now: Instant
     ) throws(DecodeError) {
         var reader = ByteReader(body)
@@ -233,7 +236,8 @@ extension MembershipStateMachine {
     }
 
     mutating func handleClassicHeartbeatResponse(
-        version: Int16, body: SharedBytes, network: inout NetworkClient, consumer: inout ConsumerStateMachine,
+        version: Int16, body: SharedBytes, network: inout NetworkClient,
+        consumer: inout ConsumerStateMachine,
         metadata: inout MetadataCache, now: Instant
     ) throws(DecodeError) {
         var reader = ByteReader(body)
@@ -251,7 +255,8 @@ extension MembershipStateMachine {
         switch code {
         case .rebalanceInProgress:
             switch phase {
-            case .stable: if reconciliation == nil { prepareToJoin() } else { rebalance.isStale = true }
+            case .stable:
+                if reconciliation == nil { prepareToJoin() } else { rebalance.isStale = true }
             case .joining, .syncing, .assigning: rejoinWithBackoff(now: now)
             case .unsubscribed, .waiting, .preparing, .pollTimedOut, .leaving, .failed: break
             }

@@ -48,7 +48,8 @@ extension MembershipStateMachine {
     func committableOffsets(
         by consumer: ConsumerStateMachine, before unread: [TopicPartition: Offset]
     ) -> [TopicPartition: CommittedOffset] {
-        var offsets = consumer.currentPositions(owned.filter { !uninitializedPartitions.contains($0) })
+        var offsets = consumer.currentPositions(
+            owned.filter { !uninitializedPartitions.contains($0) })
         for (partition, first) in unread {
             guard let place = offsets[partition], first < place.offset else { continue }
             offsets[partition] = CommittedOffset(first)
@@ -74,7 +75,8 @@ extension MembershipStateMachine {
     }
 
     private mutating func add(
-        _ offsets: [TopicPartition: CommittedOffset], _ owner: PendingOffsetCommit.Owner, within limit: Duration,
+        _ offsets: [TopicPartition: CommittedOffset], _ owner: PendingOffsetCommit.Owner,
+        within limit: Duration,
         now: Instant
     ) {
         commitCount += 1
@@ -97,7 +99,8 @@ extension MembershipStateMachine {
 
     /// Queues a commit for partitions that are being revoked, if auto-commit is enabled.
     mutating func commitBeforeRevocation(
-        _ partitions: [TopicPartition], _ consumer: ConsumerStateMachine, isFinal: Bool, now: Instant
+        _ partitions: [TopicPartition], _ consumer: ConsumerStateMachine, isFinal: Bool,
+        now: Instant
     ) {
         guard configuration.commitsAutomatically else { return }
         let offsets = changedOffsets(
@@ -111,7 +114,9 @@ extension MembershipStateMachine {
     private func changedOffsets(
         _ offsets: [TopicPartition: CommittedOffset]
     ) -> [TopicPartition: CommittedOffset] {
-        offsets.filter { committed[$0.key] != $0.value.offset && !uninitializedPartitions.contains($0.key) }
+        offsets.filter {
+            committed[$0.key] != $0.value.offset && !uninitializedPartitions.contains($0.key)
+        }
     }
 
     /// Fails expired commits and sends the oldest one. Only one commit is in flight at a time, which preserves order.
@@ -171,7 +176,8 @@ extension MembershipStateMachine {
     }
 
     private mutating func handleOffsetCommitError(
-        _ id: UInt64, _ code: ErrorCode, _ network: inout NetworkClient, _ consumer: inout ConsumerStateMachine,
+        _ id: UInt64, _ code: ErrorCode, _ network: inout NetworkClient,
+        _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache, now: Instant
     ) {
         if handleCoordinatorError(code, &network, now: now) || code.retryPolicy != .fail {
@@ -211,7 +217,9 @@ extension MembershipStateMachine {
         reportCommitResult(commits.remove(at: index).owner, error)
     }
 
-    private mutating func reportCommitResult(_ owner: PendingOffsetCommit.Owner, _ error: ClientError?) {
+    private mutating func reportCommitResult(
+        _ owner: PendingOffsetCommit.Owner, _ error: ClientError?
+    ) {
         switch owner {
         case .waiting(let operationID): events.append(.committed(operationID, error))
         case .background, .leaving:
@@ -262,7 +270,8 @@ extension MembershipStateMachine {
         commitCount += 1
         offsetFetches.append(
             PendingOffsetFetch(
-                id: commitCount, operationID: operationID, partitions: partitions.sorted(), deadline: now + limit)
+                id: commitCount, operationID: operationID, partitions: partitions.sorted(),
+                deadline: now + limit)
         )
     }
 
@@ -271,7 +280,8 @@ extension MembershipStateMachine {
         guard !partitions.isEmpty else { return }
         commitCount += 1
         offsetFetches.append(
-            PendingOffsetFetch(id: commitCount, operationID: nil, partitions: partitions, deadline: nil))
+            PendingOffsetFetch(
+                id: commitCount, operationID: nil, partitions: partitions, deadline: nil))
     }
 
     mutating func fetchOffsets(_ network: inout NetworkClient, now: Instant) {

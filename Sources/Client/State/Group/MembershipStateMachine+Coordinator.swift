@@ -45,7 +45,8 @@ extension MembershipStateMachine {
     ) {
         guard needsCoordinator else { return }
         guard
-            let (request, peer) = discovery.nextRequest(overdue: overdue, network: &network, now: now)
+            let (request, peer) = discovery.nextRequest(
+                overdue: overdue, network: &network, now: now)
         else { return }
         inFlight[.coordinator] = now
         network.submit(
@@ -61,8 +62,11 @@ extension MembershipStateMachine {
         for (kind, since) in inFlight {
             switch kind {
             case .coordinator: break
-            case .join: first = min(first, since + max(slowResponseThreshold, configuration.heartbeatInterval))
-            case .sync, .heartbeat, .leave, .commit, .offsets: first = min(first, since + slowResponseThreshold)
+            case .join:
+                first = min(
+                    first, since + max(slowResponseThreshold, configuration.heartbeatInterval))
+            case .sync, .heartbeat, .leave, .commit, .offsets:
+                first = min(first, since + slowResponseThreshold)
             }
         }
         return first
@@ -74,7 +78,8 @@ extension MembershipStateMachine {
     }
 
     mutating func handleFindCoordinatorResponse(
-        version: Int16, body: SharedBytes, network: inout NetworkClient, consumer: inout ConsumerStateMachine,
+        version: Int16, body: SharedBytes, network: inout NetworkClient,
+        consumer: inout ConsumerStateMachine,
         metadata: inout MetadataCache, now: Instant
     ) {
         let rejection = discovery.handleResponse(
@@ -106,7 +111,8 @@ extension MembershipStateMachine {
 
     /// Handles a group request that got no response.
     mutating func failed(
-        _ kind: CoordinatorRequestKind, membership: Int, _ error: ClientError, network: inout NetworkClient,
+        _ kind: CoordinatorRequestKind, membership: Int, _ error: ClientError,
+        network: inout NetworkClient,
         consumer: inout ConsumerStateMachine, metadata: inout MetadataCache, now: Instant
     ) {
         guard removeInFlight(kind, membership: membership) else { return }

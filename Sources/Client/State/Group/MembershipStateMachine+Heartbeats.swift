@@ -35,11 +35,14 @@ extension MembershipStateMachine {
             nextHeartbeat = now
         case .stable:
             break
-        case .unsubscribed, .preparing, .joining, .assigning, .syncing, .pollTimedOut, .leaving, .failed:
+        case .unsubscribed, .preparing, .joining, .assigning, .syncing, .pollTimedOut, .leaving,
+            .failed:
             return
         }
         resolve(&metadata, now: now)
-        if hasUnreportedChange { nextHeartbeat = min(nextHeartbeat, max(now, heartbeatState.notBefore)) }
+        if hasUnreportedChange {
+            nextHeartbeat = min(nextHeartbeat, max(now, heartbeatState.notBefore))
+        }
         guard now >= nextHeartbeat, canSend(.heartbeat) else { return }
         sendHeartbeat(&network, metadata, now: now)
     }
@@ -48,7 +51,8 @@ extension MembershipStateMachine {
     private var hasUnreportedChange: Bool {
         guard epoch > 0 else { return false }
         if heartbeatState.subscription != topics?.subscription { return true }
-        return reconciliation == nil && heartbeatState.unresolved == nil && heartbeatState.owned != nil && heartbeatState.owned != owned
+        return reconciliation == nil && heartbeatState.unresolved == nil
+            && heartbeatState.owned != nil && heartbeatState.owned != owned
     }
 
     private mutating func sendHeartbeat(
@@ -79,7 +83,8 @@ extension MembershipStateMachine {
             request.serverAssignor = configuration.remoteAssignor
         }
         let partitions = isNew ? [] : owned
-        let includesOwnedPartitions = isFullHeartbeat || (reconciliation == nil && heartbeatState.owned != partitions)
+        let includesOwnedPartitions =
+            isFullHeartbeat || (reconciliation == nil && heartbeatState.owned != partitions)
         if includesOwnedPartitions { request.topicPartitions = Self.byID(partitions, metadata) }
         heartbeatState.sentSubscription = topics?.subscription
         heartbeatState.sentOwned = includesOwnedPartitions ? partitions : nil
@@ -100,7 +105,8 @@ extension MembershipStateMachine {
     }
 
     mutating func handleHeartbeatResponse(
-        version: Int16, body: SharedBytes, network: inout NetworkClient, consumer: inout ConsumerStateMachine,
+        version: Int16, body: SharedBytes, network: inout NetworkClient,
+        consumer: inout ConsumerStateMachine,
         metadata: inout MetadataCache, now: Instant
     ) throws(DecodeError) {
         var reader = ByteReader(body)
@@ -119,7 +125,9 @@ extension MembershipStateMachine {
         if let owned = heartbeatState.sentOwned { heartbeatState.owned = owned }
         nextHeartbeat = now + heartbeatState.interval
         guard let assignment = response.assignment else { return }
-        heartbeatState.unresolved = assignment.topicPartitions.map { (TopicID($0.topicID), $0.partitions) }
+        heartbeatState.unresolved = assignment.topicPartitions.map {
+            (TopicID($0.topicID), $0.partitions)
+        }
         // Enable reporting of the owned partitions. That report acknowledges the assignment.
         heartbeatState.owned = heartbeatState.owned ?? []
         resolve(&metadata, now: now)

@@ -63,7 +63,8 @@ extension MembershipStateMachine {
         let leaving = leaving(current)
         consumer.suspendForRevocation(leaving)
         if leaving.isEmpty { current.stage = .settling }
-        if current.stage == .finishing, current.isFinal || consumer.hasProcessedRecords(of: leaving) {
+        if current.stage == .finishing, current.isFinal || consumer.hasProcessedRecords(of: leaving)
+        {
             commitBeforeRevocation(leaving, consumer, isFinal: current.isFinal, now: now)
             current.stage = .committing
         }
@@ -100,12 +101,15 @@ extension MembershipStateMachine {
     }
 
     var reconciliationDeadline: Instant {
-        guard let reconciliation, reconciliation.stage == .notifyingListener else { return .distantFuture }
+        guard let reconciliation, reconciliation.stage == .notifyingListener else {
+            return .distantFuture
+        }
         return listenerDeadline(reconciliation)
     }
 
     private mutating func finishReconciliation(
-        _ leaving: [TopicPartition], _ current: Reconciliation, _ consumer: inout ConsumerStateMachine,
+        _ leaving: [TopicPartition], _ current: Reconciliation,
+        _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache
     ) {
         reconciliation = nil
@@ -133,7 +137,9 @@ extension MembershipStateMachine {
     }
 
     /// Drops all owned partitions without committing and emits `lost`, because they may belong to other members now.
-    mutating func loseAllPartitions(_ consumer: inout ConsumerStateMachine, _ metadata: inout MetadataCache) {
+    mutating func loseAllPartitions(
+        _ consumer: inout ConsumerStateMachine, _ metadata: inout MetadataCache
+    ) {
         let isFinal = reconciliation?.isFinal ?? false
         reconciliation = nil
         let lost = owned

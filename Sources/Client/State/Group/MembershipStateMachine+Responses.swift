@@ -5,7 +5,8 @@ extension MembershipStateMachine {
     /// Dispatches the response to a group request.
     mutating func handleResponse(
         _ kind: CoordinatorRequestKind, membership: Int, version: Int16, body: SharedBytes,
-        network: inout NetworkClient, consumer: inout ConsumerStateMachine, metadata: inout MetadataCache,
+        network: inout NetworkClient, consumer: inout ConsumerStateMachine,
+        metadata: inout MetadataCache,
         now: Instant
     ) {
         guard removeInFlight(kind, membership: membership) else { return }
@@ -50,7 +51,8 @@ extension MembershipStateMachine {
 
     /// Fails the operation without a retry, because the next response would be malformed too.
     private mutating func handleMalformedResponse(
-        _ kind: CoordinatorRequestKind, _ error: DecodeError, _ consumer: inout ConsumerStateMachine,
+        _ kind: CoordinatorRequestKind, _ error: DecodeError,
+        _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache
     ) {
         let failure = ClientError.malformedResponse(api: "\(kind)", error)

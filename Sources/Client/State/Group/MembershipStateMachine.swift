@@ -206,7 +206,8 @@ extension MembershipStateMachine {
 
 extension MembershipStateMachine {
     mutating func advance(
-        network: inout NetworkClient, metadata: inout MetadataCache, consumer: inout ConsumerStateMachine,
+        network: inout NetworkClient, metadata: inout MetadataCache,
+        consumer: inout ConsumerStateMachine,
         now: Instant
     ) {
         if now >= pollDeadline { handlePollTimeout(&network, &consumer, &metadata, now: now) }
@@ -249,7 +250,8 @@ extension MembershipStateMachine {
 
     /// Gives up all partitions and leaves the group, because the application exceeded `max.poll.interval.ms`.
     private mutating func handlePollTimeout(
-        _ network: inout NetworkClient, _ consumer: inout ConsumerStateMachine, _ metadata: inout MetadataCache,
+        _ network: inout NetworkClient, _ consumer: inout ConsumerStateMachine,
+        _ metadata: inout MetadataCache,
         now: Instant
     ) {
         loseAllPartitions(&consumer, &metadata)
@@ -261,7 +263,8 @@ extension MembershipStateMachine {
 
     /// Ends the membership with a fatal error, which the next poll throws.
     mutating func fail(
-        _ error: ClientError, _ consumer: inout ConsumerStateMachine, _ metadata: inout MetadataCache
+        _ error: ClientError, _ consumer: inout ConsumerStateMachine,
+        _ metadata: inout MetadataCache
     ) {
         loseAllPartitions(&consumer, &metadata)
         abandonRequests()
@@ -276,7 +279,9 @@ extension MembershipStateMachine {
         var next = min(pollDeadline, reconciliationDeadline)
         next = min(next, coordinatorDeadline(network, now: now))
         next = min(next, commitDeadline(now: now))
-        if heartbeatState.unresolved != nil, heartbeatState.nextMetadataRefresh > now { next = min(next, heartbeatState.nextMetadataRefresh) }
+        if heartbeatState.unresolved != nil, heartbeatState.nextMetadataRefresh > now {
+            next = min(next, heartbeatState.nextMetadataRefresh)
+        }
         for kind in offsetFetches {
             next = min(next, kind.deadline ?? .distantFuture)
             if kind.notBefore > now { next = min(next, kind.notBefore) }

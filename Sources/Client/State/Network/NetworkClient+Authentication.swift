@@ -25,7 +25,8 @@ extension NetworkClient {
     }
 
     private mutating func send(
-        _ frame: SharedBytes, of authenticator: SASLClientAuthenticator, _ key: ApiKey, _ index: Int,
+        _ frame: SharedBytes, of authenticator: SASLClientAuthenticator, _ key: ApiKey,
+        _ index: Int,
         on id: ConnectionID, now: Instant
     ) {
         effects.append(.send(id, frame))
@@ -57,8 +58,11 @@ extension NetworkClient {
         }
     }
 
-    private mutating func handleAuthenticationFailure(_ index: Int, _ failure: ClientAuthenticationError, now: Instant) {
+    private mutating func handleAuthenticationFailure(
+        _ index: Int, _ failure: ClientAuthenticationError, now: Instant
+    ) {
         let address = links[index].address.description
-        closeWithError(index, .authenticationFailed(peer: address, reason: failure.description), now: now)
+        closeWithError(
+            index, .authenticationFailed(peer: address, reason: failure.description), now: now)
     }
 }

@@ -147,7 +147,9 @@ extension NetworkClient {
     private mutating func best(of candidates: [Int], now: Instant) -> Peer? {
         let slowResponseThreshold = configuration.slowResponseThreshold
         let ready = candidates.filter { links[$0].isReady }
-        let responsive = ready.filter { !links[$0].isSlow(now: now, slowResponseThreshold: slowResponseThreshold) }
+        let responsive = ready.filter {
+            !links[$0].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
+        }
         if let least = responsive.min(by: { links[$0].load < links[$1].load }) {
             return links[least].peer
         }

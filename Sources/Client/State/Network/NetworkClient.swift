@@ -59,7 +59,8 @@ extension NetworkClient {
             events.append(.failed(purpose, full, wasSent: false))
             return
         }
-        let waiting = NodeConnection.QueuedRequest(purpose: purpose, request: request, deadline: deadline)
+        let waiting = NodeConnection.QueuedRequest(
+            purpose: purpose, request: request, deadline: deadline)
         links[index].waiting.append(waiting)
         advanceConnection(index, now: now)
     }
@@ -106,7 +107,8 @@ extension NetworkClient {
     }
 
     private mutating func send(
-        _ item: NodeConnection.QueuedRequest, on connection: ConnectionID, link index: Int, now: Instant
+        _ item: NodeConnection.QueuedRequest, on connection: ConnectionID, link index: Int,
+        now: Instant
     ) {
         let key = item.request.apiKey
         guard let version = links[index].versions.best(for: item.request) else {
@@ -156,7 +158,8 @@ extension NetworkClient {
             NodeConnection.InFlightRequest(
                 purpose: nil, apiKey: .apiVersions, version: version, correlationID: correlation,
                 sentAt: now,
-                deadline: now + min(configuration.apiVersionsTimeout, configuration.requestTimeout)))
+                deadline: now + min(configuration.apiVersionsTimeout, configuration.requestTimeout))
+        )
     }
 
     /// Handles a received response frame, which has no length prefix.
@@ -171,7 +174,8 @@ extension NetworkClient {
             let correlation = try ResponseHeaderDecoder.read(
                 &reader, apiKey: request.apiKey, version: request.version)
             guard correlation == request.correlationID else {
-                disconnect(index, because: "received a response with the wrong correlation ID", now: now)
+                disconnect(
+                    index, because: "received a response with the wrong correlation ID", now: now)
                 return
             }
         } catch {
@@ -209,7 +213,9 @@ extension NetworkClient {
                     message: "\(address) is a controller listener. Use a broker's address instead.")
                 return closeWithError(index, error, now: now)
             }
-            guard configuration.credentials == nil else { return authenticate(index, on: id, now: now) }
+            guard configuration.credentials == nil else {
+                return authenticate(index, on: id, now: now)
+            }
             markReady(index, on: id, now: now)
         case .retry(let lower):
             sendApiVersionsRequest(index, version: lower, on: id, now: now)

@@ -97,7 +97,9 @@ extension ProducerStateMachine {
         if configuration.usesSequenceNumbers {
             for queue in active where !queue.inFlight.isEmpty {
                 guard let view = metadata.partition(queue.partition) else { continue }
-                if view.leader != .none, view.leaderEpoch > queue.triedEpoch { queue.reenqueueInFlight() }
+                if view.leader != .none, view.leaderEpoch > queue.triedEpoch {
+                    queue.reenqueueInFlight()
+                }
             }
         }
         for index in topics.indices {
@@ -173,7 +175,8 @@ extension ProducerStateMachine {
         let partition = TopicPartition(item.record.topic, item.record.partition ?? -1)
         effects.append(
             .delivered(
-                DeliveryReport(partition: partition, tokens: [item.token], outcome: .failed(error))))
+                DeliveryReport(partition: partition, tokens: [item.token], outcome: .failed(error)))
+        )
         release(item.size, effects: &effects)
         checkFlush(effects: &effects)
     }

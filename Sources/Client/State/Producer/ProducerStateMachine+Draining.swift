@@ -135,7 +135,8 @@ extension ProducerStateMachine {
     }
 
     private mutating func addBatch(
-        _ queue: PartitionBatchQueue, into drafts: inout [ProduceRequestBuilder], network: inout NetworkClient,
+        _ queue: PartitionBatchQueue, into drafts: inout [ProduceRequestBuilder],
+        network: inout NetworkClient,
         metadata: inout MetadataCache, now: Instant
     ) {
         guard let view = metadata.partition(queue.partition) else {
@@ -166,7 +167,8 @@ extension ProducerStateMachine {
     }
 
     private mutating func submit(
-        _ draft: ProduceRequestBuilder, network: inout NetworkClient, metadata: MetadataCache, now: Instant
+        _ draft: ProduceRequestBuilder, network: inout NetworkClient, metadata: MetadataCache,
+        now: Instant
     ) {
         var request = ProduceRequest()
         request.transactionalID = configuration.transactionalID

@@ -155,7 +155,8 @@ extension ProducerStateMachine {
         }
         // Only the transaction coordinator may bump the epoch of a transactional producer.
         guard configuration.transactionalID == nil, !batch.mayBeWritten else {
-            let message = batch.mayBeWritten ? "An earlier attempt may have written the batch." : nil
+            let message =
+                batch.mayBeWritten ? "An earlier attempt may have written the batch." : nil
             complete(
                 batch, of: queue, .failed(.rejected(code, message: message)), effects: &effects)
             return

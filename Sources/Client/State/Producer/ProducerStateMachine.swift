@@ -91,7 +91,8 @@ struct ProducerStateMachine {
     /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
     /// completed.
     mutating func beginTransaction(as producer: ProducerIDAndEpoch) {
-        precondition(configuration.transactionalID != nil, "transactions require a transactional ID")
+        precondition(
+            configuration.transactionalID != nil, "transactions require a transactional ID")
         for topic in topics {
             for queue in topic.queues { queue.beginTransaction() }
         }

@@ -99,14 +99,18 @@ struct AcquiredRecordsDecoder {
     }
 
     /// Applies `mark` to all unclassified acquired offsets below `offset`.
-    private mutating func markOffsets(to offset: Offset, _ mark: AcquiredOffsets.AcknowledgementState) {
+    private mutating func markOffsets(
+        to offset: Offset, _ mark: AcquiredOffsets.AcknowledgementState
+    ) {
         while index < acquired.count, next < offset {
             add(to: min(acquired[index].last, offset - 1), mark, nil)
         }
     }
 
     /// Adds an item for the offsets from `next` through `last`, which must lie in one acquired range.
-    private mutating func add(to last: Offset, _ mark: AcquiredOffsets.AcknowledgementState, _ record: ShareRecord?) {
+    private mutating func add(
+        to last: Offset, _ mark: AcquiredOffsets.AcknowledgementState, _ record: ShareRecord?
+    ) {
         items.append(AcquiredOffsets(first: next, last: last, mark: mark, record: record))
         guard last == acquired[index].last else {
             next = last.next

@@ -109,7 +109,9 @@ extension ShareConsumerStateMachine {
     // MARK: Outcomes
 
     /// Reports the final result of a set of acknowledgements.
-    mutating func completeAcknowledgements(_ item: OutgoingAcknowledgements, _ failure: ClientError?) {
+    mutating func completeAcknowledgements(
+        _ item: OutgoingAcknowledgements, _ failure: ClientError?
+    ) {
         if failure == nil { redeliverRenewed(item) }
         guard let outcome = item.outcome(failure) else { return }
         events.append(.acknowledged(outcome))
@@ -132,7 +134,9 @@ extension ShareConsumerStateMachine {
         let overdue = outbox.filter { now >= $0.deadline }
         guard !overdue.isEmpty else { return }
         outbox.removeAll { now >= $0.deadline }
-        for item in overdue { completeAcknowledgements(item, .rejected(.requestTimedOut, message: nil)) }
+        for item in overdue {
+            completeAcknowledgements(item, .rejected(.requestTimedOut, message: nil))
+        }
     }
 
     /// Completes the commits that have no queued or in-flight acknowledgements left.
@@ -141,7 +145,9 @@ extension ShareConsumerStateMachine {
         var oldest = UInt64.max
         for item in outbox { oldest = min(oldest, item.number) }
         for leader in leaders {
-            for item in leader.inFlightRequest?.acknowledgements ?? [] { oldest = min(oldest, item.number) }
+            for item in leader.inFlightRequest?.acknowledgements ?? [] {
+                oldest = min(oldest, item.number)
+            }
         }
         for commit in commits where commit.number < oldest {
             events.append(.shareCommitted(commit.operationID, commit.outcomes))

@@ -116,7 +116,8 @@ extension ShareConsumerStateMachine {
         resolve(&metadata, now: now)
     }
 
-    private mutating func handleHeartbeatError(_ code: ErrorCode, _ message: String?, now: Instant) {
+    private mutating func handleHeartbeatError(_ code: ErrorCode, _ message: String?, now: Instant)
+    {
         switch code {
         case .unknownMemberId, .fencedMemberEpoch: restart(at: now)
         case .notCoordinator, .coordinatorNotAvailable:
@@ -161,7 +162,9 @@ extension ShareConsumerStateMachine {
     /// Leaves the group once all acknowledgements have completed and all share sessions are closed.
     mutating func leaveGroupIfReady(_ network: inout NetworkClient, now: Instant) {
         guard phase == .closing, outbox.isEmpty else { return }
-        guard leaders.allSatisfy({ $0.inFlightRequest == nil && !$0.session.isOpen }) else { return }
+        guard leaders.allSatisfy({ $0.inFlightRequest == nil && !$0.session.isOpen }) else {
+            return
+        }
         phase = .leaving
         sendLeaveRequest(&network, now: now)
         if inFlight[.leave] == nil { completeLeave() }
@@ -226,7 +229,8 @@ extension ShareConsumerStateMachine {
     mutating func findCoordinator(_ network: inout NetworkClient, now: Instant) {
         guard needsCoordinator else { return }
         guard
-            let (request, peer) = discovery.nextRequest(overdue: overdue, network: &network, now: now)
+            let (request, peer) = discovery.nextRequest(
+                overdue: overdue, network: &network, now: now)
         else { return }
         inFlight[.coordinator] = now
         network.submit(
@@ -261,7 +265,8 @@ extension ShareConsumerStateMachine {
         case .heartbeat:
             discovery.resetBackoff()
             do {
-                try handleHeartbeatResponse(version: version, body: body, metadata: &metadata, now: now)
+                try handleHeartbeatResponse(
+                    version: version, body: body, metadata: &metadata, now: now)
             } catch {
                 // Do not retry, because the next response would be malformed too.
                 fail(.malformedResponse(api: "ShareGroupHeartbeat", error))
@@ -272,7 +277,8 @@ extension ShareConsumerStateMachine {
 
     /// Handles a group request that got no response.
     mutating func failed(
-        _ kind: ShareGroupRequestKind, membership: Int, _ error: ClientError, network: NetworkClient,
+        _ kind: ShareGroupRequestKind, membership: Int, _ error: ClientError,
+        network: NetworkClient,
         now: Instant
     ) {
         guard removeInFlight(kind, membership) else { return }

@@ -7,7 +7,8 @@ extension ShareConsumerStateMachine {
     /// Refreshes the metadata while a response is overdue, because the broker may be hung.
     mutating func refreshMetadataIfOverdue(_ metadata: inout MetadataCache, now: Instant) {
         guard now >= nextMetadataRefresh else { return }
-        guard leaders.contains(where: { $0.inFlightRequest.map { now >= $0.overdueAt } ?? false }) else {
+        guard leaders.contains(where: { $0.inFlightRequest.map { now >= $0.overdueAt } ?? false })
+        else {
             return
         }
         nextMetadataRefresh = now + slowResponseThreshold
@@ -133,7 +134,8 @@ extension ShareConsumerStateMachine {
         request.forgottenTopicsData = Self.forgotten(plan.forgotten)
         let lowest: Int16 = configuration.acquireMode == .recordLimit ? 2 : 1
         send(
-            OutgoingRequest(request, versions: lowest...2), .fetch, acknowledgements, at: index, &network,
+            OutgoingRequest(request, versions: lowest...2), .fetch, acknowledgements, at: index,
+            &network,
             now: now)
     }
 
@@ -150,17 +152,20 @@ extension ShareConsumerStateMachine {
         request.isRenewAck = hasRenewals
         request.topics = Self.topics(acknowledgements)
         send(
-            OutgoingRequest(request, versions: (hasRenewals ? 2 : 1)...2), kind, acknowledgements, at: index,
+            OutgoingRequest(request, versions: (hasRenewals ? 2 : 1)...2), kind, acknowledgements,
+            at: index,
             &network, now: now)
     }
 
     private mutating func send(
-        _ request: OutgoingRequest, _ kind: InFlightRequest.Kind, _ acknowledgements: [OutgoingAcknowledgements],
+        _ request: OutgoingRequest, _ kind: InFlightRequest.Kind,
+        _ acknowledgements: [OutgoingAcknowledgements],
         at index: Int, _ network: inout NetworkClient, now: Instant
     ) {
         let wait = kind == .fetch ? configuration.maxWait : .zero
         leaders[index].inFlightRequest = InFlightRequest(
-            kind: kind, acknowledgements: acknowledgements, overdueAt: now + wait + slowResponseThreshold)
+            kind: kind, acknowledgements: acknowledgements,
+            overdueAt: now + wait + slowResponseThreshold)
         let node = leaders[index].node
         network.submit(
             request, for: .share(node), to: .node(node),

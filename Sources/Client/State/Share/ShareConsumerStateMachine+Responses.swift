@@ -13,7 +13,9 @@ extension ShareConsumerStateMachine {
         ready.removeAll { $0.source.node == node }
     }
 
-    private mutating func failSession(_ index: Int, _ inFlightRequest: InFlightRequest, _ error: ClientError) {
+    private mutating func failSession(
+        _ index: Int, _ inFlightRequest: InFlightRequest, _ error: ClientError
+    ) {
         endSession(index)
         for item in inFlightRequest.acknowledgements { completeAcknowledgements(item, error) }
     }
@@ -42,7 +44,8 @@ extension ShareConsumerStateMachine {
 
     /// Handles a top-level error in a leader's response.
     private mutating func handleTopLevelError(
-        _ index: Int, _ inFlightRequest: InFlightRequest, _ code: ErrorCode, _ message: String?, now: Instant
+        _ index: Int, _ inFlightRequest: InFlightRequest, _ code: ErrorCode, _ message: String?,
+        now: Instant
     ) {
         let error = ClientError.rejected(code, message: message)
         failSession(index, inFlightRequest, error)
@@ -111,7 +114,8 @@ extension ShareConsumerStateMachine {
         _ metadata: inout MetadataCache, now: Instant
     ) {
         guard response.errorCode == .none else {
-            return handleTopLevelError(index, inFlightRequest, response.errorCode, response.errorMessage, now: now)
+            return handleTopLevelError(
+                index, inFlightRequest, response.errorCode, response.errorMessage, now: now)
         }
         recordSuccess(index)
         if inFlightRequest.kind == .close { endSession(index) }
@@ -163,7 +167,8 @@ extension ShareConsumerStateMachine {
         _ metadata: inout MetadataCache, now: Instant
     ) {
         guard response.errorCode == .none else {
-            return handleTopLevelError(index, inFlightRequest, response.errorCode, response.errorMessage, now: now)
+            return handleTopLevelError(
+                index, inFlightRequest, response.errorCode, response.errorMessage, now: now)
         }
         recordSuccess(index)
         var results: [TopicIDPartition: ClientError?] = [:]

@@ -152,7 +152,8 @@ enum ShareGroupRequestKind: Hashable, Sendable {
 // MARK: - Advancing the state machine
 
 extension ShareConsumerStateMachine {
-    mutating func advance(network: inout NetworkClient, metadata: inout MetadataCache, now: Instant) {
+    mutating func advance(network: inout NetworkClient, metadata: inout MetadataCache, now: Instant)
+    {
         if now >= pollDeadline { handlePollTimeout(&network, now: now) }
         // Keep refreshing, because access to an unauthorized topic may be granted at any time.
         if metadata.rejectedTopic != nil { metadata.requestUpdateWithBackoff() }
@@ -182,7 +183,9 @@ extension ShareConsumerStateMachine {
         for item in outbox { consider(item.deadline) }
         for leader in leaders {
             consider(leader.notBefore)
-            if let inFlightRequest = leader.inFlightRequest { consider(max(inFlightRequest.overdueAt, nextMetadataRefresh)) }
+            if let inFlightRequest = leader.inFlightRequest {
+                consider(max(inFlightRequest.overdueAt, nextMetadataRefresh))
+            }
         }
         if isPolling { for item in assigned { consider(item.notBefore) } }
         return next
@@ -190,7 +193,9 @@ extension ShareConsumerStateMachine {
 
     /// Stops immediately. Completes pending commits with the results so far, and completes a pending leave.
     mutating func close() {
-        for commit in commits { events.append(.shareCommitted(commit.operationID, commit.outcomes)) }
+        for commit in commits {
+            events.append(.shareCommitted(commit.operationID, commit.outcomes))
+        }
         commits = []
         if phase == .closing || phase == .leaving { events.append(.left) }
         phase = .unsubscribed

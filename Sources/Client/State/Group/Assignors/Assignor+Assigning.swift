@@ -52,7 +52,8 @@ extension Assignor {
         var topics: [CopartitionKey: [Identifier]] = [:]
         for topic in Set(members.flatMap(\.topics)).sorted() {
             let subscribers = members.indices.filter { members[$0].topics.contains(topic) }
-            topics[CopartitionKey(subscribers: subscribers, count: counts[topic] ?? 0), default: []].append(topic)
+            topics[CopartitionKey(subscribers: subscribers, count: counts[topic] ?? 0), default: []]
+                .append(topic)
         }
         var result: [Identifier: [TopicPartition]] = [:]
         for (key, topics) in topics {

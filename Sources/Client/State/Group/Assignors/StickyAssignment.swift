@@ -69,7 +69,9 @@ struct StickyAssignment {
     ) {
         guard !partitions.isEmpty else { return }
         let ordered = partitions.sorted { a, b in
-            let (first, second) = (subscribers[a.topic]?.count ?? 0, subscribers[b.topic]?.count ?? 0)
+            let (first, second) = (
+                subscribers[a.topic]?.count ?? 0, subscribers[b.topic]?.count ?? 0
+            )
             return first != second ? first < second : a < b
         }
         let loads = owned.map(\.count)
@@ -86,7 +88,9 @@ struct StickyAssignment {
         }
         for partition in far {
             let candidates = subscribers[partition.topic] ?? []
-            guard let least = candidates.min(by: { owned[$0].count < owned[$1].count }) else { continue }
+            guard let least = candidates.min(by: { owned[$0].count < owned[$1].count }) else {
+                continue
+            }
             owned[least].append(partition)
         }
     }
