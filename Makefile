@@ -6,6 +6,7 @@ SHELL := /bin/bash
 
 BUILD := .build
 COMMA := ,
+DIST ?= $(BUILD)/dist
 PREFIX ?= /usr/local
 IMAGE ?= martlet
 BASE_IMAGE ?= debian:bookworm-slim
@@ -30,14 +31,14 @@ SIMULATE := $(BUILD)/release/simulate
 
 .PHONY: deps packages python java build test unit seeds tested-binary integration conformance processes simulate \
 	simulate-soak simulate-mutants fuzz lint format bench counts cluster librdkafka-suite upgrade-drill install \
-	install-files docker-image docker-test clean help
+	install-files dist docker-image docker-test clean help
 
 .PHONY: failover-bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
-cluster install docker-image: PACKAGES = $(LIBRARIES)
+cluster install dist docker-image: PACKAGES = $(LIBRARIES)
 
 deps: packages python java ## install the build and test dependencies (Debian, Ubuntu)
 
@@ -210,6 +211,9 @@ install-files:
 	  case $$tool in help|version) continue ;; esac; \
 	  $(INSTALLED) reference man $$tool > $(SHARED)/man/man1/martlet-$$tool.1; \
 	done
+
+dist: $(if $(BINARY),,build) ## build a tarball, a Debian package and SHA256SUMS in .build/dist; BINARY=path skips compiling
+	docker/packaging/build $(or $(BINARY),$(BUILD)/release/martlet) $(DIST)
 
 # The copy of the binary is removed afterwards, so that a later `docker build` does not use a stale one.
 docker-image: $(if $(BINARY),,build) ## build the container image as IMAGE on BASE_IMAGE; BINARY=path skips compiling

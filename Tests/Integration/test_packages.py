@@ -1,0 +1,121 @@
+"""Tests the tarball and the Debian package that `make dist` builds from the binary under test."""
+
+import glob
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from cluster import BINARY, ROOT, run
+from pages import BASE, Page, blocks, on_our_ports
+
+TIMEOUT = 180
+
+
+def output_of(*command, **options):
+    done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, **options)
+    assert done.returncode == 0, f"{' '.join(command)} exited {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def read(*path):
+    with open(os.path.join(*path)) as file:
+        return file.read()
+
+
+@unittest.skipUnless(shutil.which("dpkg-shlibdeps"), "dpkg-dev is not installed")
+class PackageTests(Page):
+    @classmethod
+    def setUpClass(cls):
+        scratch = tempfile.TemporaryDirectory(prefix="martlet-dist-")
+        cls.addClassCleanup(scratch.cleanup)
+        cls.dist = os.path.join(scratch.name, "dist")
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+        output_of("make", "dist", f"BINARY={BINARY}", f"DIST={cls.dist}", cwd=ROOT, env=environment)
+        (cls.tarball,) = glob.glob(os.path.join(cls.dist, "*.tar.gz"))
+        (cls.package,) = glob.glob(os.path.join(cls.dist, "*.deb"))
+        cls.version = run("version").stdout.split()[1]
+        cls.root = os.path.join(scratch.name, "root")
+        output_of("dpkg-deb", "--raw-extract", cls.package, cls.root)
+
+    def write_test_config(self, source, destination):
+        """Copies a configuration file, replacing its ports and its log directory with those of this test."""
+        config, count = re.subn(r"(?m)^log\.dirs=.*$", f"log.dirs={self.directory}/data", on_our_ports(read(source)))
+        self.assertEqual(count, 1)
+        with open(destination, "w") as file:
+            file.write(config)
+
+    def assert_broker_serves_records(self, script, tools):
+        """Starts a broker with `script`, then produces and consumes a record with the scripts in `tools`."""
+        process, output = self.background(["bash", "-euc", script])
+        self.wait_for("broker start", process, output, lambda: "Kafka Server started" in read(output))
+        topic = f"--bootstrap-server localhost:{BASE} --topic events"
+        consumed = self.shell(
+            f"{tools}/kafka-topics.sh --create {topic}\n"
+            f"echo hello | {tools}/kafka-console-producer.sh {topic}\n"
+            f"{tools}/kafka-console-consumer.sh {topic} --from-beginning --max-messages 1\n")
+        self.assertEqual(consumed, "Created topic events.\nhello\n")
+
+    def test_checksums_match_both_files(self):
+        self.assertEqual(
+            output_of("sha256sum", "--check", "SHA256SUMS", cwd=self.dist).splitlines(),
+            [f"{os.path.basename(path)}: OK" for path in (self.tarball, self.package)])
+
+    def test_tarball_has_kafka_layout_and_runs_the_quickstart(self):
+        (block,) = blocks("docs/install.md")["Tarball"]
+        unpack, start = block.split("\n", 1)
+        os.symlink(self.tarball, os.path.join(self.directory, os.path.basename(self.tarball)))
+        self.shell(unpack)
+        home = os.path.join(self.directory, f"martlet-{self.version}")
+        self.assertEqual(sorted(os.listdir(home)), ["LICENSE", "NOTICE", "bin", "config", "share"])
+        for name in run("reference", "names").stdout.split():
+            self.assertEqual(os.readlink(os.path.join(home, "bin", name)), "martlet")
+        for path in "man/man1/martlet-topics.1", "bash-completion/completions/martlet":
+            self.assertNotEqual(read(home, "share", path), "")
+        self.assertNotRegex(
+            output_of("readelf", "--sections", "--wide", os.path.join(home, "bin", "martlet")),
+            r"\.symtab|\.debug_info")
+        config = os.path.join(home, "config", "server.properties")
+        self.write_test_config(config, config)
+        self.assert_broker_serves_records(start, f"{home}/bin")
+
+    def test_debian_package_declares_version_dependencies_and_conffile(self):
+        self.assertEqual(output_of("dpkg-deb", "--field", self.package, "Version").strip(), self.version)
+        depends = output_of("dpkg-deb", "--field", self.package, "Depends")
+        for name in "adduser", "libc6", "liblz4", "libre2", "libsnappy", "libssl", "libzstd", "zlib1g":
+            self.assertIn(name, depends)
+        self.assertEqual(read(self.root, "DEBIAN", "conffiles"), "/etc/martlet/server.properties\n")
+        output_of("md5sum", "--check", "DEBIAN/md5sums", cwd=self.root)
+        for script in "postinst", "prerm", "postrm":
+            output_of("sh", "-n", os.path.join(self.root, "DEBIAN", script))
+
+    def test_debian_package_files_are_owned_by_root_and_exclude_the_data_directory(self):
+        for line in output_of("dpkg-deb", "--contents", self.package).splitlines():
+            self.assertEqual(line.split()[1], "root/root", line)
+            self.assertRegex(line.split()[5], r"^\./($|etc/|lib/|usr/)")
+
+    def test_service_command_starts_a_broker_with_an_empty_data_directory(self):
+        unit = read(self.root, "lib/systemd/system/martlet.service")
+        program, tool, config = re.search(r"(?m)^ExecStart=(.*)$", unit)[1].split()
+        self.assertIn("\nStateDirectory=martlet\n", unit)
+        self.assertIn("\nlog.dirs=/var/lib/martlet/data\n", read(self.root + config))
+        self.write_test_config(self.root + config, os.path.join(self.directory, "server.properties"))
+        self.assert_broker_serves_records(f"{self.root}{program} {tool} server.properties", f"{self.root}/usr/bin")
+
+    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd is not installed")
+    def test_systemd_accepts_the_service(self):
+        unit = os.path.join(self.directory, "martlet.service")
+        with open(unit, "w") as file:
+            # systemd-analyze checks that the program exists.
+            file.write(read(self.root, "lib/systemd/system/martlet.service").replace("=/usr/", f"={self.root}/usr/"))
+        done = subprocess.run(
+            ["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=TIMEOUT)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        # An unknown setting causes only a warning.
+        self.assertNotIn("martlet.service", done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
