@@ -47,7 +47,7 @@ struct FloorPlanTests {
     @Test func `the repository has only approved top-level entries`() {
         let known: Set<String> = [
             "Package.swift", "Sources", "Tests", "cluster-configs", "docker", "Makefile", "docs",
-            "README.md", "LICENSE", "NOTICE", ".ci", ".swift-format", ".gitignore",
+            "README.md", "LICENSE", "NOTICE", ".ci", ".swift-format", ".gitignore", ".github",
         ]
         let found = Set(
             tree.files.compactMap { $0.path.split(separator: "/").first.map(String.init) })

@@ -1,0 +1,33 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    # .ci/run limits itself to 45 minutes. The rest is for pulling the image and uploading the logs.
+    timeout-minutes: 50
+    container:
+      image: swift:6.3-bookworm
+      # The disk and network tests mount file systems and create network namespaces.
+      options: --init --privileged
+    steps:
+      - name: Install make
+        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends make
+      - uses: actions/checkout@v4
+      - name: Lint and test
+        run: .ci/run
+      - name: Upload the logs
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: .build/*.log
+          include-hidden-files: true

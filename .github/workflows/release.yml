@@ -1,0 +1,96 @@
+# Pushing a tag such as v0.1.0 publishes the tarballs, the Debian packages and the container image.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+
+  dist:
+    strategy:
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    # The binary links against the libraries of Debian 12, which is also the base of the image.
+    container: swift:6.3-bookworm
+    steps:
+      - name: Install make
+        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends make
+      - uses: actions/checkout@v4
+      - run: make dist
+      - name: Install the package and check that its version matches the tag
+        run: |
+          apt-get install -y ./.build/dist/*.deb
+          test "v$(martlet version | cut -d ' ' -f 2)" = "$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist-${{ matrix.architecture }}
+          path: .build/dist/martlet*
+          include-hidden-files: true
+          if-no-files-found: error
+
+  image:
+    needs: [test, dist]
+    strategy:
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist-${{ matrix.architecture }}
+          path: .build/dist
+      - name: Build the image from the released binary and push it
+        env:
+          ARCHITECTURE: ${{ matrix.architecture }}
+          TOKEN: ${{ github.token }}
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCHITECTURE"
+          tar -xzf .build/dist/*.tar.gz -C .build/dist --strip-components=1
+          make docker-image BINARY=.build/dist/bin/martlet IMAGE="$image"
+          docker run --rm "$image" martlet version
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          docker push "$image"
+
+  publish:
+    needs: image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: dist-*
+          merge-multiple: true
+      - name: Publish the multi-architecture image
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}"
+          version="${GITHUB_REF_NAME#v}"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          docker buildx imagetools create --tag "$image:$version" --tag "$image:latest" \
+            "$image:$version-amd64" "$image:$version-arm64"
+      - name: Create the release
+        run: |
+          sha256sum martlet* > SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes martlet* SHA256SUMS
