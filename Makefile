@@ -10,9 +10,11 @@ DIST ?= $(BUILD)/dist
 PREFIX ?= /usr/local
 IMAGE ?= martlet
 BASE_IMAGE ?= debian:bookworm-slim
+SWIFT_BUILD := Tests/Runner/swift-build $(BUILD)/build.log
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
-STATICALLY := swift build -c release --static-swift-stdlib
-RELEASE := $(STATICALLY) --product martlet
+RELEASE_FLAGS := -c release --static-swift-stdlib
+# The CPU time of a clean release build. About a third of it is a chain of modules that cannot compile in parallel.
+RELEASE_CPU_SECONDS := 420
 # LIBRARIES are the build dependencies. PACKAGES adds the test dependencies.
 LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev
@@ -28,12 +30,14 @@ SHARED = $(DESTDIR)$(PREFIX)/share
 CONFIG = $(DESTDIR)$(PREFIX)/config
 TESTED := $(BUILD)/debug/martlet
 SIMULATE := $(BUILD)/release/simulate
+STAGES = python3 Tests/Runner/stages.py
+CORE_STAGES := unit codec core
+EXTENDED_STAGES := counts seeds extended
+ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 
-.PHONY: deps packages python java build test unit seeds tested-binary integration conformance processes simulate \
-	simulate-soak simulate-mutants fuzz lint format bench counts cluster librdkafka-suite upgrade-drill install \
-	install-files dist docker-image docker-test clean help
-
-.PHONY: failover-bench
+.PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
+	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
+	librdkafka-suite upgrade-drill install install-files dist docker-image docker-test clean help
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -73,59 +77,63 @@ java: .venv/java/.installed
 	@rm -r $(@D)/wheel
 	@touch $@
 
+# Debian does not package actionlint. Version 1.7.7 is the last one that Debian 12's Go can compile.
+$(ACTIONLINT): | packages
+	@if command -v micromamba >/dev/null; then \
+	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/actionlint --override-channels -c conda-forge \
+	    actionlint=1.7.12; \
+	else \
+	  GOBIN=$(abspath $(@D)) go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7; \
+	fi
+
 build: packages ## build the release binary, .build/release/martlet
-	$(RELEASE)
+	@if [ ! -e $(BUILD)/release/martlet ]; then \
+	  cores=$$(nproc); seconds=$$(($(RELEASE_CPU_SECONDS) * (cores + 2) / (3 * cores))); \
+	  echo "A clean release build takes about $$(((seconds + 59) / 60)) minutes on this machine (cores: $$cores)."; \
+	fi
+	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet
 
-test: deps unit seeds processes ## run the unit, simulation, integration and conformance tests
-	@echo "Unit tests, integration and conformance passed:"
-	@grep 'Test run with' $(BUILD)/unit-tests.log
+# One debug build serves `make lint` and all test stages. It contains the Swift tests and the executables.
+debug-build: packages
+	@$(SWIFT_BUILD) --build-tests
 
-unit: ## run the Swift tests: unit tests and simulated clusters
-	@mkdir -p $(BUILD)
-	@log=$(BUILD)/unit-tests.log; \
-	attempt() { MARTLET_WIRE_DUMP=$(abspath $(BUILD))/wire-dump.txt swift test 2>&1 | tee $$log; }; \
-	attempt || { \
-	  if [ $${MARTLET_ATTEMPTS:-1} != 2 ] || grep -q 'Fatal error' $$log; then exit 1; fi; \
-	  cp $$log $$log.first; echo "Something failed. All once more:"; attempt; \
-	}
-	python3 Tests/WireMessagesTests/independent_codec.py check $(BUILD)/wire-dump.txt
+test: deps debug-build ## run the Swift tests, the codec check and the core integration and conformance tests
+	@$(STAGES) $(CORE_STAGES)
 
-# Process tests use the debug build, which has assertions enabled. `swift test` has already compiled most of it.
+test-extended: deps debug-build ## run the tests that `make test` omits; MINUTES=n sets a time budget, RERUN=1 reruns a failed test once
+	@$(STAGES) $(EXTENDED_STAGES) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RERUN),--rerun)
+
+test-all: deps lint ## run lint, test and test-extended
+	@$(STAGES) $(CORE_STAGES) $(EXTENDED_STAGES)
+
+unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selects Swift tests
+	@$(STAGES) unit $(if $(FILTER),--filter '$(value FILTER)',codec)
+
+# Process tests use the debug build, which has assertions enabled.
 tested-binary: packages
-	swift build --product martlet
+	@$(SWIFT_BUILD) --product martlet
 
-integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs
-	Tests/Integration/run $(TESTED)
+integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
+	Tests/Integration/run $(TESTED) $(TESTS)
 
-conformance: tested-binary python java ## test with unmodified third-party clients
-	Tests/Conformance/run $(TESTED) $(PYTHON)
+conformance: tested-binary python java ## test with unmodified third-party clients; TESTS=names
+	Tests/Conformance/run $(TESTED) $(PYTHON) $(TESTS)
 
-# Both suites mostly wait, so they run in parallel. The conformance output is printed after the integration output, and
-# failures are printed last. The clusters of the documentation tests use port offsets up to 907 and from 1,300 upwards.
-processes: tested-binary python java ## run the integration and conformance tests in parallel
-	@base=$$((10000 + $$$$ % 20 * 1000)); status=0; \
-	MARTLET_TEST_PORT_BASE=$$((base + 920)) Tests/Conformance/run $(TESTED) $(PYTHON) \
-	  > $(BUILD)/conformance.log 2>&1 & conformance=$$!; \
-	MARTLET_TEST_PORT_BASE=$$base Tests/Integration/run $(TESTED) 2>&1 | tee $(BUILD)/integration.log \
-	  || status=1; \
-	if wait $$conformance; then conformance=0; else conformance=1; fi; \
-	cat $(BUILD)/conformance.log; \
-	if [ $$status = 1 ]; then sed -n '/^=====/,$$p' $(BUILD)/integration.log; fi; \
-	[ $$status$$conformance = 00 ]
+processes: tested-binary python java ## run both tiers of the integration and conformance tests
+	@$(STAGES) core extended
 
 simulate: packages ## simulate clusters for 200 seeds; SEEDS=a-b selects a range, SEED=n prints the timeline of one seed
-	$(STATICALLY) --product simulate
+	$(SWIFT_BUILD) $(RELEASE_FLAGS) --product simulate
 	$(SIMULATE) $(if $(SEED),$(SEED) --timeline,$(or $(SEEDS),1-200))
 
 seeds: packages ## simulate the seeds that CI runs, with assertions enabled
-	swift build --product simulate
-	$(BUILD)/debug/simulate regressions & regressions=$$!; $(BUILD)/debug/simulate 1-30 \
-	  && wait $$regressions
+	@$(SWIFT_BUILD) --product simulate
+	@$(STAGES) seeds
 
 # Two processes run the same seeds in parallel. Any difference in their output is a determinism bug. A round that the
 # time limit interrupts is not counted.
 simulate-soak: packages ## simulate new seeds for MINUTES=n, each twice to check determinism
-	$(STATICALLY) --product simulate
+	$(SWIFT_BUILD) $(RELEASE_FLAGS) --product simulate
 	@first=$$(date +%s); next=$$first; end=$$((SECONDS + 60 * $(or $(MINUTES),10))); \
 	while left=$$((end - SECONDS)); [ $$left -gt 0 ]; do \
 	  seeds=$$next-$$((next + 2)); \
@@ -148,9 +156,10 @@ fuzz: tested-binary python ## send requests with boundary values to real nodes f
 	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(REPEATS),--repeats-max $(REPEATS))
 
-lint: ## check the formatting of all Swift code and run the architecture tests
+lint: debug-build $(ACTIONLINT) ## check the Swift formatting and the workflow files, and run the architecture tests
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests
-	swift test --filter House
+	$(ACTIONLINT) .github/workflows/*.yml
+	@$(STAGES) unit --filter House
 
 format: ## format all Swift code
 	swift format --in-place --parallel --recursive Package.swift Sources Tests
@@ -179,7 +188,8 @@ upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=co
 	  || { echo "There is no commit $(FROM)." >&2; exit 1; }; \
 	tree=$(abspath $(BUILD))/upgrade/$$commit; \
 	if [ ! -x $$tree/.build/release/martlet ]; then \
-	  mkdir -p $$tree; git archive $$commit | tar -x -C $$tree; (cd $$tree && $(RELEASE)); \
+	  mkdir -p $$tree; git archive $$commit | tar -x -C $$tree; \
+	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet --package-path $$tree; \
 	fi; \
 	MARTLET_PREVIOUS_BINARY=$$tree/.build/release/martlet \
 	  Tests/Integration/run $(BUILD)/release/martlet test_upgrade
