@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Starts the three nodes of compose.yaml, makes a topic with three replicas, writes and reads, kills the leader
-# while more is written, shows the new leader and that nothing was lost, starts the node again and waits until
-# all replicas are in sync. Ends with 1 at the first thing that is not so. Everything is removed at the end;
-# KEEP=1 leaves the cluster running.
+# Starts the three nodes of compose.yaml, creates a topic with three replicas, and kills its leader while records are
+# produced. Shows the new leader, checks that no record was lost, restarts the node and waits for a full ISR. Exits with
+# 1 at the first failed check. The cluster is removed at the end unless KEEP=1 is set.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -18,7 +17,7 @@ fail() { printf 'FAILED: %s\n' "$*" >&2; compose logs --tail 20 >&2 || true; exi
 finish() { [ -n "${KEEP:-}" ] || compose down -v --timeout 30 >/dev/null 2>&1 || true; }
 trap finish EXIT
 
-# A node's tool, by the names of Kafka's own image.
+# Runs a tool on a node, under the name that it has in Apache Kafka's image.
 tool() { local node=$1 name=$2; shift 2; compose exec -T "kafka-$node" "/opt/kafka/bin/kafka-$name.sh" "$@"; }
 all=kafka-1:9092,kafka-2:9092,kafka-3:9092
 health() { docker inspect -f '{{.State.Health.Status}}' "$(compose ps -q "kafka-$1")" 2>/dev/null; }

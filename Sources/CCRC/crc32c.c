@@ -1,17 +1,16 @@
 // CRC-32C with run-time dispatch: three interleaved streams of the processor's crc32 instruction where it
 // exists, slicing-by-8 tables elsewhere. The streams hide the instruction's latency of three cycles; their
 // results are joined with a multiplication by x^(8n) in GF(2) (Gopal et al., "Fast CRC Computation for
-// iSCSI Polynomial Using CRC32 Instruction", Intel, 2011). Where the processor multiplies whole vectors without
-// carries, a fourth stream is folded beside them, by units that the three leave idle (Gopal et al., "Fast CRC
-// Computation for Generic Polynomials Using PCLMULQDQ Instruction", Intel, 2009). With vectors of 64 bytes folding
-// alone is quicker still.
+// iSCSI Polynomial Using CRC32 Instruction", Intel, 2011). If the processor has vector carry-less multiplication, a
+// fourth stream is folded in parallel on otherwise idle execution units (Gopal et al., "Fast CRC Computation for
+// Generic Polynomials Using PCLMULQDQ Instruction", Intel, 2009). With 64-byte vectors, folding alone is faster still.
 
 #include "ccrc.h"
 
 #include <pthread.h>
 #include <string.h>
 
-// Each needs of the processor what the one before needs, and more.
+// The implementations. Each requires a superset of the CPU features of the previous one.
 enum { TABLE, THREE_STREAMS, FOUR_STREAMS, WIDE_FOLDING };
 
 #define POLYNOMIAL 0x82f63b78u  // reflected Castagnoli polynomial
@@ -19,22 +18,22 @@ enum { TABLE, THREE_STREAMS, FOUR_STREAMS, WIDE_FOLDING };
 // Bytes per stream in one interleaved step. Each step joins three streams with two shifts.
 #define LONG_STREAM 4096
 #define SHORT_STREAM 256
-// The folded stream has so many vectors under way, and is so many times as long as each other.
+// The number of vectors in flight in the folded stream, and its length as a multiple of the other streams.
 #define LANES 4
 #define VECTOR 32
 #define WIDE_VECTOR 64
-// Below so many bytes it takes longer to empty wide lanes than they save.
+// Below this size, reducing the wide lanes costs more than they save.
 #define WIDE_MIN 1024
 
 static uint32_t slices[8][256];
 static uint32_t long_shift[4][256];
 static uint32_t short_shift[4][256];
-// What carries the low and the high word of 16 bytes over all lanes: x^(8n + 31) and x^(8n - 33) for n bytes.
+// Constants that fold the low and high word of 16 bytes across all lanes: x^(8n + 31) and x^(8n - 33) for n bytes.
 static uint64_t fold_low, fold_high, wide_low, wide_high;
 static int ways;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-// Linear operators on the register are 32x32 matrices of bits, given by what becomes of each single bit.
+// Linear operators on the register are 32x32 bit matrices, stored as the image of each bit.
 
 static uint32_t apply(const uint32_t operator_[32], uint32_t vector) {
     uint32_t sum = 0;
@@ -43,7 +42,7 @@ static uint32_t apply(const uint32_t operator_[32], uint32_t vector) {
     return sum;
 }
 
-// `second` after `first`, into `first`.
+// Composes the operators: applies `second` after `first`, and stores the result in `first`.
 static void compose(uint32_t first[32], const uint32_t second[32]) {
     for (int n = 0; n < 32; n++) first[n] = apply(second, first[n]);
 }
@@ -175,7 +174,7 @@ HARDWARE static uint64_t three_streams(
 #define FOLDING __attribute__((target("sse4.2,avx2,vpclmulqdq")))
 #define WIDE __attribute__((target("sse4.2,avx512f,vpclmulqdq")))
 
-// What is left in lanes has the checksum of all that was folded.
+// The bytes left in the lanes have the same checksum as all the folded input.
 HARDWARE static inline uint64_t empty_lanes(const void *lanes, size_t size) {
     uint64_t state = 0;
     for (size_t byte = 0; byte < size; byte += 8) state = CRC64(state, load((const unsigned char *)lanes + byte));
@@ -188,7 +187,7 @@ FOLDING static inline __m256i fold(__m256i lane, const unsigned char *onto) {
            _mm256_loadu_si256((const __m256i *)onto);
 }
 
-// Each step is three long streams, and the folded one behind them.
+// Each step processes three long streams, followed by the folded stream.
 FOLDING static uint64_t four_streams(uint64_t state, const unsigned char **next, size_t *count) {
     enum { STEP = (3 + LANES) * LONG_STREAM };
     for (; *count >= STEP; *next += STEP, *count -= STEP) {
@@ -217,7 +216,7 @@ WIDE static uint64_t wide_folding(uint64_t state, const unsigned char **next, si
     enum { STEP = LANES * WIDE_VECTOR };
     if (*count < WIDE_MIN) return state;
     const unsigned char *at = *next, *end = at + *count;
-    // A vector that lies in two cache lines costs two loads.
+    // A vector that spans two cache lines costs two loads.
     for (; (uintptr_t)at % WIDE_VECTOR; at += 8) state = CRC64(state, load(at));
     __m512i lanes[LANES], by = _mm512_set4_epi64(wide_high, wide_low, wide_high, wide_low);
     for (int lane = 0; lane < LANES; lane++, at += WIDE_VECTOR) lanes[lane] = _mm512_load_si512(at);

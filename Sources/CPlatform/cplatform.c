@@ -38,7 +38,7 @@ _Static_assert(MARTLET_HUNG_UP == EPOLLHUP, "epoll's bit");
 _Static_assert(MARTLET_PEER_ENDED == EPOLLRDHUP, "epoll's bit");
 _Static_assert(MARTLET_EDGE_TRIGGERED == (uint32_t)EPOLLET, "epoll's bit");
 
-// Repeats an interrupted call and turns errno into a negative answer.
+// Retries an interrupted call, and returns a failure as negative errno.
 #define RETRYING(call)                                        \
     ({                                                        \
         __typeof__(call) answer_;                             \
@@ -90,7 +90,7 @@ int martlet_epoll_wait(
             epoll, found, limit, timeout_nanoseconds < 0 ? NULL : &timeout, NULL);
     }
     if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
-        // Kernels before 5.11 and some containers' filters.
+        // Fallback for kernels before 5.11 and for the seccomp filters of some containers.
         lacks_pwait2 = 1;
         count = epoll_wait(epoll, found, limit, milliseconds_rounded_up(timeout_nanoseconds));
     }
@@ -172,7 +172,7 @@ unsigned martlet_device_major(uint64_t device) { return major(device); }
 unsigned martlet_device_minor(uint64_t device) { return minor(device); }
 
 int martlet_is_only_opener(int descriptor) {
-    // A lease for writing is had only for a file that is open nowhere else.
+    // The kernel grants a write lease only if the file is not open anywhere else.
     if (fcntl(descriptor, F_SETLEASE, F_WRLCK) < 0) return 0;
     (void)fcntl(descriptor, F_SETLEASE, F_UNLCK);
     return 1;
@@ -353,7 +353,7 @@ int martlet_set_keep_alive(int descriptor) {
 int martlet_set_silence_limit(int descriptor, int milliseconds) {
     if (martlet_set_option(descriptor, IPPROTO_TCP, TCP_KEEPIDLE, 1) < 0) return -1;
     if (martlet_set_option(descriptor, IPPROTO_TCP, TCP_KEEPINTVL, 1) < 0) return -1;
-    // Takes the place of a number of questions, and of the kernel's patience with what it sends again.
+    // TCP_USER_TIMEOUT overrides both the keep-alive probe count and the retransmission timeout.
     return martlet_set_option(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, milliseconds);
 }
 
@@ -415,7 +415,7 @@ int martlet_is_same_address(const struct sockaddr_storage *a, const struct socka
 int64_t martlet_random(void *buffer, size_t count) { return RETRYING(getrandom(buffer, count, 0)); }
 
 void martlet_name_thread(const char *name) {
-    // The kernel keeps fifteen characters and refuses longer names.
+    // The kernel limits thread names to fifteen characters and rejects longer ones.
     char kept[16];
     strncpy(kept, name, sizeof kept - 1);
     kept[sizeof kept - 1] = 0;
@@ -459,10 +459,10 @@ void martlet_grow_heap_at_once(int size) {
     uintptr_t page = 2 << 20;
     mallopt(M_MMAP_THRESHOLD, (int)page);
     uintptr_t start = ((uintptr_t)sbrk(0) + page - 1) / page * page;
-    // More than is free makes the heap grow. Volatile, for the compiler leaves out what is freed unused.
+    // Allocating more than is free grows the heap. `volatile` stops the compiler from removing the allocation.
     void *volatile block = malloc(page / 2);
     free(block);
-    // Small pages do as well, so a kernel without others is no error.
+    // Huge pages are optional, so a failure is ignored.
     madvise((void *)start, (uintptr_t)sbrk(0) - start, MADV_HUGEPAGE);
 }
 
@@ -503,7 +503,7 @@ int64_t martlet_open_descriptor_count(void) {
     int64_t count = 0;
     while (readdir(directory)) count++;
     closedir(directory);
-    // Without `.`, `..` and the descriptor of the directory itself.
+    // Excludes `.`, `..` and the descriptor of the directory itself.
     return count - 3;
 }
 
@@ -513,12 +513,12 @@ void martlet_ignore_broken_pipes(void) { signal(SIGPIPE, SIG_IGN); }
 
 static int signal_pipe[2] = {-1, -1};
 
-// Runs inside whatever the signal interrupted: it may only write, and must leave errno alone.
+// A signal handler: it may only call `write`, and must preserve errno.
 static void note_signal(int number) {
     int kept = errno;
     unsigned char byte = (unsigned char)number;
     ssize_t written = write(signal_pipe[1], &byte, 1);
-    (void)written;  // A full pipe holds signals enough.
+    (void)written;  // If the pipe is full, enough signals are already pending.
     errno = kept;
 }
 
@@ -528,7 +528,7 @@ int martlet_watch_signals(const int *signals, int count) {
     struct sigaction action = {.sa_handler = note_signal, .sa_flags = SA_RESTART};
     sigemptyset(&action.sa_mask);
     for (int i = 0; i < count; i++) {
-        // Who starts a program by nohup wants it to outlive the terminal.
+        // A process that was started with nohup must keep ignoring SIGHUP.
         struct sigaction found;
         if (signals[i] == SIGHUP && sigaction(SIGHUP, NULL, &found) == 0 && found.sa_handler == SIG_IGN) continue;
         if (sigaction(signals[i], &action, NULL) < 0) return -errno;
@@ -550,12 +550,12 @@ int martlet_spawn(const char *path, char *const *arguments) {
     sigset_t none, all;
     sigemptyset(&none);
     sigfillset(&all);
-    // Handled here it has its default there; ignored, by nohup, it stays so.
+    // The child gets the default action if this process handles SIGHUP, and keeps ignoring it under nohup.
     sigdelset(&all, SIGHUP);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &all);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    // Whatever else is open here, by whatever library, is not the child's.
+    // The child must not inherit any other descriptor, including those that libraries opened.
     posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);

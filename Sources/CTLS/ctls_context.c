@@ -23,21 +23,21 @@ ctls_context *ctls_make_context(void) {
     ERR_clear_error();
     SSL_CTX *context = SSL_CTX_new(TLS_method());
     if (!context) return NULL;
-    // Renegotiation lets a client ask for costly work again and again. Frames have lengths, so a stream that ends
-    // without a word hides nothing.
+    // Renegotiation would let a client trigger expensive handshakes repeatedly. Kafka frames are length-prefixed, so
+    // truncation is detected even without close_notify.
     SSL_CTX_set_options(
         context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_IGNORE_UNEXPECTED_EOF |
                      SSL_OP_CIPHER_SERVER_PREFERENCE);
-    // A connection at rest holds no buffers. What the socket did not take may come again from another place.
+    // Idle connections release their buffers. A retried write may pass its data at a different address.
     SSL_CTX_set_mode(
         context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
                      SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    // Sessions are resumed by tickets, which the clients keep.
+    // Sessions are resumed with tickets, so the server needs no session cache.
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     static const unsigned char name[] = "martlet";
     SSL_CTX_set_session_id_context(context, name, sizeof name - 1);
     SSL_CTX_set_read_ahead(context, 1);
-    // As in Java, a certificate that is trusted by itself needs nobody who trusts it.
+    // As in Java, any certificate in the trust store is a trust anchor, even if it is not a root.
     X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
     return context;
 }
@@ -46,7 +46,7 @@ void ctls_free_context(ctls_context *context) { SSL_CTX_free(context); }
 
 // MARK: Keys
 
-/// Without a password there is no answer: the library's own callback would ask at the terminal.
+/// Fails if there is no password. OpenSSL's default callback would prompt on the terminal.
 static int give_password(char *buffer, int size, int is_writing, void *password) {
     (void)is_writing;
     if (!password) return -1;
@@ -56,14 +56,14 @@ static int give_password(char *buffer, int size, int is_writing, void *password)
     return (int)length;
 }
 
-/// Takes a key and those of `certificates` that lead from it to its authority. Owns neither.
+/// Installs a private key and its certificate chain from `certificates`. Takes ownership of neither.
 static int use_keys(SSL_CTX *context, EVP_PKEY *key, STACK_OF(X509) *certificates) {
     X509 *own = NULL;
     for (int i = 0; i < sk_X509_num(certificates) && !own; i++) {
         X509 *each = sk_X509_value(certificates, i);
         if (X509_check_private_key(each, key) == 1) own = each;
     }
-    // What did not match has left its errors.
+    // Certificates that did not match the key have left errors in the queue.
     ERR_clear_error();
     if (!own) {
         ERR_raise(ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH);
@@ -75,7 +75,7 @@ static int use_keys(SSL_CTX *context, EVP_PKEY *key, STACK_OF(X509) *certificate
         X509 *each = sk_X509_value(certificates, i);
         if (each != own && SSL_CTX_add1_chain_cert(context, each) != 1) return 0;
     }
-    // Puts the chain in order. One that is not whole stays as it is.
+    // Sorts the chain. An incomplete chain is left unchanged.
     SSL_CTX_build_cert_chain(
         context, SSL_BUILD_CHAIN_FLAG_CHECK | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR |
                      SSL_BUILD_CHAIN_FLAG_CLEAR_ERROR);
@@ -83,7 +83,7 @@ static int use_keys(SSL_CTX *context, EVP_PKEY *key, STACK_OF(X509) *certificate
     return 1;
 }
 
-/// All certificates of a PEM text; null without memory, or if one is damaged.
+/// Returns all certificates in a PEM text, or null if allocation fails or a certificate is malformed.
 static STACK_OF(X509) *read_certificates(const void *text, size_t size) {
     STACK_OF(X509) *found = sk_X509_new_null();
     BIO *input = BIO_new_mem_buf(text, (int)size);
@@ -130,7 +130,7 @@ static int open_pkcs12(
     int is_open = PKCS12_parse(store, password, key, &own, certificates);
     if (!is_open && ERR_GET_REASON(ERR_peek_error()) != PKCS12_R_MAC_VERIFY_FAILURE &&
         OSSL_PROVIDER_try_load(NULL, "legacy", 1)) {
-        // Files of old tools are encrypted by RC2, which is kept apart.
+        // Older tools encrypt these files with RC2, which is in OpenSSL's legacy provider.
         ERR_clear_error();
         is_open = PKCS12_parse(store, password, key, &own, certificates);
     }
@@ -197,7 +197,7 @@ int ctls_trust_system(ctls_context *context) {
     return SSL_CTX_set_default_verify_paths(context);
 }
 
-// MARK: Language
+// MARK: Protocol versions and cipher suites
 
 int ctls_speak(ctls_context *context, int with_1_2, int with_1_3) {
     return SSL_CTX_set_min_proto_version(context, with_1_2 ? TLS1_2_VERSION : TLS1_3_VERSION) &&
@@ -210,7 +210,7 @@ int ctls_offer(ctls_context *context, const char *const *names, int count) {
     for (int i = 0; i < count; i++) {
         const char *name = OPENSSL_cipher_name(names[i]);
         if (!name || name[0] == '(') return i;
-        // Those of TLS 1.3 are called alike everywhere, and set apart.
+        // TLS 1.3 suites have the same name in OpenSSL as in the standard, and are configured separately.
         char *list = strncmp(name, "TLS_", 4) == 0 ? new : old;
         size_t size = list == new ? sizeof new : sizeof old;
         if (list[0]) OPENSSL_strlcat(list, ":", size);
@@ -228,7 +228,7 @@ int ctls_offer(ctls_context *context, const char *const *names, int count) {
     return -1;
 }
 
-// MARK: The own certificate
+// MARK: The local certificate
 
 int ctls_believes_itself(ctls_context *context) {
     ERR_clear_error();

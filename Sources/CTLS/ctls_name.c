@@ -1,4 +1,4 @@
-// Subjects of certificates as Java's `X500Principal.getName()` writes them, for that is what access rules name.
+// Formats certificate subjects as Java's `X500Principal.getName()` does, because ACL principals use that form.
 #include "ctls_name.h"
 
 #include <openssl/bio.h>
@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/// The keywords of RFC 2253. Java has no others there: types beyond them are numbers, with encoded values.
+/// The keywords of RFC 2253. Like Java, this code prints other attribute types as OIDs with encoded values.
 static const char *keyword(int type) {
     switch (type) {
     case NID_commonName: return "CN";
@@ -70,7 +70,7 @@ static void write_entry(BIO *out, const X509_NAME_ENTRY *entry) {
 char *ctls_name_text(const X509_NAME *name) {
     BIO *out = name ? BIO_new(BIO_s_mem()) : NULL;
     if (!out) return NULL;
-    // The most special part comes first, which is the last one in the certificate.
+    // The most specific RDN is printed first. It is the last one in the certificate.
     int end = X509_NAME_entry_count(name);
     while (end > 0) {
         int start = end - 1;

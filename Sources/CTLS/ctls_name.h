@@ -2,5 +2,5 @@
 
 #include <openssl/types.h>
 
-/// A name as RFC 2253 and Java write it, to be freed by `free`; null without memory or name.
+/// Returns the name in RFC 2253 format, as Java prints it, or null on failure. Release it with `free`.
 char *ctls_name_text(const X509_NAME *name);

@@ -46,7 +46,7 @@ ctls_stream *ctls_call(
 
 void ctls_free_stream(ctls_stream *stream) { SSL_free(stream); }
 
-/// What a call that has not succeeded means. `errno` is still its own.
+/// Classifies the result of a failed call. `errno` must still be the value from that call.
 static struct ctls_step stopped(SSL *stream, int answer, int64_t count) {
     int code = errno;
     struct ctls_step step = {.count = count, .state = CTLS_REFUSED, .error = 0};
@@ -89,7 +89,7 @@ struct ctls_step ctls_read(ctls_stream *stream, const struct iovec *parts, int c
     return (struct ctls_step){total, CTLS_GOES_ON, 0};
 }
 
-/// Copies up to a record from the parts on to `scratch`.
+/// Copies up to one TLS record of data from the buffers to `scratch`.
 static size_t gather(const struct iovec *parts, int count, size_t skipped, char *scratch) {
     size_t size = 0;
     for (int i = 0; i < count && size < CTLS_RECORD_MAX; i++, skipped = 0) {
@@ -107,8 +107,8 @@ struct ctls_step ctls_write(
     size_t at = 0;
     int part = 0;
     while (part < count && (size_t)total < limit) {
-        // A record that the socket did not take is offered again with the same bytes in front, and never with fewer: the
-        // parts only grow behind it.
+        // OpenSSL requires a retried write to begin with the same bytes and to be no shorter. This holds because the
+        // caller only appends to the buffers.
         const char *record = (const char *)parts[part].iov_base + at;
         size_t size = parts[part].iov_len - at;
         if (size > CTLS_RECORD_MAX) {
@@ -135,7 +135,7 @@ void ctls_say_goodbye(ctls_stream *stream) {
     ERR_clear_error();
 }
 
-/// Whether the error means that what came is not TLS at all.
+/// Returns whether the error means that the peer is not using TLS.
 static int is_plaintext(int reason) {
     switch (reason) {
     case SSL_R_WRONG_VERSION_NUMBER:

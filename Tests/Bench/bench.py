@@ -65,7 +65,7 @@ class Loads:
             # Use as many brokers as the comparison cluster has.
             brokers = len(theirs.servers.split(","))
             if brokers < load.replication or load.cold or load.way == "catch-up":
-                print(f"{cell.name}: left out, the other cluster cannot be asked for it", flush=True)
+                print(f"{cell.name}: skipped, because the comparison cluster does not support it", flush=True)
                 return
             load = replace(load, nodes=brokers)
         figures = {}

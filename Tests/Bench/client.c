@@ -1,12 +1,11 @@
-// A load on any Kafka-compatible cluster by librdkafka, as `make bench` needs it.
+// A librdkafka load generator for any Kafka-compatible cluster, used by `make bench`.
 //
 //   client produce|fetch|echo topic=T records=N [size=BYTES] [rate=N] [clients=N] [librdkafka's property=value…]
 //
-// produce: N records over all clients, from the call to the acknowledgement; fetch: each client reads N
-// records from the beginning; echo: a consumer at the end hears what a producer sends. With a rate a latency
-// counts from the moment at which the record was due, so that a stall is not paid by one record alone; every partition
-// has taken a record before.
-// Prints one line of JSON; ends with status 1 and a reason if a record fails or two minutes are over.
+// produce: sends N records across all clients, and measures from the call to the acknowledgement. fetch: each client
+// reads N records from the beginning. echo: measures end-to-end latency with a consumer at the log end. With a rate,
+// latency counts from each record's scheduled time, which avoids coordinated omission, and every partition is warmed up
+// first. Prints one line of JSON. Exits with 1 if a record fails or after two minutes.
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -47,7 +46,7 @@ static void rest_us(int64_t us) {
     nanosleep(&(struct timespec){.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000}, NULL);
 }
 
-// Latencies in 32 steps for each power of two: wrong by 3 % at most.
+// A latency histogram with 32 buckets per power of two. The error is at most 3 %.
 static int bucket_of(int64_t us) {
     if (us < 64) return us < 0 ? 0 : (int)us;
     int shift = 58 - __builtin_clzll((unsigned long long)us);
@@ -72,7 +71,7 @@ static void count(int64_t number, int64_t size_of_all, int64_t now) {
 static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
     (void)client, (void)opaque;
     if (message->err) fail("a record was not written: %s", rd_kafka_err2str(message->err));
-    if (!message->_private) return;  // of `touch`
+    if (!message->_private) return;  // a warm-up record from `touch`
     int64_t now = now_us();
     histogram[bucket_of(now - (int64_t)(intptr_t)message->_private)]++;
     count(1, (int64_t)message->len, now);
@@ -95,7 +94,7 @@ static void start_thread(void *(*body)(void *), void *argument, pthread_t *threa
     if (pthread_create(thread, NULL, body, argument)) fail("no thread");
 }
 
-// When the record is due, and not before; without a rate now.
+// Waits until the record's scheduled time and returns it. Without a rate, returns the current time.
 static int64_t due(int64_t number) {
     if (rate <= 0) return now_us();
     int64_t when = began + number * 1000000 / rate;
@@ -103,7 +102,7 @@ static int64_t due(int64_t number) {
     return when;
 }
 
-// Each record carries when it was due: in itself for who reads it, beside it for its acknowledgement.
+// Each record carries its scheduled time: in the value for the consumer, and as the opaque for the delivery report.
 static void produce(rd_kafka_t **all) {
     char *value = malloc((size_t)size);
     for (int64_t at = 0; at < size; at++) value[at] = (char)('A' + at * 7919 % 26);
@@ -112,7 +111,7 @@ static void produce(rd_kafka_t **all) {
     for (int64_t number = 0; number < records; number++) {
         int64_t when = due(number);
         memcpy(value, &when, sizeof when);
-        // Runs of a hundred for one client, as a client of its own would have them.
+        // Each client gets runs of 100 consecutive records.
         rd_kafka_topic_t *handle = handles[number / 100 % clients];
         while (rd_kafka_produce(
                    handle, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value, (size_t)size, NULL, 0,
@@ -139,7 +138,7 @@ static int partition_count(rd_kafka_t *client) {
     return number;
 }
 
-// Has every partition take a record: connections and new files are no part of a steady load's latency.
+// Sends one record to every partition, so that connection setup and file creation are not measured.
 static void touch(rd_kafka_t *client, int partitions) {
     rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
     for (int partition = 0; partition < partitions; partition++) {
@@ -150,7 +149,7 @@ static void touch(rd_kafka_t *client, int partitions) {
     rd_kafka_topic_destroy(handle);
 }
 
-// All partitions, from the beginning or from the end as it is now.
+// Assigns all partitions, from the beginning or from the current end.
 static void assign(rd_kafka_t *client, int is_at_end) {
     int number = partition_count(client);
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(number);
@@ -165,7 +164,7 @@ static void assign(rd_kafka_t *client, int is_at_end) {
     rd_kafka_topic_partition_list_destroy(list);
 }
 
-// Reads as many records as there are to read; for `echo` each tells how long it was under way.
+// Consumes the expected number of records. For `echo`, records the end-to-end latency of each.
 static void consume(rd_kafka_t *client, int is_echo) {
     rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(client);
     rd_kafka_message_t **pulled = calloc(PULL, sizeof *pulled);
@@ -243,13 +242,13 @@ int main(int arguments, char **words) {
         fail("usage: client produce|fetch|echo topic=T records=N [size=8…] [rate=N] [clients=N] [property=value…]");
     rd_kafka_t *listener = NULL;
     pthread_t listening;
-    // A wait for the next record is not rounded up by the kernel.
+    // Stops the kernel from rounding up the sleep before the next record.
     prctl(PR_SET_TIMERSLACK, 1UL);
     if (is_consumer || is_echo) rd_kafka_conf_set(properties, "group.id", "bench", NULL, 0);
     if (is_producer) rd_kafka_conf_set_dr_msg_cb(properties, delivered);
     for (int64_t n = 0; n < clients; n++) {
         all[n] = make(is_consumer ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER);
-        // Connections are made before the clock runs.
+        // Connects before the measurement starts.
         int partitions = partition_count(all[n]);
         if (rate > 0) touch(all[n], partitions);
     }
@@ -266,6 +265,6 @@ int main(int arguments, char **words) {
     for (int64_t n = 0; n < clients; n++) pthread_join(threads[n], NULL);
     report(!is_consumer);
     fflush(stdout);
-    // Nobody waits for hundreds of clients to say goodbye.
+    // Exits without closing the clients, which would be slow with hundreds of them.
     _Exit(0);
 }

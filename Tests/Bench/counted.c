@@ -1,6 +1,6 @@
-// Counts what a process allocates: started with LD_PRELOAD=counted.so and MARTLET_ALLOCATIONS=FILE, it keeps
-// the number of its allocations in the first eight bytes of FILE, where anybody may read it.
-// With MARTLET_PROCESSORS=N it finds so many processors, and makes as many loops on every machine.
+// Counts the allocations of a process that is started with LD_PRELOAD=counted.so and MARTLET_ALLOCATIONS=FILE. The
+// count is kept in the first eight bytes of FILE. With MARTLET_PROCESSORS=N the process sees N processors, so that it
+// starts the same number of event loops on every machine.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -11,7 +11,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-// What glibc calls the functions that stand behind those below.
+// glibc's internal names for the functions that are overridden below.
 extern void *__libc_malloc(size_t), *__libc_calloc(size_t, size_t), *__libc_realloc(void *, size_t);
 extern void *__libc_memalign(size_t, size_t);
 

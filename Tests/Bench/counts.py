@@ -157,7 +157,7 @@ def compare(kind, found):
     """Prints the counts next to the baseline, and returns the names of the requests that exceed the tolerance."""
     recorded, (more_instructions, more_allocations) = read(kind), TOLERANCES[kind]
     worse, better = [], []
-    print(f"{'what a request costs':30} {'instructions':>13} {'recorded':>10} {'allocations':>12} {'recorded':>10}")
+    print(f"{'cost per request':30} {'instructions':>13} {'recorded':>10} {'allocations':>12} {'recorded':>10}")
     for name, now in found.items():
         before = recorded.get(name, (float("nan"), float("nan")))
         print(f"{name:30} {now[0]:13.0f} {before[0]:10.0f} {now[1]:12.0f} {before[1]:10.0f}")
@@ -167,7 +167,7 @@ def compare(kind, found):
         elif now[0] * more_instructions < before[0]:
             better.append(name)
     if better:
-        print(f"Less than before: {', '.join(better)}. Have it noted: make counts RECORD=1")
+        print(f"Improved: {', '.join(better)}. Update the baseline with: make counts RECORD=1")
     return worse
 
 
@@ -179,14 +179,14 @@ def main():
     # Turn SIGTERM into a normal exit, so that cleanup stops the node.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     if platform.machine() != "x86_64":
-        print("Only those of x86-64 are recorded: nothing is compared.")
+        print("The baseline is for x86-64 only, so the comparison is skipped.")
         return 0
     found = measure()
     worse = compare(options.kind, found)
     if options.record:
         record(options.kind, found)
     elif worse:
-        print(f"More than before: {', '.join(worse)}. If it must be so: make counts RECORD=1", file=sys.stderr)
+        print(f"Regressed: {', '.join(worse)}. If this is intended, run: make counts RECORD=1", file=sys.stderr)
         return 1
     return 0
 

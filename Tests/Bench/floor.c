@@ -1,18 +1,18 @@
-// What this machine must pay for a gigabyte, whoever the broker is: the floor that `make bench` compares with.
+// Measures this machine's minimum cost per gigabyte for any broker: the baseline that `make bench` compares with.
 //
 //   floor produce DIRECTORY MEGABYTES   recv -> CRC-32C -> pwrite, in pieces of 256 KiB
 //   floor fetch DIRECTORY MEGABYTES     sendfile of a hot file, in pieces of 256 KiB
-//   floor polled DIRECTORY MEGABYTES    a fetch as a consumer has it: 6 MiB of six hot logs for each question, in the
-//                                       cheapest way known, and then it looks at them before it asks again
-//   floor batched DIRECTORY MEGABYTES   a produce as a producer has it: a batch for each of six logs in each request, which
-//                                       is answered; it makes the next one meanwhile, and takes longer for that
+//   floor polled DIRECTORY MEGABYTES    a consumer's fetch pattern: 6 MiB from six cached logs per request, sent in the
+//                                       cheapest known way; the client reads the data before its next request
+//   floor batched DIRECTORY MEGABYTES   a producer's pattern: one batch for each of six logs per acknowledged request;
+//                                       the client builds the next request meanwhile, which takes longer
 //   floor sync DIRECTORY TIMES          three writers at once: 1 KiB, fdatasync, and again; prints the p99 in ms
 //   floor record DIRECTORY TIMES        one record at a time, 2,000 each second, on three nodes; in microseconds each
 //   floor replicas DIRECTORY MEGABYTES  pieces of 256 KiB, durable on three nodes before the next one
 //
-// All but `sync` over loopback, to or from child processes, with cubic at both ends. Prints one line of JSON: seconds of
-// processor time of the broker's part for each 10^9 bytes, of three processes for `record` and `replicas`. Whatever the
-// kernel does for the file and the socket on behalf of that part is in it, as it is in a broker's figure.
+// All modes but `sync` use loopback connections to child processes, with cubic at both ends. Prints one line of JSON:
+// the CPU seconds of the broker's side per 10^9 bytes, summed over three processes for `record` and `replicas`. This
+// includes kernel time for file and socket I/O, as a broker's figure does.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -61,7 +61,7 @@ static int tcp_socket(void) {
     if (made < 0) fail("socket");
     int one = 1;
     setsockopt(made, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    // Where cubic is missing the kernel's choice stays, for both sides.
+    // If cubic is unavailable, both sides keep the kernel's default.
     setsockopt(made, IPPROTO_TCP, TCP_CONGESTION, "cubic", 5);
     return made;
 }
@@ -77,7 +77,7 @@ static int listen_on_loopback(struct sockaddr_in *address) {
     return listener;
 }
 
-// Forks, and answers in both processes with their end of a connection between them. `child` is 0 in the child.
+// Forks, and returns each process's end of a connection between the two. `child` is 0 in the child.
 static int fork_connected(pid_t *child) {
     struct sockaddr_in address;
     int listener = listen_on_loopback(&address);
@@ -89,7 +89,7 @@ static int fork_connected(pid_t *child) {
     return socket;
 }
 
-// Waits for a child, which must end well, and answers with its seconds of processor time.
+// Waits for a child, which must exit successfully, and returns its CPU seconds.
 static double await(pid_t child) {
     int status;
     struct rusage used;
@@ -133,7 +133,7 @@ static size_t read_piece(int descriptor, char *bytes, size_t count) {
     return got;
 }
 
-// The peer: sends or swallows `total` bytes, then ends.
+// The peer: sends or discards `total` bytes, then exits.
 static void be_peer(int socket, int sends, int64_t total) {
     char *piece = calloc(1, PIECE);
     for (int64_t done = 0; done < total;) {
@@ -149,7 +149,7 @@ static void be_peer(int socket, int sends, int64_t total) {
     _exit(0);
 }
 
-// Whoever receives a piece looks at its checksum. It is written with the piece, so that no compiler leaves it out.
+// The receiver computes each chunk's checksum, and writes it with the chunk so that it is not optimized away.
 static void keep(int file, char *piece, size_t size, off_t at) {
     uint32_t sum = martlet_crc32c(0, piece + sizeof sum, size - sizeof sum);
     memcpy(piece, &sum, sizeof sum);
@@ -194,7 +194,7 @@ static void measure_produce(const char *directory, int megabytes) { tell("produc
 
 static void measure_fetch(const char *directory, int megabytes) { tell("fetch", stream(0, directory, megabytes)); }
 
-// A log grows by batches of any length, which leaves its pages in smaller folios than whole pieces do.
+// A log grows by batches of arbitrary length, which gives it smaller page cache folios than aligned chunks do.
 enum { LOGS = 6, BATCH = 115000, SHARE = 1 << 20, QUESTION = 100, LOOK_MICROSECONDS = 2000 };
 
 static void stay_busy(int microseconds) {
@@ -243,7 +243,7 @@ static void measure_polled(const char *directory, int megabytes) {
     tell("polled", used / ((double)questions * LOGS * SHARE / 1e9));
 }
 
-// A producer fills its buffer (`buffer.memory`) round and round, a request in about half a millisecond.
+// A producer cycles through its buffer (`buffer.memory`), and builds a request in about half a millisecond.
 enum { REQUEST = LOGS * BATCH, BUFFERED = (32 << 20) / REQUEST, MAKE_MICROSECONDS = 500, ANSWER = 70 };
 
 static void be_batching_producer(int socket, int requests) {
@@ -263,7 +263,7 @@ static void measure_batched(const char *directory, int megabytes) {
     int files[LOGS], requests = (int)((int64_t)megabytes * 1000000 / REQUEST);
     for (int n = 0; n < LOGS; n++) {
         files[n] = open_file(directory);
-        // Cheaper where it can be had.
+        // An optional optimization.
         fallocate(files[n], FALLOC_FL_KEEP_SIZE, 0, (off_t)requests * BATCH);
     }
     pid_t child;
@@ -283,14 +283,14 @@ static void measure_batched(const char *directory, int megabytes) {
     tell("batched", used / ((double)requests * REQUEST / 1e9));
 }
 
-// What three nodes must pay for replication, by the fewest calls that it needs: the leader receives, writes and passes
-// on, two followers receive, write and answer, and the leader answers. Everybody blocks in the read that comes next.
+// The minimum system calls for replication on three nodes: the leader receives, writes and forwards, two followers
+// receive, write and acknowledge, and the leader responds. Each process then blocks in its next read.
 enum { FOLLOWERS = 2 };
 typedef struct {
     const char *directory;
     size_t size;
     int times, rate;
-    // On all three before the answer.
+    // The data is on all three nodes before the response is sent.
     int is_durable;
 } Replicated;
 
@@ -339,7 +339,7 @@ static double replicate(const Replicated *what) {
     int file = open_file(what->directory), followers[FOLLOWERS];
     pid_t children[FOLLOWERS + 1];
     for (int n = 0; n < FOLLOWERS; n++) {
-        // Open here too: else the follower would pay for its removal when it ends.
+        // Keeps the file open here too. Otherwise its deletion would count as the follower's CPU time at exit.
         int copy = open_file(what->directory);
         followers[n] = fork_connected(&children[n]);
         if (children[n] == 0) be_follower(followers[n], copy, what);
@@ -350,7 +350,7 @@ static double replicate(const Replicated *what) {
     lead(what, producer, followers, file);
     double used = own_cpu() - before;
     for (int n = 0; n < FOLLOWERS; n++) {
-        // The others have inherited the socket: closed here alone it would stay open.
+        // The children have inherited the socket, so closing it here alone would leave it open.
         shutdown(followers[n], SHUT_RDWR);
         used += await(children[n]);
     }
@@ -359,7 +359,7 @@ static double replicate(const Replicated *what) {
 }
 
 static void measure_record(const char *directory, int times) {
-    // A record of 1 KiB in a request of Kafka's.
+    // The size of a Kafka request with one record of 1 KiB.
     Replicated record = {.directory = directory, .size = 1100, .times = times, .rate = 2000};
     tell("record", replicate(&record) / times * 1e6);
 }

@@ -77,7 +77,7 @@ class Request(NamedTuple):
     def check(self, answer):
         error = 0 if self.error_at is None else struct.unpack_from(">h", answer, self.error_at)[0]
         if error != 0:
-            raise Refused(f"the broker answers with error {error}")
+            raise Refused(f"the broker returned error {error}")
 
 
 def records(count, size):

@@ -122,7 +122,7 @@ def settle(line, members, partitions, seconds=120):
         groups.setdefault(member.group, []).append(member)
     deadline = time.monotonic() + seconds
     while not all(is_settled(each, partitions) for each in groups.values()):
-        assert time.monotonic() < deadline, "the groups do not settle"
+        assert time.monotonic() < deadline, "the groups did not stabilize"
         line.beat(members)
 
 

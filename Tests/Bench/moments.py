@@ -158,5 +158,5 @@ def _move(cluster, admin):
     rebalance(cluster)
     while shown(admin, ["bench"])[0].leader != preferred:
         if time.monotonic() - began > 30:
-            raise AssertionError("the leader does not come back")
+            raise AssertionError("leadership did not return")
     return time.monotonic() - began

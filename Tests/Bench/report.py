@@ -62,7 +62,7 @@ class Report:
             print("".ljust(WIDE) + "".join(text.rjust(NARROW) for text in spread))
         stolen = median([run.get("stolen", 0) for run in runs])
         if stolen > STOLEN_MAX:
-            print(f"  the host took {stolen:.0%} of the processors' time meanwhile")
+            print(f"  CPU steal time was {stolen:.0%} during the run")
         row = {"what": cell.name, "side": side, "median": middle, "runs": runs,
                "is_drawn": cell.is_drawn, "is_steady": cell.load.rate > 0}
         if side == "martlet":
@@ -78,7 +78,7 @@ class Report:
             verdict = "not known in this run"
         else:
             verdict = f"{short(middle[target.column])} of {short(most)}, " + ("met" if is_met else "missed")
-        print(f"  asked: {target.text}: {verdict}", flush=True)
+        print(f"  target: {target.text}: {verdict}", flush=True)
         return {"what": target.text, "verdict": verdict}
 
     def ratio(self, name, ours, theirs):

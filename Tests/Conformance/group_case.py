@@ -58,7 +58,7 @@ class GroupCase(unittest.TestCase):
         got = []
         deadline = time.monotonic() + seconds
         while len(got) < count:
-            self.assertLess(time.monotonic(), deadline, f"only {len(got)} of {count} records came")
+            self.assertLess(time.monotonic(), deadline, f"only {len(got)} of {count} records were received")
             for consumer in consumers:
                 message = consumer.poll(0.05)
                 if message is not None:
@@ -85,7 +85,7 @@ class GroupCase(unittest.TestCase):
         for node in self.cluster.nodes.values():
             if node.process.poll() is None:
                 return node.port
-        self.fail("no node runs")
+        self.fail("no node is running")
 
     @staticmethod
     def string(text):

@@ -41,7 +41,7 @@ class HandCase(GroupCase):
             answer = found["answer"]
             told = answer["Groups"][0] if "Groups" in answer else answer
             return told["ErrorCode"] not in (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
-        self.until(is_answered, f"{api} is answered")
+        self.until(is_answered, f"{api} succeeds")
         return found["answer"]
 
     def deny(self, operation, *resource):

@@ -34,7 +34,7 @@ PARTS = {"0113": [
 
 
 def fetch(directory):
-    """Downloads and unpacks the sources and returns their path. Does not modify the system's package lists."""
+    """Downloads and extracts the sources and returns their path. Does not modify the system's package lists."""
     found = glob.glob(os.path.join(directory, "librdkafka-*", "tests"))
     if found:
         return os.path.dirname(found[0])
@@ -105,7 +105,7 @@ def main():
     home = build(sources)
     tests = os.path.join(sources, "tests")
     for test, reason in LEFT_OUT.items():
-        print(f"{test}: left out, it {reason}")
+        print(f"{test}: skipped, it {reason}")
     with Cluster(
             3, num_partitions=4, auto_create_topics_enable="true",
             replica_selector_class="org.apache.kafka.common.replica.RackAwareReplicaSelector",

@@ -176,7 +176,7 @@ class AccessRules(GroupCase):
         told = set()
         deadline = time.monotonic() + 30
         while refusal not in told:
-            self.assertLess(time.monotonic(), deadline, f"told {told}")
+            self.assertLess(time.monotonic(), deadline, f"received {told}")
             message = wrong.poll(0.05)
             if message is not None:
                 told.add(message.error().code())

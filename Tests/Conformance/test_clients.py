@@ -30,7 +30,7 @@ class Clients(unittest.TestCase):
     def eventually(self, condition, what, timeout=15):
         deadline = time.monotonic() + timeout
         while not condition():
-            self.assertLess(time.monotonic(), deadline, f"never came true: {what}")
+            self.assertLess(time.monotonic(), deadline, f"timed out waiting until {what}")
             time.sleep(0.05)
 
     # confluent-kafka (librdkafka)
@@ -60,7 +60,7 @@ class Clients(unittest.TestCase):
         read = []
         while len(read) < len(expected):
             message = consumer.poll(10)
-            self.assertIsNotNone(message, f"only {len(read)} records came")
+            self.assertIsNotNone(message, f"only {len(read)} records were received")
             self.assertIsNone(message.error())
             read.append((message.key(), message.value(), message.headers()))
         consumer.close()
@@ -102,7 +102,7 @@ class Clients(unittest.TestCase):
         self.assertEqual(refused.exception.args[0].name(), "INVALID_CONFIG")
         self.assertIn("Unknown topic config name", refused.exception.args[0].str())
         self.eventually(
-            lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic is there")
+            lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic exists")
 
     def test_librdkafka_is_not_shown_internal_settings(self):
         from confluent_kafka.admin import AdminClient, ConfigResource

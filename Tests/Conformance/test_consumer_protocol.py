@@ -138,7 +138,7 @@ class ConsumerProtocol(GroupCase):
                 row["CURRENT-EPOCH"] == row["TARGET-EPOCH"] == state["GROUP-EPOCH"]
                 for row in rows("--members"))
 
-        self.until(has_settled, "every member has come to the group's epoch")
+        self.until(has_settled, "every member has reached the group epoch")
         shown = rows("--members")
         self.assertEqual(len(shown), 2)
         for row in shown:
@@ -183,7 +183,7 @@ class ConsumerProtocol(GroupCase):
                 errors.append(message.error().str())
             return errors
 
-        self.until(refused, "the pattern is refused")
+        self.until(refused, "the pattern is rejected")
         # librdkafka treats the error as fatal and identifies it only in the message text.
         self.assertIn("regular expression is not valid", errors[0])
         wrong.close()
@@ -203,7 +203,7 @@ class ConsumerProtocol(GroupCase):
         self.assertTrue(self.commits(new))
         new.close()
         self.shared([old], 4)
-        self.until(lambda: old.poll(0.05) is None and self.type_of(topic) == "classic", "it is classic")
+        self.until(lambda: old.poll(0.05) is None and self.type_of(topic) == "classic", "the group is classic")
         self.assertTrue(self.commits(old))
         another = self.consumer(topic, topic)
         self.shared([old, another], 4)

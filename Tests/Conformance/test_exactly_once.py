@@ -120,7 +120,7 @@ class ExactlyOnce(GroupCase):
         """Waits until every client has copied all records written so far. Returns the elapsed seconds."""
         since = time.monotonic()
         count = len(self.written)
-        self.until(lambda: len(self.written) > count + PARTITIONS or self.stopping.is_set(), "more is written")
+        self.until(lambda: len(self.written) > count + PARTITIONS or self.stopping.is_set(), "more records are written")
         goal = list(self.written)
         while behind := [one for one in self.copiers if not all(v in self.seen[one.client] for v in goal)]:
             if time.monotonic() - since > NEVER:

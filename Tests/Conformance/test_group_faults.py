@@ -196,7 +196,7 @@ class GroupFaultCase(unittest.TestCase):
         self.until(lambda: all(len(self.written.get(p, [])) > n for p, n in before.items()),
                    "more records are acknowledged")
         goal = {(partition, offsets[-1]) for partition, offsets in list(self.written.items())}
-        self.until(lambda: all(goal <= group.seen() for group in self.groups), "the groups read on")
+        self.until(lambda: all(goal <= group.seen() for group in self.groups), "the groups resume consuming")
         return time.monotonic() - since
 
     def finish(self):
@@ -264,7 +264,7 @@ class StaticMembers(GroupFaultCase):
         classic = self.groups[0]
         classic.members[0].kill()
         classic.join("librdkafka", "one")
-        self.until(lambda: classic.owners()["one"][0] != before[0]["one"][0], "it has come back")
+        self.until(lambda: classic.owners()["one"][0] != before[0]["one"][0], "the member has rejoined")
         self.catch_up()
         self.assertEqual({name: owns for name, (_, owns) in classic.owners().items()},
                          {name: owns for name, (_, owns) in before[0].items()})

@@ -108,14 +108,14 @@ class GroupRacks(GroupCase):
         self.follows(topic, owned)
 
     def follows(self, topic, owned):
-        self.until(lambda: owned() == self.NEAR, "each has what is near")
+        self.until(lambda: owned() == self.NEAR, "each member owns the partitions in its rack")
         self.exchange(topic)
-        self.until(lambda: owned() == self.EXCHANGED, "they follow")
+        self.until(lambda: owned() == self.EXCHANGED, "the assignment follows the replicas")
 
     def test_librdkafka_shares_by_racks(self):
         topic = self.placed()
         owned = self.librdkafkas(topic, **{"partition.assignment.strategy": "range"})
-        self.until(lambda: owned() == self.NEAR, "each has what is near")
+        self.until(lambda: owned() == self.NEAR, "each member owns the partitions in its rack")
 
     def test_librdkafka_follows_racks_with_the_uniform_assignor(self):
         topic = self.placed()

@@ -36,8 +36,8 @@ class Groups(GroupCase):
         first.close()
         self.until(
             lambda: second.poll(0.05) is not None or len(second.assignment()) == 4,
-            "who is left has everything")
-        self.until(lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four")
+            "the remaining member owns all partitions")
+        self.until(lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four partitions are assigned")
         second.close()
 
     def test_librdkafka_range(self):
@@ -101,7 +101,7 @@ class Groups(GroupCase):
         node = self.cluster.nodes[self.coordinator(topic)]
         node.kill()
         try:
-            self.until(lambda: self.commits(consumer), "the group goes on at another broker")
+            self.until(lambda: self.commits(consumer), "the new coordinator accepts a commit")
             self.assertEqual(len(consumer.assignment()), 4)
         finally:
             node.start()
@@ -233,8 +233,8 @@ class Groups(GroupCase):
                 connection.sendall(struct.pack(">i", len(body)) + body)
                 return struct.unpack(">h", connection.recv(4096)[-2:]) == (0,)
 
-        self.until(lambda: commits(topic, 1000), "the coordinator takes the commit")
-        self.until(lambda: commits(topic + "-kept", 3_600_000), "that of the other group too")
+        self.until(lambda: commits(topic, 1000), "the coordinator accepts the commit")
+        self.until(lambda: commits(topic + "-kept", 3_600_000), "the other group's commit is accepted")
 
         probes = {}
         for group in (topic, topic + "-kept"):
@@ -262,7 +262,7 @@ class Groups(GroupCase):
         topic = self.filled(2)
         groups = [f"{topic}-{n}" for n in range(3)]
         for group in groups[:2]:
-            self.until(lambda: self.commit(group, topic, "m") == 0, "the coordinator takes a commit")
+            self.until(lambda: self.commit(group, topic, "m") == 0, "the coordinator accepts a commit")
         connection = Connection(f"127.0.0.1:{self.live_port()}")
         self.addCleanup(connection.close)
 
@@ -344,7 +344,7 @@ class Groups(GroupCase):
                 member.poll(0.05)
             return [sorted(p.partition for p in member.assignment()) for member in members]
 
-        self.until(lambda: sorted(map(len, parts())) == [2, 2], "both members have their share")
+        self.until(lambda: sorted(map(len, parts())) == [2, 2], "both members have an assignment")
         before = parts()
         # UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION
         self.assertEqual(self.heartbeat(topic, 1, "a-stranger"), 25)
@@ -392,7 +392,7 @@ class StalledCoordinator(GroupCase):
             lambda _: consumer.OffsetFetchRequest(
                 groups=[wanted(group_id=group, topics=None)], require_stable=False), None)
         # The node that handled FindCoordinator may have received the metadata before the coordinator did.
-        self.until(lambda: connection.call(question, 8).groups[0].error_code == 0, "the coordinator serves")
+        self.until(lambda: connection.call(question, 8).groups[0].error_code == 0, "the coordinator is available")
         node.pause()
         try:
             connection.send(question, 8)

@@ -96,7 +96,7 @@ class LogLife(unittest.TestCase):
         try:
             while True:
                 message = consumer.poll(20)
-                self.assertIsNotNone(message, "nothing came")
+                self.assertIsNotNone(message, "no record was received")
                 if message.error() is None:
                     found.append((message.offset(), message.key(), message.value()))
                 elif message.error().code() == KafkaError._PARTITION_EOF:
@@ -109,7 +109,7 @@ class LogLife(unittest.TestCase):
     def wait_for(self, condition, timeout=30):
         deadline = time.monotonic() + timeout
         while not condition():
-            self.assertLess(time.monotonic(), deadline, "it did not happen in time")
+            self.assertLess(time.monotonic(), deadline, "timed out waiting for the condition")
             time.sleep(0.1)
 
     def replica_file(self, number, topic, name):

@@ -59,7 +59,7 @@ class RequestLimits(unittest.TestCase):
         self.client.call("FindCoordinator", 1, Key=self.name)
         member = until(lambda: (response := self.client.call(
             "JoinGroup", 3, GroupId=self.name, SessionTimeoutMs=300000, RebalanceTimeoutMs=60000, ProtocolType="raw",
-            Protocols=[{"Name": "raw", "Metadata": bytes(500_000)}]))["ErrorCode"] == 0 and response, "it has joined")
+            Protocols=[{"Name": "raw", "Metadata": bytes(500_000)}]))["ErrorCode"] == 0 and response, "the member has joined")
         synced = self.client.call(
             "SyncGroup", 2, GroupId=self.name, GenerationId=member["GenerationId"], MemberId=member["MemberId"])
         self.assertEqual(synced["ErrorCode"], 0)
@@ -74,7 +74,7 @@ class RequestLimits(unittest.TestCase):
         self.client.create_topic(self.name)
         until(lambda: self.client.call("FindCoordinator", 1, Key=self.name)["ErrorCode"] == 0 and self.client.call(
             "OffsetCommit", 8, GroupId=self.name, Topics=[{"Name": self.name, "Partitions": [
-                {"CommittedMetadata": "m" * 4000}]}])["Topics"][0]["Partitions"][0]["ErrorCode"] == 0, "it commits")
+                {"CommittedMetadata": "m" * 4000}]}])["Topics"][0]["Partitions"][0]["ErrorCode"] == 0, "the commit succeeds")
         self.assertIsNone(self.client.exchange(frame(
             "OffsetFetch", 6, GroupId=self.name, Topics=[{"Name": self.name, "PartitionIndexes": [0] * 30_000}])))
         self.assertEqual(self.reached("response_size"), 1)

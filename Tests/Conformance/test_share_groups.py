@@ -85,26 +85,26 @@ class ShareGroups(HandCase):
         self.until(lambda: self.offsets()["Topics"] == [], "the offsets are hidden")
         self.deny("Describe", "--group", self.name)
         self.until(lambda: self.described()["ErrorCode"] == GROUP_REFUSED, "the group is hidden")
-        self.until(lambda: self.offsets()["ErrorCode"] == GROUP_REFUSED, "so is where it stands")
+        self.until(lambda: self.offsets()["ErrorCode"] == GROUP_REFUSED, "the group's offsets are hidden")
         self.deny("Read", "--group", self.name)
-        self.until(lambda: self.beat() == GROUP_REFUSED, "nobody may be in the group")
+        self.until(lambda: self.beat() == GROUP_REFUSED, "heartbeats are denied")
         altered = self.ask("AlterShareGroupOffsets", 0, GroupId=self.name, Topics=[])
         self.assertEqual(altered["ErrorCode"], GROUP_REFUSED)
         self.deny("Delete", "--group", self.name)
         self.until(lambda: self.ask(
-            "DeleteShareGroupOffsets", 0, GroupId=self.name, Topics=[])["ErrorCode"] == GROUP_REFUSED, "nor end it")
+            "DeleteShareGroupOffsets", 0, GroupId=self.name, Topics=[])["ErrorCode"] == GROUP_REFUSED, "offset deletion is denied")
 
     def test_are_served_where_the_cluster_has_them(self):
         self.tool("features", "downgrade", "--feature", "share.version=0")
         upgrade = ["features", "upgrade", "--feature", "share.version=1"]
         self.addCleanup(self.tool, *upgrade)
-        self.until(lambda: self.beat() == UNSUPPORTED_VERSION, "there are no share groups")
+        self.until(lambda: self.beat() == UNSUPPORTED_VERSION, "share groups are disabled")
         self.assertEqual(self.described()["ErrorCode"], UNSUPPORTED_VERSION)
         self.assertEqual(self.offsets()["ErrorCode"], UNSUPPORTED_VERSION)
         for api in ("AlterShareGroupOffsets", "DeleteShareGroupOffsets"):
             self.assertEqual(self.ask(api, 0, GroupId=self.name, Topics=[])["ErrorCode"], UNSUPPORTED_VERSION)
         self.tool(*upgrade)
-        self.until(lambda: self.described()["ErrorCode"] == NOT_FOUND, "there are share groups")
+        self.until(lambda: self.described()["ErrorCode"] == NOT_FOUND, "share groups are enabled")
         self.join()
 
 

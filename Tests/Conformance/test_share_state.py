@@ -73,7 +73,7 @@ class ShareState(GroupCase):
                     # The coordinator was killed, and the other brokers have not detected that yet.
                     if at:
                         raise
-            self.assertLess(time.monotonic(), deadline, f"{api} is not answered")
+            self.assertLess(time.monotonic(), deadline, f"{api} did not succeed")
 
     def initialize(self, partition=0, epoch=1, start=-1):
         return self.ask("InitializeShareGroupState", partition, StateEpoch=epoch, StartOffset=start)["ErrorCode"]
@@ -127,14 +127,14 @@ class ShareState(GroupCase):
             self.assertEqual(self.initialize(partition), NONE)
         for offset in range(40):
             self.assertEqual(self.write(0, offset, (offset + 5, offset + 5, 2, 1)), NONE)
-        self.until(lambda: sum(self.starts().values()) > 30, "the log is cut")
+        self.until(lambda: sum(self.starts().values()) > 30, "the log is pruned")
         self.cluster.kill_and_restart()
         self.assertEqual(self.read(0), (NONE, 1, 39, [(39, 44, 2, 1)]))
         for partition in range(1, 4):
             self.assertEqual(self.read(0, partition), (NONE, 1, -1, []))
         self.assertRegex(self.dump(), r'(?s)"type":"0".*"groupId":"share: one".*"startOffset":39')
         self.delete()
-        self.until(lambda: self.states() == 0, "the state of a deleted topic is forgotten")
+        self.until(lambda: self.states() == 0, "the state of a deleted topic is removed")
 
     def starts(self):
         """Returns the log start offset of each partition of the share state topic."""

@@ -124,13 +124,13 @@ class StreamsGroups(HandCase):
         self.allow("--cluster", "Alter", "AlterConfigs", "ClusterAction")
         self.allow("--topic", "Describe", name=self.changelog)
         self.until(lambda: self.beat(0) == NONE and "Unauthorized to CREATE" in self.status[0]["StatusDetail"],
-                   "the topic may not be made")
+                   "topic creation is denied")
         self.assertNotIn(self.repartition, self.tool("topics", "--list").stdout)
         self.deny("Describe", "--topic", self.name)
         self.until(lambda: self.beat(0) == TOPIC_REFUSED, "the topic is hidden")
         self.until(lambda: self.described()["ErrorCode"] == TOPIC_REFUSED, "the members are hidden")
         self.deny("Read", "--group", self.name)
-        self.until(lambda: self.beat(0) == GROUP_REFUSED, "nobody may be in the group")
+        self.until(lambda: self.beat(0) == GROUP_REFUSED, "heartbeats are denied")
 
     def test_refuse_what_is_no_topology(self):
         for wrong in ("__consumer_offsets", "a/b"):
@@ -145,7 +145,7 @@ class StreamsGroups(HandCase):
         self.tool("features", "downgrade", "--feature", "streams.version=0")
         upgrade = ["features", "upgrade", "--feature", "streams.version=1"]
         self.addCleanup(self.tool, *upgrade)
-        self.until(lambda: self.beat() == UNSUPPORTED_VERSION, "there are no streams groups")
+        self.until(lambda: self.beat() == UNSUPPORTED_VERSION, "streams groups are disabled")
         self.assertEqual(self.described()["ErrorCode"], UNSUPPORTED_VERSION)
         self.tool(*upgrade)
         self.join()

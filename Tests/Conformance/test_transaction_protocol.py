@@ -31,7 +31,7 @@ class TransactionProtocol(GroupCase):
         self.transaction = self.name
         self.producer, self.epoch, self.sequence = -1, -1, 0
         for node in self.cluster.nodes:
-            self.until(lambda node=node: self.knows(node), "every node has heard of the topic")
+            self.until(lambda node=node: self.knows(node), "every node has the topic's metadata")
 
     def knows(self, node):
         """Returns True if the node has the topic in its metadata."""
@@ -58,7 +58,7 @@ class TransactionProtocol(GroupCase):
             answers[:] = [ask(found.node_id)]
             return answers[0][0] not in PASSING
 
-        self.until(there, "an answer that stands")
+        self.until(there, "the response is not a retriable error")
         return answers[0]
 
     def begin(self):
@@ -119,7 +119,7 @@ class TransactionProtocol(GroupCase):
             answers[:] = [self.error_of(answer)]
             return answers[0] not in PASSING
 
-        self.until(there, "an answer that stands")
+        self.until(there, "the response is not a retriable error")
         if answers[0] == NONE:
             self.sequence += 1
         return answers[0]
@@ -311,11 +311,11 @@ class TransactionProtocol(GroupCase):
         self.begin()
         self.enlist()
         self.assertEqual((self.produce(b"first", version=9), self.end(version=4)), (NONE, NONE))
-        self.until(lambda: self.state(coordinator) == "CompleteCommit", "the end is complete")
+        self.until(lambda: self.state(coordinator) == "CompleteCommit", "the transaction is complete")
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
         self.cluster.nodes[coordinator].pause()
         try:
-            self.until(lambda: self.coordinator() != coordinator, "another coordinates")
+            self.until(lambda: self.coordinator() != coordinator, "another node is the coordinator")
             self.enlist()
             self.assertEqual(self.produce(b"second", version=9), NONE)
             connection.send(self.ending(True), 4)

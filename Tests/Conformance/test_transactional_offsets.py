@@ -70,7 +70,7 @@ class TransactionalOffsets(GroupCase):
             answers[:] = [ask(self.leader())]
             return answers[0] not in (NOT_COORDINATOR, NOT_LEADER, LOADING, *passing)
 
-        self.until(there, "an answer that stands")
+        self.until(there, "the response is not a retriable error")
         return answers[0]
 
     # Request helpers
@@ -208,7 +208,7 @@ class TransactionalOffsets(GroupCase):
 
     def test_members_are_fenced_as_in_other_commits(self):
         member = self.librdkafka(self.name, self.name)
-        self.until(lambda: member.poll(0.05) is None and member.assignment(), "it has joined")
+        self.until(lambda: member.poll(0.05) is None and member.assignment(), "the member has joined")
         self.assertEqual(self.commit(5, generation=99, member="m"), UNKNOWN_MEMBER)
         self.assertEqual(self.commit(5), NONE)
         self.assertEqual(self.end(), NONE)

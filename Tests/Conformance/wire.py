@@ -67,7 +67,7 @@ class Connection:
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
         answer = self.read(struct.unpack(">i", self.read(4))[0])
         if answer[:5] != struct.pack(">ib", 7, 0):
-            raise AssertionError(f"another answer's header: {answer[:5]}")
+            raise AssertionError(f"unexpected response header: {answer[:5]}")
         return independent_codec.decode(response, answer[5:], version)
 
     def send(self, question, version):

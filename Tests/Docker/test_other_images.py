@@ -84,7 +84,7 @@ class ZooKeeper(ComposeTest):
         self.up("zookeeper.yaml", "zookeeper")
         self.wait_for("ZooKeeper", lambda: self.execute("zookeeper", ": > /dev/tcp/localhost/2181", check=False).returncode == 0)
         self.compose("up", "-d", "--scale", "kafka=3")
-        self.wait_for("two refusals", lambda: self.states("kafka") == ["exited 1", "exited 1", "healthy"])
+        self.wait_for("two rejected brokers", lambda: self.states("kafka") == ["exited 1", "exited 1", "healthy"])
         self.assertEqual(self.logs("kafka").count("already uses the same ZooKeeper"), 2)
         self.assertEqual(self.logs("kafka").count("runs as a single-node cluster"), 1)
 

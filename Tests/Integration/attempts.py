@@ -32,10 +32,10 @@ def main():
     said = failed(first)
     if int(os.environ.get("MARTLET_ATTEMPTS", "1")) < 2 or any(map(TRAP.search, said.values())):
         return 1
-    print(f"\nOnce more: {', '.join(said)}", file=sys.stderr)
+    print(f"\nRetrying: {', '.join(said)}", file=sys.stderr)
     second = unittest.TextTestRunner(verbosity=2).run(unittest.defaultTestLoader.loadTestsFromNames(said))
     for name in said.keys() - failed(second).keys():
-        print(f"UNSTEADY: {name} passed the second time. The first:\n{said[name]}", file=sys.stderr)
+        print(f"UNSTEADY: {name} passed on retry. First failure:\n{said[name]}", file=sys.stderr)
     return 0 if second.wasSuccessful() else 1
 
 

@@ -112,7 +112,7 @@ class Load:
         self.stopping.set()
         self.thread.join()
         left = self.producer.flush(timeout)
-        assert left == 0, f"{left} records neither acknowledged nor refused after {timeout} s"
+        assert left == 0, f"{left} records neither acknowledged nor failed after {timeout} s"
 
 
 # Retriable errors. A newly elected leader does not know the high watermark yet (KIP-207), and librdkafka destroys its
@@ -202,7 +202,7 @@ def check(bootstrap, loads, timeout=60, **settings):
                         f"where {by_offset.get(offset)} is")
             if len(seen) != len(set(seen)):
                 doubles = [n for n, c in collections.Counter(seen).items() if c > 1]
-                problems.append(f"{topic}-{partition}: {load.name} has {len(doubles)} doubles, such as {doubles[:5]}")
+                problems.append(f"{topic}-{partition}: {load.name} has {len(doubles)} duplicates, such as {doubles[:5]}")
             if seen != sorted(seen):
                 problems.append(f"{topic}-{partition}: {load.name} is out of order")
             counts["acknowledged"] += len(load.acknowledged[partition])

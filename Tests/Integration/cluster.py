@@ -98,7 +98,7 @@ class Node:
                 file.write(f"{key}={value}\n")
 
     def start(self):
-        assert self.process is None or self.process.poll() is not None, "runs already"
+        assert self.process is None or self.process.poll() is not None, "the node is already running"
         output = open(self.log, "ab")
         self.process = subprocess.Popen(
             [*self.prefix, self.binary, "server-start", self.config], stdout=output, stderr=output,

@@ -59,7 +59,7 @@ class KeyedLoad:
         self.stopping.set()
         self.thread.join()
         left = self.producer.flush(timeout)
-        assert left == 0, f"{left} records neither acknowledged nor refused after {timeout} s"
+        assert left == 0, f"{left} records neither acknowledged nor failed after {timeout} s"
 
     def check(self, found):
         """Asserts that no acknowledged value was lost. `found` maps each key to its latest number in a log."""

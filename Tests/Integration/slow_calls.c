@@ -1,7 +1,7 @@
 // Preloaded into a node to slow down system calls. Files in the directory MARTLET_SLOW_CALLS control it at run time:
 //
 //   sync    every fsync, fdatasync and syncfs first waits for the milliseconds in this file
-//   lookup  every getaddrinfo that may ask a name server does the same
+//   lookup  every getaddrinfo that may query a name server does the same
 //   write   so does every write to a file of the topic "blocked"
 //
 // A wait ends early when its file is removed.

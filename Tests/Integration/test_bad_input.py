@@ -171,7 +171,7 @@ class Strangers(Visits):
         self.assertLess(took, 120)
         deadline = time.monotonic() + 30
         while self.descriptors() > before + 10:
-            self.assertLess(time.monotonic(), deadline, "connections that ended are kept")
+            self.assertLess(time.monotonic(), deadline, "closed connections leak descriptors")
             time.sleep(0.02)
         print(f"\n10,000 connects in {took:.1f} s, {at_once} at once")
         self.assertLessEqual(len(self.lines(FLOOD)), 1)
@@ -370,7 +370,7 @@ class WrongStarts(Start):
         self.assert_refused(self.data, "newer software", "metadata.version is 9000", kept=False)
 
 
-@unittest.skipUnless(os.geteuid() == 0, "mounting takes root")
+@unittest.skipUnless(os.geteuid() == 0, "mounting requires root")
 class WrongDisks(Start):
     """Tests startup and formatting on a dedicated file system that is full or read-only."""
 

@@ -169,7 +169,7 @@ class Compaction(unittest.TestCase):
             before = self.load.count
             deadline = time.monotonic() + 30
             while self.load.count < before + 200:
-                self.assertLess(time.monotonic(), deadline, "nothing is acknowledged any more")
+                self.assertLess(time.monotonic(), deadline, "acknowledgements have stopped")
                 time.sleep(0.01)
         self.load.stop()
         self.assertEqual(self.load.failed, [])

@@ -137,7 +137,7 @@ class Damage(unittest.TestCase):
             for number, (_, value) in enumerate(read_all(self.cluster.bootstrap, "orders", 0)):
                 self.assertEqual(value, b"%d:" % number + bytes(100_000))
             self.assertEqual(number, 299)
-            self.assertLess(time.monotonic(), deadline, "the hole is not filled")
+            self.assertLess(time.monotonic(), deadline, "the corrupt range is not repaired")
         self.wait_for_another_leader(leader)
         self.wait_until_in_sync("orders")
 
@@ -218,7 +218,7 @@ class Damage(unittest.TestCase):
         read = self.metric(number, "martlet_log_scrubbed_bytes_total")
         deadline = time.monotonic() + 30
         while self.metric(number, "martlet_log_scrubbed_bytes_total") < read + 20 * MIB:
-            self.assertLess(time.monotonic(), deadline, "the scrubber does not go on")
+            self.assertLess(time.monotonic(), deadline, "the scrubber makes no progress")
             time.sleep(0.1)
 
     def test_what_cannot_be_repaired_is_told_once(self):
@@ -245,11 +245,11 @@ class Damage(unittest.TestCase):
             for number in range(first, last + 1):
                 message = consumer.poll(30)
                 self.assertIsNotNone(message, f"nothing at {number}")
-                self.assertIsNone(message.error(), f"{number}, with a hole at {hole}")
+                self.assertIsNone(message.error(), f"{number}, with corruption at {hole}")
                 self.assertEqual((message.offset(), message.value()),
                                  (number, b"%d:" % number + bytes(100_000)))
         message = self.reader(hole).poll(30)
-        self.assertIsNotNone(message, "a reader of the hole hangs")
+        self.assertIsNotNone(message, "a consumer of the corrupt range hangs")
         self.assertEqual(message.error().code(), KafkaError.INVALID_MSG)
         # A share consumer cannot seek past the corrupt batch, so the broker skips it automatically.
         place = ["--bootstrap-server", self.cluster.bootstrap]
@@ -314,7 +314,7 @@ class Damage(unittest.TestCase):
             with open(path, "wb") as file:
                 file.write(damaged)
             node.start()
-            self.assertNotEqual(node.process.wait(20), 0, f"{name} was believed")
+            self.assertNotEqual(node.process.wait(20), 0, f"a corrupt {name} was accepted")
             self.assertIn(path, node.tail(5))
             with open(path, "wb") as file:
                 file.write(before)
@@ -340,14 +340,14 @@ class Damage(unittest.TestCase):
         for place in (5, 18, len(whole) // 2, len(whole) - 1):
             flip(path, place)
             node.start()
-            self.assertNotEqual(node.process.wait(20), 0, f"a flip at {place} was believed")
+            self.assertNotEqual(node.process.wait(20), 0, f"a bit flip at {place} was not detected")
             self.assertIn(f"{path} is damaged", node.tail(5))
             with open(path, "wb") as file:
                 file.write(whole)
         with open(path, "wb") as file:
             file.write(whole[:-20])
         node.start()
-        self.assertNotEqual(node.process.wait(20), 0, "a snapshot without its end was believed")
+        self.assertNotEqual(node.process.wait(20), 0, "a truncated snapshot was accepted")
         self.assertIn(f"{path} is damaged", node.tail(5))
         # Follow the advice in the error message. The node then copies the metadata from the intact voters.
         self.assertIn("move the directory away", node.tail(5))
@@ -394,7 +394,7 @@ class Damage(unittest.TestCase):
     def wait_for_another_leader(self, former):
         deadline = time.monotonic() + 20
         while self.cluster.leader("orders", 0) in (None, former):
-            self.assertLess(time.monotonic(), deadline, "nobody else leads")
+            self.assertLess(time.monotonic(), deadline, "no other replica became leader")
             time.sleep(0.05)
 
     def wait_until_in_sync(self, topic):

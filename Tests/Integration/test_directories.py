@@ -221,17 +221,17 @@ class Moves(Directories):
         for number, name in wanted.items():
             path = os.path.join(self.node.directory, name)
             self.assertEqual(self.alter(path, "orders", number), {number: 0})
-        self.wait_until("all have moved", lambda: self.places("orders") == {
+        self.wait_until("all replicas have moved", lambda: self.places("orders") == {
             number: {False: name} for number, name in wanted.items()})
         load.wait_acknowledged(3000)
-        self.wait_until("all is in sync", lambda: all(
+        self.wait_until("all replicas are in sync", lambda: all(
             isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()))
         # The controller has recorded the new directories, so a restart finds the replicas there without conflicts.
         self.node.kill()
         self.node.start()
         self.node.wait_ready()
         self.assertEqual(self.places("orders"), {number: {False: name} for number, name in wanted.items()})
-        self.wait_until("all is in sync", lambda: all(
+        self.wait_until("all replicas are in sync", lambda: all(
             isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()))
         load.stop()
         check(self.cluster.bootstrap, [load])
@@ -259,9 +259,9 @@ class Moves(Directories):
         left = copied()
         self.node.start()
         self.node.wait_ready()
-        self.wait_until("the move goes on", lambda: self.places("orders")[0].get(True) == target, 10)
-        self.assertGreaterEqual(copied(), left, "the copy began anew")
-        self.wait_until("it has moved", lambda: self.places("orders")[0] == {False: target}, 60)
+        self.wait_until("the move resumes", lambda: self.places("orders")[0].get(True) == target, 10)
+        self.assertGreaterEqual(copied(), left, "the copy restarted from the beginning")
+        self.wait_until("the replica has moved", lambda: self.places("orders")[0] == {False: target}, 60)
         found = read_all(self.cluster.bootstrap, "orders", 0)
         self.assertEqual([value.split(b":")[1] for _, value in found], [b"%d" % n for n in range(120)])
         producer.produce("orders", b"p:120:", partition=0)
@@ -286,7 +286,7 @@ class Moves(Directories):
         def compactions():
             return self.node.tail(100_000).count("logCompacted partition=states-0")
 
-        self.wait_until("it is compacted", lambda: compactions() > 0, 60)
+        self.wait_until("the log is compacted", lambda: compactions() > 0, 60)
         for turn in range(6):
             target = "b" if self.places("states")[0][False] == "a" else "a"
             before = load.count
@@ -295,12 +295,12 @@ class Moves(Directories):
                 self.node.kill()
                 self.node.start()
                 self.node.wait_ready()
-            self.wait_until("it has moved", lambda: self.places("states")[0] == {False: target})
-            self.wait_until("the load goes on", lambda: load.count > before + 500)
-        self.wait_until("all is in sync", lambda: self.describe("states")[0][2] == {"1", "2", "3"})
+            self.wait_until("the replica has moved", lambda: self.places("states")[0] == {False: target})
+            self.wait_until("the producer makes progress", lambda: load.count > before + 500)
+        self.wait_until("all replicas are in sync", lambda: self.describe("states")[0][2] == {"1", "2", "3"})
         # Compaction continues in the log's new directory.
         before = compactions()
-        self.wait_until("it is compacted again", lambda: compactions() > before, 60)
+        self.wait_until("the log is compacted again", lambda: compactions() > before, 60)
         load.stop()
         self.assertEqual(load.failed, [])
         self.assertNotIn("logDirectoryFailed", self.node.tail(100_000))
@@ -320,7 +320,7 @@ class Moves(Directories):
         # A move to the current directory is a no-op. A log that was never written moves immediately.
         for name in ("a", "b", "a"):
             self.assertEqual(self.alter(os.path.join(self.node.directory, name), "orders", 0), {0: 0})
-            self.wait_until("it is there", lambda: self.places("orders")[0] == {False: name}, 5)
+            self.wait_until("the replica is in place", lambda: self.places("orders")[0] == {False: name}, 5)
 
 
 @unittest.skipIf(REFUSED, REFUSED)
@@ -347,7 +347,7 @@ class Failure(Directories):
         if not there() & led or not led - there():
             name = "a" if there() & led else "b"
             self.assertEqual(self.alter(os.path.join(self.node.directory, name), "orders", min(led)), {min(led): 0})
-            self.wait_until("one has moved", lambda: there() & led and led - there())
+            self.wait_until("one replica has moved", lambda: there() & led and led - there())
         there = there()
         return load, there, led
 
@@ -359,14 +359,14 @@ class Failure(Directories):
         load.wait_acknowledged(600)
         described = self.describe("orders")
         for partition in led - there:
-            self.assertEqual(described[partition][0], "1", "a leader of a whole directory moved")
+            self.assertEqual(described[partition][0], "1", "a leader in a healthy directory moved")
         for partition in set(range(12)) - there:
-            self.assertIn("1", described[partition][2], "a replica in a whole directory left the ISR")
+            self.assertIn("1", described[partition][2], "a replica in a healthy directory left the ISR")
         found = self.log_dirs(1)
         self.assertEqual(found[(1, "b")], ("org.apache.kafka.common.errors.KafkaStorageException", {}))
         self.assertIsNone(found[(1, "a")][0])
         self.wait_until(
-            "the metric tells", lambda: "kafka_log_logmanager_offlinelogdirectorycount 1"
+            "the metric reports the failure", lambda: "kafka_log_logmanager_offlinelogdirectorycount 1"
             in self.node.metrics())
         print(f"longest gap {load.longest_gap(began):.3f} s", flush=True)
 
@@ -386,7 +386,7 @@ class Failure(Directories):
         self.node.wait_ready()
         self.assertIn("logDirectoryFailed", self.node.tail(200))
         whole = set(range(12)) - there
-        self.wait_until("its whole directory is in sync", lambda: all(
+        self.wait_until("the healthy directory is in sync", lambda: all(
             "1" in self.describe("orders")[p][2] for p in whole))
         load.wait_acknowledged(600)
         described = self.describe("orders")
@@ -401,7 +401,7 @@ class Failure(Directories):
         self.disks["b"].repair()
         self.node.start()
         self.node.wait_ready()
-        self.wait_until("all is in sync", lambda: all(
+        self.wait_until("all replicas are in sync", lambda: all(
             "1" in isr for _, _, isr in self.describe("orders").values()))
         numbers = {int(name.rsplit("-", 1)[1]) for name in self.log_dirs(1)[(1, "b")][1]
                    if name.startswith("orders")}

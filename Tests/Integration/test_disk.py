@@ -131,7 +131,7 @@ class FullDisk(unittest.TestCase):
         self.disk.fill()
         hasty = self.producer(**{"message.timeout.ms": 2000})
         done, failed = self.write(hasty, "orders", 100)
-        self.assertTrue(failed, "a full disk took everything")
+        self.assertTrue(failed, "no write failed on a full disk")
         self.wait_for("diskFull")
         # Acknowledged records are readable while the disk is full.
         found = self.read("orders", len(before) + len(done))

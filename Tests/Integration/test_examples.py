@@ -353,8 +353,8 @@ class Orders(unittest.TestCase):
             reasons = [reason.split(":")[0] for reason in record["reasons"]]
             self.assertEqual((record["verdict"], reasons), self.expected(number))
         self.assertEqual(decided, collections.Counter(f"o-{n}" for n in range(self.COUNT)))
-        wait_until(lambda: self.verdict(35) == "refused", "answer about a refused order")
-        wait_until(lambda: self.verdict(1) == "confirmed", "answer about a confirmed order")
+        wait_until(lambda: self.verdict(35) == "refused", "status of a rejected order")
+        wait_until(lambda: self.verdict(1) == "confirmed", "status of a confirmed order")
         # The order service needs no clean shutdown. The other services leave their groups on SIGTERM.
         for (name, _), service in self.services.items():
             if name != "order-service":

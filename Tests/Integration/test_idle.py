@@ -47,7 +47,7 @@ class Idle(unittest.TestCase):
         self.wait_for(is_in_sync, "not all replicas are in sync")
         # Each partition belongs to two fetch sessions. If sessions did not skip idle partitions, every fetch would read
         # all of its partitions.
-        self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "fetches go on looking at partitions")
+        self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "fetches still scan partitions")
         # A write to an idle partition is still replicated promptly.
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0})
         for number in range(3):
@@ -66,12 +66,12 @@ class Idle(unittest.TestCase):
                      "--offset-json-file", path)
         self.assertIn("low_watermark: 2", answer.stdout)
         self.assertLess(time.monotonic() - began, 10)
-        self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "it does not become quiet again")
+        self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "fetches do not become idle again")
 
     def looks_for_each_fetch(self, fetches):
         """Returns the mean number of partitions read per fetch request, over the next `fetches` requests."""
         looks, begun = self.counts()
-        self.wait_for(lambda: self.counts()[1] >= begun + fetches, "nobody fetches")
+        self.wait_for(lambda: self.counts()[1] >= begun + fetches, "no follower is fetching")
         now = self.counts()
         return (now[0] - looks) / (now[1] - begun)
 

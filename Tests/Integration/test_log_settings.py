@@ -68,7 +68,7 @@ class LogSettings(unittest.TestCase):
         self.write("count", 9, producer=producer)
         self.assertEqual(self.syncs(), before + 3)
         self.write("age", 1, producer=producer)
-        self.wait_until("it is synced after its time", lambda: self.syncs() == before + 4)
+        self.wait_until("the log is synced after flush.ms", lambda: self.syncs() == before + 4)
 
     def test_blocks_are_reserved_and_indexes_bounded(self):
         self.begin()
@@ -111,17 +111,17 @@ class LogSettings(unittest.TestCase):
                     continue
             return count
 
-        self.wait_until("they are let go of", lambda: opened() == 0)
+        self.wait_until("the descriptors are closed", lambda: opened() == 0)
 
     def test_idle_producers_are_forgotten_after_a_time_that_may_change(self):
         self.begin(producer_id_expiration_check_interval_ms=100)
         self.cluster.create_topic("orders", 1, 1)
         self.write("orders", 1, producer=self.producer(**{"enable.idempotence": True}))
         name = "kafka_server_replicamanager_produceridcount"
-        self.wait_until("it is counted", lambda: self.metric(name) == 1)
+        self.wait_until("the producer is counted", lambda: self.metric(name) == 1)
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--entity-type", "brokers", "--entity-default",
             "--alter", "--add-config", "producer.id.expiration.ms=500")
-        self.wait_until("it is forgotten", lambda: self.metric(name) == 0)
+        self.wait_until("the producer has expired", lambda: self.metric(name) == 0)
         self.assertEqual(self.node.process.poll(), None)
 
 

@@ -145,7 +145,7 @@ class PowerLoss(unittest.TestCase):
             node.start()
             deadline = time.monotonic() + 60
             while node.tail(1_000_000).count(" truncated partition=orders-0") == cuts:
-                self.assertLess(time.monotonic(), deadline, "nothing is cut")
+                self.assertLess(time.monotonic(), deadline, "the log is not truncated")
             self.lose_power([former])
         load.wait_acknowledged(200, timeout=60)
         load.stop()

@@ -247,7 +247,7 @@ class Dynamic(UnderLoad):
         cluster.nodes[first].kill()
         cluster.remove(second, direct=True)
         last = next(n for n in (11, 12, 13) if n not in (first, second))
-        waited("the last one leads", lambda: cluster.leader() == last)
+        waited("the last voter is the leader", lambda: cluster.leader() == last)
         self.assertEqual(list(cluster.voters()), [last])
         self.refused(cluster.remove(last, check=False), "only voter")
         cluster.nodes[second].kill()
@@ -292,13 +292,13 @@ class Dynamic(UnderLoad):
     def test_a_controller_joins_by_itself_and_again_after_its_disk_was_wiped(self):
         cluster = self.cluster
         cluster.start_newcomer(14, controller_quorum_auto_join_enable="true")
-        waited("14 votes", lambda: 14 in cluster.voters())
+        waited("node 14 is a voter", lambda: 14 in cluster.voters())
         former = cluster.voters()[14]
         cluster.nodes[14].kill()
         shutil.rmtree(cluster.nodes[14].properties["log.dirs"])
         cluster.format_newcomer(14)
         cluster.nodes[14].start()
-        waited("14 votes anew", lambda: cluster.voters().get(14, former) != former)
+        waited("node 14 is a voter again", lambda: cluster.voters().get(14, former) != former)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13, 14])
         self.finish()
 
@@ -332,7 +332,7 @@ class StaticToDynamic(UnderLoad):
                        "--feature", "kraft.version=1", check=False)
             said = done.stdout + done.stderr
             return done if done.returncode == 0 or "have not told" not in said else None
-        done = waited("every voter has told its directory", upgraded)
+        done = waited("every voter has reported its directory ID", upgraded)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])
         shown = run("features", "--bootstrap-server", cluster.bootstrap, "describe").stdout

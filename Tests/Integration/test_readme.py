@@ -25,7 +25,7 @@ class Pages(unittest.TestCase):
                 tests += file.read()
         for page in pages:
             if blocks(page):
-                self.assertTrue(f'"{page}"' in tests, f"run the commands of {page}, or say why not")
+                self.assertTrue(f'"{page}"' in tests, f"run the commands of {page}, or mark them as not run")
 
 
 class Readme(Page):

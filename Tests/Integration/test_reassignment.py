@@ -94,9 +94,9 @@ class Reassignment(unittest.TestCase):
         load.wait_acknowledged(500)
         self.cluster.nodes[4].start()
         self.cluster.nodes[4].wait_ready()
-        self.wait_until("all have moved", lambda: [r for r, _ in self.replicas("orders")] == [
+        self.wait_until("all replicas have moved", lambda: [r for r, _ in self.replicas("orders")] == [
             list(brokers) for brokers in new])
-        self.wait_until("all is in sync", lambda: all(isr == set(r) for r, isr in self.replicas("orders")))
+        self.wait_until("all replicas are in sync", lambda: all(isr == set(r) for r, isr in self.replicas("orders")))
         load.wait_acknowledged(1000)
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(shown[:5], ["Status of partition reassignment:"] + [
@@ -110,7 +110,7 @@ class Reassignment(unittest.TestCase):
         load.wait_acknowledged(500)
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
-        self.wait_until("all are back", lambda: [r for r, _ in self.replicas("orders")] == [
+        self.wait_until("all replicas have moved back", lambda: [r for r, _ in self.replicas("orders")] == [
             list(brokers) for brokers in old])
         load.stop()
         check(self.cluster.bootstrap, [load])
@@ -122,12 +122,12 @@ class Reassignment(unittest.TestCase):
         run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", self.file(
             "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": -1}]}))
         self.tool("--execute", "--reassignment-json-file", self.plan("orders", [(2,)]))
-        self.wait_until("it has moved", lambda: self.replicas("orders")[0] == ([2], {2}))
+        self.wait_until("the replica has moved", lambda: self.replicas("orders")[0] == ([2], {2}))
         # The new replica has never appended a record, but must keep its log end offset across a restart.
         self.cluster.nodes[2].kill()
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
-        self.wait_until("it has a leader", lambda: self.cluster.leader("orders", 0) == 2)
+        self.wait_until("the partition has a leader", lambda: self.cluster.leader("orders", 0) == 2)
         shown = run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "orders")
         self.assertEqual(shown.stdout.split(), ["orders:0:10"])
 
@@ -150,7 +150,7 @@ class Reassignment(unittest.TestCase):
         producer.produce("orders", b"x", partition=0)
         self.assertEqual(producer.flush(10), 0)
         self.assertLess(time.monotonic() - asked, 1.5)
-        self.wait_until("it has moved", lambda: self.replicas("orders")[0] == ([1, 2, 4], {1, 2, 4}), 30)
+        self.wait_until("the replica has moved", lambda: self.replicas("orders")[0] == ([1, 2, 4], {1, 2, 4}), 30)
         took = time.monotonic() - began
         print(f"12 MB at 2 MB/s: {took:.1f} s", flush=True)
         self.assertGreater(took, 4)
@@ -172,7 +172,7 @@ class Reassignment(unittest.TestCase):
         self.assertIn("Cannot execute because there is an existing partition assignment", again.stderr)
         shown = self.tool("--cancel", "--reassignment-json-file", path)
         self.assertEqual(shown[0], "Successfully cancelled partition reassignment for: orders-0")
-        self.wait_until("it is back", lambda: self.replicas("orders")[0] == ([1, 2, 3], {1, 2, 3}), 20)
+        self.wait_until("the replica has moved back", lambda: self.replicas("orders")[0] == ([1, 2, 3], {1, 2, 3}), 20)
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(
             shown[1],
@@ -234,9 +234,9 @@ class Reassignment(unittest.TestCase):
         # The directory move can complete before the records are replicated, so wait for both messages.
         done = {"Reassignment of replica orders-0-3 completed successfully.",
                 "Reassignment of partition orders-0 is completed."}
-        self.wait_until("it is there", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
+        self.wait_until("the replica is in place", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
         # The replica may have moved while it was empty. Its directory is created with the first records.
-        self.wait_until("its records are there", lambda: os.path.isdir(os.path.join(place, "orders-0")))
+        self.wait_until("the log is in the new directory", lambda: os.path.isdir(os.path.join(place, "orders-0")))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 10)
 
     def test_wrong_files_are_refused(self):
@@ -286,7 +286,7 @@ class Reassignment(unittest.TestCase):
             rows[1:], [[str(n), "127.0.0.1", str(self.cluster.port(n)), "null", "unfenced", "broker"]
                        for n in (1, 2, 3)])
         self.cluster.nodes[3].kill()
-        self.wait_until("it is fenced", lambda: any(
+        self.wait_until("the broker is fenced", lambda: any(
             "fenced" in line.split() for line in cluster("list-endpoints", "--include-fenced-brokers")))
         self.assertEqual(cluster("unregister", "--id", "3"), ["Broker 3 is no longer registered."])
         rows = cluster("list-endpoints", "--include-fenced-brokers")

@@ -97,7 +97,7 @@ class Recovery(unittest.TestCase):
         waiting = [ready for live, ready, _ in answers if live and ready and ready[0] == 503 and live[0] == 200]
         left = [int(re.search(r"opening logs, (\d+) left", text).group(1))
                 for _, text in waiting if "opening logs" in text]
-        self.assertGreater(len(set(left)), 3, f"the number left is not seen to fall: {waiting}")
+        self.assertGreater(len(set(left)), 3, f"the remaining log count did not decrease: {waiting}")
         self.assertEqual(left, sorted(left, reverse=True))
         gauge = "kafka_log_logmanager_remaininglogstorecover{"
         shown = [line for _, _, metrics in answers if metrics for line in metrics[1].splitlines()

@@ -127,7 +127,7 @@ class ShareTools(unittest.TestCase):
             if [row[-1] for row in rows[1:]] == [f"{group}:0"] * count:
                 self.assertEqual(rows[0][-3:], ["#PARTITIONS", "MEMBER-EPOCH", "ASSIGNMENT"])
                 return
-        self.fail(f"{group} has not {count} members: {rows}")
+        self.fail(f"{group} does not have {count} members: {rows}")
 
     def wait_until_read(self, topic, end):
         deadline = time.monotonic() + LIMIT

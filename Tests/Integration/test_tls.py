@@ -200,7 +200,7 @@ class Principals(Encrypted):
         def may():
             return self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False).returncode == 0
 
-        self.wait_for(may, "the right to delete")
+        self.wait_for(may, "the Delete ACL")
 
 
 class Migration(unittest.TestCase):

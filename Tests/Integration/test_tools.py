@@ -483,7 +483,7 @@ class WithANodeAway(unittest.TestCase):
         self.assertEqual(next(iter(found)), "quorum-majority", "the cause comes first")
         self.assertIn("broker-down", found)
         self.assertNotIn("advertised.listeners", done.stdout)
-        self.assertFalse(cluster.nodes[left].is_ready(), "it hears of no leader")
+        self.assertFalse(cluster.nodes[left].is_ready(), "the node reports no quorum leader")
         while "kafka_server_raftmetrics_current_leader -1" not in cluster.nodes[left].metrics():
             self.assertLess(time.monotonic(), deadline)
         for node in (away, second):

@@ -194,7 +194,7 @@ def hunt(mutant, last, prefix, notes, clock):
             report = errors.read()
             if process.returncode not in (0, -signal.SIGKILL):
                 if seed is None or seed <= mutant.passed:
-                    raise Failure(f"it says nothing of seed {mutant.passed + 1}: {report[:300]}")
+                    raise Failure(f"no result for seed {mutant.passed + 1}: {report[:300]}")
                 mutant.seed = seed
                 ends = "the seed does not end" if process.returncode == -signal.SIGALRM else None
                 mutant.rule = rule_of(lines) or ends or trap(report) or f"exit code {process.returncode}"
@@ -355,7 +355,7 @@ def main():
     say("")
     say(f"{len(mutants) - sum(m.seed is None for m in mutants)} of {len(mutants)} mutants are caught")
     if clock.is_over:
-        say("the time is over; the next run goes on from here")
+        say("the time limit was reached; the next run resumes from here")
     return 0 if is_good and not clock.is_over else 1
 
 

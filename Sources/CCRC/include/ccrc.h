@@ -4,16 +4,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/// CRC-32C (Castagnoli), continued from `crc` (0 to begin). Chooses the fastest way the processor has.
+/// Computes CRC-32C (Castagnoli), continuing from `crc` (0 to begin), with the fastest available implementation.
 uint32_t martlet_crc32c(uint32_t crc, const void *bytes, size_t count);
 
-/// How many ways this processor has: 0 is by table, and the last is the fastest.
+/// Returns the number of implementations that this CPU supports. Number 0 is table-based and the last is fastest.
 int martlet_crc32c_ways(void);
 
-/// The same checksum in one of those ways, for tests.
+/// Computes the same checksum with a specific implementation, for tests.
 uint32_t martlet_crc32c_by(int way, uint32_t crc, const void *bytes, size_t count);
 
-/// Moves a CRC register state (not inverted) over `count` zero bytes.
+/// Advances a CRC register state (not inverted) over `count` zero bytes.
 uint32_t martlet_crc32c_shift(uint32_t crc, size_t count);
 
 #endif

@@ -1,8 +1,7 @@
-// The system calls of Linux that Swift's Glibc module does not export, and the few hot ones where one
-// convention pays: every function answers with a count or 0, or with the negative error number. Calls
-// interrupted by a signal are repeated here.
+// Wrappers for the Linux system calls that Swift's Glibc module does not export, and for a few hot-path calls. Every
+// function returns a count or 0 on success, or the negative error number. Calls that a signal interrupts are retried.
 //
-// No `#define _GNU_SOURCE` in this header: it would change what Glibc's own module means.
+// Do not `#define _GNU_SOURCE` in this header: it would change the declarations of the Glibc module.
 #pragma once
 
 #include <stddef.h>
@@ -11,7 +10,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
-// Readiness, in epoll's bits.
+// Readiness flags, with epoll's values.
 enum {
     MARTLET_READABLE = 0x001,
     MARTLET_WRITABLE = 0x004,
@@ -26,27 +25,27 @@ struct martlet_event {
     uint32_t events;
 };
 
-/// The most parts one gathered call takes (IOV_MAX).
+/// The maximum number of buffers in one vectored call (IOV_MAX).
 enum { MARTLET_PARTS_MAX = 1024 };
-/// Events that one wait can bring.
+/// The maximum number of events that one wait returns.
 enum { MARTLET_EVENTS_MAX = 256 };
 
 int martlet_epoll_create(void);
 int martlet_epoll_add(int epoll, int descriptor, uint32_t events, uint64_t token);
 int martlet_epoll_modify(int epoll, int descriptor, uint32_t events, uint64_t token);
 int martlet_epoll_remove(int epoll, int descriptor);
-/// Waits for up to `limit` events; a negative timeout waits for ever. An interruption counts as no events.
+/// Waits for up to `limit` events. A negative timeout waits indefinitely. An interrupted wait returns no events.
 int martlet_epoll_wait(
     int epoll, struct martlet_event *events, int limit, int64_t timeout_nanoseconds);
 
-// Whether a wait would bring something at once.
+// Returns whether any event is ready, without blocking.
 _Bool martlet_has_events(int epoll);
 
 int martlet_eventfd(void);
 int martlet_eventfd_signal(int descriptor);
 int martlet_eventfd_clear(int descriptor);
 
-/// What the calling thread runs, as it told before; NULL at first.
+/// Returns the calling thread's context pointer, or NULL if none has been set.
 void *martlet_thread_context(void);
 void martlet_set_thread_context(void *context);
 
@@ -55,33 +54,33 @@ int64_t martlet_wall_milliseconds(void);
 
 int martlet_open(const char *path, int flags, int mode);
 int64_t martlet_pread(int descriptor, void *buffer, size_t count, int64_t offset);
-/// Reads only what is in memory: fewer bytes where the rest is not, -EAGAIN if nothing is, 0 at the end.
+/// Reads from the page cache only. Returns a short count if part is cached, -EAGAIN if nothing is, and 0 at EOF.
 int64_t martlet_pread_cached(int descriptor, void *buffer, size_t count, int64_t offset);
 int64_t martlet_pwritev(int descriptor, const struct iovec *parts, int count, int64_t offset);
 int martlet_preallocate(int descriptor, int64_t offset, int64_t count);
 int martlet_fdatasync(int descriptor);
 int martlet_fsync(int descriptor);
 int martlet_syncfs(int descriptor);
-/// The two numbers that the kernel writes for a device of `stat`.
+/// The major and minor number of a device ID from `stat`.
 unsigned martlet_device_major(uint64_t device);
 unsigned martlet_device_minor(uint64_t device);
-/// Whether nobody else has the file open, as far as the kernel tells: not of files of other users. The file must have
-/// no name any more, or who opened it now would have this process signalled.
+/// Returns whether this is the file's only open description. The kernel cannot report this for files of other users.
+/// The file must already be unlinked, because a concurrent open would send this process a signal.
 int martlet_is_only_opener(int descriptor);
-/// Has the kernel begin to write what it holds of a file. A hint: a failure shows when the file is synced.
+/// Starts asynchronous writeback of the file's dirty pages. Errors are reported by the next sync.
 void martlet_begin_writing_back(int descriptor);
-/// 1 if the whole range, which must lie within the file, is in the page cache, though perhaps still being read into
-/// it; 0 if not; -1 if the kernel cannot tell. Neither this nor `martlet_is_mapped` has anything read.
+/// Returns 1 if the whole range is in the page cache or being read into it, 0 if not, and -1 if unknown. The range must
+/// lie within the file. Neither this function nor `martlet_is_mapped` causes disk reads.
 int martlet_is_cached(int descriptor, int64_t offset, int64_t count);
-/// The same by a mapping, forty times slower: for kernels before 6.5, which cannot count.
+/// The same check through a memory mapping, for kernels before 6.5. It is forty times slower.
 int martlet_is_mapped(int descriptor, int64_t offset, int64_t count);
-/// Has reads not note when the file was read last, where that is allowed.
+/// Disables access time updates for reads, if permitted.
 void martlet_leave_access_time(int descriptor);
-/// Has the kernel read nothing ahead of what is asked for.
+/// Disables readahead for the file.
 void martlet_read_only_what_is_asked(int descriptor);
-/// Drops the range's whole pages from the page cache, but those that are still to be written.
+/// Evicts the range's whole pages from the page cache, except dirty ones.
 void martlet_forget_pages(int descriptor, int64_t offset, int64_t count);
-/// Locks a whole file for this open file description; -EAGAIN if somebody else holds it. Conflicts with the
+/// Locks a whole file for this open file description. Returns -EAGAIN if the lock is already held. Conflicts with the
 /// locks that Java's FileChannel takes.
 int martlet_lock_file(int descriptor);
 int64_t martlet_free_bytes(const char *path);
@@ -90,27 +89,27 @@ int64_t martlet_total_bytes(const char *path);
 int martlet_socket(int family);
 int martlet_accept(int descriptor, struct sockaddr_storage *peer, socklen_t *length);
 int64_t martlet_read_into(int descriptor, const struct iovec *parts, int count);
-/// Sends what the socket takes now. `more` tells the kernel that further bytes follow at once.
+/// Sends as much as the socket accepts without blocking. `more` signals that further bytes follow immediately.
 int64_t martlet_send(int descriptor, const struct iovec *parts, int count, int more);
 int64_t martlet_send_file(int socket, int file, int64_t offset, size_t count);
-/// A pipe that holds `size` bytes and never waits.
+/// Opens a non-blocking pipe with a capacity of `size` bytes.
 int martlet_open_pipe(int *outlet, int *intake, int size);
-/// As `martlet_send_file`, through an empty pipe. What the socket did not take is still in there: `left` bytes.
+/// Like `martlet_send_file`, but through an empty pipe. `left` receives the number of unsent bytes in the pipe.
 int64_t martlet_send_pages(
     int socket, int file, int64_t offset, size_t count, int outlet, int intake, int64_t *left);
 int martlet_set_option(int descriptor, int level, int option, int value);
-/// While corked, the kernel sends whole frames only; uncorking sends the rest. 0, or -1 with `errno`.
+/// A corked socket sends only full segments, and uncorking flushes the rest. Returns 0, or -1 with `errno`.
 int martlet_set_corked(int descriptor, int is_corked);
 int martlet_set_congestion_control(int descriptor, const char *name);
 /// The pending error of a socket, as a positive number, 0 if there is none.
 int martlet_socket_error(int descriptor);
-/// About how many bytes a socket takes now.
+/// Returns the approximate free space in the socket's send buffer, in bytes.
 int64_t martlet_send_room(int descriptor);
-/// Options of TCP, named here because the header's are macros of several modules.
+/// TCP options, wrapped here because their macros are defined in several modules.
 int martlet_set_no_delay(int descriptor);
 int martlet_set_keep_alive(int descriptor);
-/// After a second of silence the other end is asked each second; after so many milliseconds without a word from it the
-/// connection ends, whether something was sent or not.
+/// Sends a keep-alive probe every second once the connection is idle for a second. The kernel closes the connection if
+/// the peer is unresponsive for `milliseconds`, whether or not data is in flight.
 int martlet_set_silence_limit(int descriptor, int milliseconds);
 
 // Addresses, IPv4 and IPv6 alike.
@@ -120,36 +119,36 @@ uint16_t martlet_port(const struct sockaddr_storage *address);
 void martlet_set_port(struct sockaddr_storage *address, uint16_t port);
 int martlet_local_address(int socket, struct sockaddr_storage *address, socklen_t *length);
 int martlet_remote_address(int socket, struct sockaddr_storage *address, socklen_t *length);
-/// Whether the address is one of those that every machine has for itself alone.
+/// Returns whether the address is a loopback address.
 int martlet_is_loopback(const struct sockaddr_storage *address);
-/// Whether both are the same host and port.
+/// Returns whether both addresses have the same host and port.
 int martlet_is_same_address(const struct sockaddr_storage *a, const struct sockaddr_storage *b);
 
 int64_t martlet_random(void *buffer, size_t count);
 void martlet_name_thread(const char *name);
-/// The C library's words for an error number, in English; never null.
+/// Returns the C library's English description of an error number. Never null.
 const char *martlet_error_description(int code);
-/// Raises the soft limit of open descriptors to the hard one and answers with the limit in force.
+/// Raises the soft limit of open descriptors to the hard limit, and returns the effective limit.
 int64_t martlet_raise_descriptor_limit(void);
 int64_t martlet_descriptor_limit(void);
 /// The number of CPUs in the calling thread's affinity mask.
 int martlet_affinity_count(void);
-/// Keeps up to `kept` free bytes at the end of each of malloc's heaps, and takes blocks below `large` from heaps.
+/// Makes malloc retain up to `kept` free bytes at the top of each heap, and serve blocks below `large` from heaps.
 void martlet_keep_freed_memory(int kept, int large);
-/// Has malloc's first heap grow by `size` bytes now and later, keep them, and take the first in pages of 2 MiB.
+/// Makes malloc's main heap grow in steps of `size` bytes and never shrink. The first step uses 2 MiB pages.
 void martlet_grow_heap_at_once(int size);
 /// CPU time this process has used, in nanoseconds.
 int64_t martlet_cpu_nanoseconds(void);
-/// Memory of this process that is in RAM, in bytes.
+/// The resident set size of this process, in bytes.
 int64_t martlet_resident_bytes(void);
-/// What files of the whole machine hold in memory that their disks do not have yet, in bytes.
+/// The size of the whole machine's page cache that is not yet written to disk, in bytes.
 int64_t martlet_unwritten_bytes(void);
-/// Descriptors this process has open.
+/// The number of descriptors that this process has open.
 int64_t martlet_open_descriptor_count(void);
 
 // Signals and processes.
 void martlet_ignore_broken_pipes(void);
-/// Writes each arriving signal of these to a pipe, from which `martlet_next_signal` reads. Call once.
+/// Forwards each of these signals to a pipe, from which `martlet_next_signal` reads. Call once.
 int martlet_watch_signals(const int *signals, int count);
 /// Changes the process-wide count of log lines that are queued and not yet written.
 void martlet_add_pending_log_lines(int64_t change);
@@ -157,16 +156,16 @@ void martlet_add_pending_log_lines(int64_t change);
 int martlet_await_log_lines(int milliseconds);
 /// Makes a trap or crash wait up to `milliseconds` for pending log lines before the process ends. Call once.
 void martlet_await_log_lines_on_crash(int milliseconds);
-/// Waits for the next watched signal and answers with its number.
+/// Waits for the next watched signal and returns its number.
 int martlet_next_signal(void);
 /// Starts a program with this process's descriptors 0 to 2 and environment, but with no signal blocked or
-/// ignored. `arguments` ends with a null. Answers with the process's number.
+/// ignored. `arguments` is null-terminated. Returns the process ID.
 int martlet_spawn(const char *path, char *const *arguments);
-/// Makes this process another program, with the signals of a fresh one; answers only if that fails.
+/// Replaces this process with another program, with default signal handling. Returns only on failure.
 int martlet_become(const char *path, char *const *arguments);
-/// The environment as the kernel gave it, a list that ends with a null.
+/// Returns the process environment as a null-terminated list.
 char *const *martlet_environment(void);
-/// Waits for a child's end: its exit code, or 128 and the signal that ended it.
+/// Waits for a child to exit. Returns its exit code, or 128 plus the number of the signal that terminated it.
 int martlet_wait_for_child(int child);
 int martlet_kill(int process, int signal);
 /// The path of the running program.

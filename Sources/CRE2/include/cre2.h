@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* RE2 for Swift, which cannot see C++: one compiled pattern, matched with whole texts. */
+/* A C wrapper around RE2 for Swift. A compiled pattern is matched against the entire input. */
 
 #ifdef __cplusplus
 extern "C" {
@@ -12,25 +12,25 @@ extern "C" {
 
 typedef struct cre2_pattern cre2_pattern;
 
-/* Compiles a pattern within `memory` bytes, whose groups are of interest if `captures`. Never null; see cre2_error.
- * Ended by cre2_free. */
+/* Compiles a pattern within `memory` bytes, with capture groups if `captures` is set. Never returns null: check
+ * cre2_error. Release the result with cre2_free. */
 cre2_pattern *cre2_make(const char *text, size_t length, int64_t memory, int captures);
 void cre2_free(cre2_pattern *pattern);
 
-/* What is wrong with the pattern, ending with a zero; null if nothing is. */
+/* Returns the compile error as a null-terminated string, or null if the pattern is valid. */
 const char *cre2_error(const cre2_pattern *pattern);
 
-/* Instructions of the compiled pattern: with the length of a text the bound of the time of a match. */
+/* Returns the size of the compiled program. Match time is bounded by this size times the input length. */
 int32_t cre2_size(const cre2_pattern *pattern);
 
 /* 1 if the pattern matches the whole text, else 0. */
 int32_t cre2_matches(const cre2_pattern *pattern, const char *text, size_t length);
 
-/* Groups of the pattern, without the whole. */
+/* Returns the number of capture groups, excluding the whole match. */
 int32_t cre2_group_count(const cre2_pattern *pattern);
 
-/* As cre2_matches. Writes where each of the first `count` groups begins and ends, the whole first; -1 for one that took
- * no part. */
+/* Like cre2_matches, and writes the start and end of the first `count` groups, beginning with the whole match. A group
+ * that did not participate gets -1. */
 int32_t cre2_groups(
     const cre2_pattern *pattern, const char *text, size_t length, int32_t *bounds, int32_t count);
 

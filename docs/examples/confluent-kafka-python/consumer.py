@@ -1,6 +1,6 @@
-"""Reads a topic as a member of a group: consumer.py BOOTSTRAP GROUP TOPIC [COUNT].
+"""Consumes a topic as a member of a group: consumer.py BOOTSTRAP GROUP TOPIC [COUNT].
 
-Ends after COUNT records, or on Ctrl-C or SIGTERM; in either case its partitions are with the other members at once.
+Exits after COUNT records, or on Ctrl-C or SIGTERM. It leaves the group, so its partitions are reassigned immediately.
 """
 
 import signal
@@ -26,9 +26,9 @@ consumer = Consumer({
     "bootstrap.servers": bootstrap,
     "group.id": group,
     "auto.offset.reset": "earliest",
-    # What is committed, every 5 s and at the end, is what was stored: records that are done with.
+    # Stored offsets are committed every 5 s and on close. An offset is stored after its record is processed.
     "enable.auto.offset.store": False,
-    # A member that is killed is missed after this time.
+    # The coordinator removes a member that sends no heartbeat for this long.
     "session.timeout.ms": 6000,
 })
 consumer.subscribe([topic])
@@ -37,16 +37,16 @@ while left != 0:
     if record is None:
         continue
     if record.error() is not None:
-        print(record.error(), file=sys.stderr)  # a partition that has no leader for a moment, for example
+        print(record.error(), file=sys.stderr)  # for example, a partition that is temporarily without a leader
         continue
-    # The work.
+    # Process the record here.
     print(
         record.partition(), record.offset(), record.key().decode(), record.value().decode(), sep="\t",
         flush=True)
     try:
         consumer.store_offsets(record)
     except KafkaException as error:
-        print(error, file=sys.stderr)  # the partition has just gone to another member, which reads this again
+        print(error, file=sys.stderr)  # the partition was reassigned, and its new owner reads the record again
     left -= 1
-# Commits what is stored, and leaves the group.
+# Commits the stored offsets and leaves the group.
 consumer.close()

@@ -1,4 +1,4 @@
-"""Writes the lines of standard input, each KEY:VALUE, and says where each stands: producer.py BOOTSTRAP TOPIC."""
+"""Produces each KEY:VALUE line of standard input and prints its offset: producer.py BOOTSTRAP TOPIC."""
 
 import sys
 
@@ -20,9 +20,9 @@ def delivered(error, record):
 
 producer = Producer({
     "bootstrap.servers": bootstrap,
-    # acks=all, and neither doubles nor another order when a broker dies and batches are sent again.
+    # Idempotence implies acks=all, and prevents duplicates and reordering when batches are retried.
     "enable.idempotence": True,
-    # Where Java's clients put a key; librdkafka's own default is another hash.
+    # Partitions keys as the Java client does. librdkafka's default is a different hash.
     "partitioner": "murmur2_random",
 })
 for line in sys.stdin:

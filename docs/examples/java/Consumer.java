@@ -1,5 +1,5 @@
-// Reads a topic as a member of a group: Consumer BOOTSTRAP GROUP TOPIC [COUNT]. Ends after COUNT records, or on
-// Ctrl-C or SIGTERM; in either case its partitions are with the other members at once.
+// Consumes a topic as a member of a group: Consumer BOOTSTRAP GROUP TOPIC [COUNT]. Exits after COUNT records, or on
+// Ctrl-C or SIGTERM. It leaves the group first, so its partitions are reassigned immediately.
 
 import java.time.Duration;
 import java.util.HashMap;
@@ -22,13 +22,13 @@ public class Consumer {
         }
         Map<String, Object> settings = Map.of(
             "bootstrap.servers", arguments[0], "group.id", arguments[1], "auto.offset.reset", "earliest",
-            // The broker shares the partitions out, and who keeps his reads on meanwhile (KIP-848).
+            // The broker assigns the partitions, and members keep consuming during a rebalance (KIP-848).
             "group.protocol", "consumer",
-            // Committed is below, what is done with, and not what has merely been fetched.
+            // Offsets are committed manually below, after the records have been processed.
             "enable.auto.commit", false);
         long left = arguments.length > 3 ? Long.parseLong(arguments[3]) : Long.MAX_VALUE;
 
-        // The process lives on until the member has left its group.
+        // The process waits until the consumer has left its group.
         var hasLeft = new CountDownLatch(1);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             isStopping = true;
@@ -46,13 +46,13 @@ public class Consumer {
         }
     }
 
-    /** Works on what comes, at most `left` records; returns how many there were. */
+    /** Polls and processes at most `left` records, and returns their number. */
     private static long work(KafkaConsumer<String, String> consumer, long left) {
         var done = new HashMap<TopicPartition, OffsetAndMetadata>();
         long count = 0;
         for (var record : consumer.poll(Duration.ofMillis(200))) {
             if (count == left) break;
-            // The work.
+            // Process the record here.
             System.out.printf(
                 "%d\t%d\t%s\t%s%n", record.partition(), record.offset(), record.key(), record.value());
             done.put(
@@ -63,7 +63,7 @@ public class Consumer {
         try {
             if (count > 0) consumer.commitSync(done);
         } catch (CommitFailedException error) {
-            System.err.println(error); // another member has the partition by now, and reads this again
+            System.err.println(error); // the partition was reassigned, and its new owner reads the records again
         }
         return count;
     }

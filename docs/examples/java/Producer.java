@@ -1,4 +1,4 @@
-// Writes the lines of standard input, each KEY:VALUE, and says where each stands: Producer BOOTSTRAP TOPIC.
+// Produces each KEY:VALUE line of standard input and prints its offset: Producer BOOTSTRAP TOPIC.
 
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -15,12 +15,11 @@ public class Producer {
             System.err.println("usage: Producer BOOTSTRAP TOPIC");
             System.exit(2);
         }
-        // Idempotent with acks=all, which is the default: neither doubles nor another order when a
-        // broker dies and batches are sent again.
+        // The producer is idempotent with acks=all by default, so retries cause no duplicates or reordering.
         Map<String, Object> settings = Map.of("bootstrap.servers", arguments[0]);
         var failures = new AtomicInteger();
         var lines = new BufferedReader(new InputStreamReader(System.in));
-        // Closing waits until everything is written, or has failed.
+        // Closing waits until every record is acknowledged or has failed.
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
             for (String line; (line = lines.readLine()) != null;) {
                 String[] parts = line.split(":", 2);

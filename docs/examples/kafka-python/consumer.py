@@ -1,6 +1,6 @@
-"""Reads a topic as a member of a group: consumer.py BOOTSTRAP GROUP TOPIC [COUNT].
+"""Consumes a topic as a member of a group: consumer.py BOOTSTRAP GROUP TOPIC [COUNT].
 
-Ends after COUNT records, or on Ctrl-C or SIGTERM; in either case its partitions are with the other members at once.
+Exits after COUNT records, or on Ctrl-C or SIGTERM. It leaves the group, so its partitions are reassigned immediately.
 """
 
 import signal
@@ -26,9 +26,9 @@ signal.signal(signal.SIGTERM, stop)
 
 consumer = KafkaConsumer(
     topic, bootstrap_servers=bootstrap.split(","), group_id=group, auto_offset_reset="earliest",
-    # Committed is here, what is done with, and not what has merely been fetched.
+    # Offsets are committed manually, after the records have been processed.
     enable_auto_commit=False,
-    # A member that is killed is missed after this time.
+    # The coordinator removes a member that sends no heartbeat for this long.
     session_timeout_ms=6000, heartbeat_interval_ms=1000)
 while left != 0:
     done = {}
@@ -37,11 +37,11 @@ while left != 0:
     except KafkaError as error:
         if not error.retriable:
             raise
-        print(error, file=sys.stderr)  # a broker is gone: the next poll asks another
+        print(error, file=sys.stderr)  # a broker is unavailable; the next poll uses another
         continue
     for partition, records in batches.items():
         for record in records:
-            # The work.
+            # Process the record here.
             print(
                 record.partition, record.offset, record.key.decode(), record.value.decode(), sep="\t",
                 flush=True)
@@ -52,6 +52,6 @@ while left != 0:
     try:
         consumer.commit(done)
     except KafkaError as error:
-        print(error, file=sys.stderr)  # another member has the partition by now, and reads this again
+        print(error, file=sys.stderr)  # the partition was reassigned, and its new owner reads the records again
 # Leaves the group.
 consumer.close()

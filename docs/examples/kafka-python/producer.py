@@ -1,4 +1,4 @@
-"""Writes the lines of standard input, each KEY:VALUE, and says where each stands: producer.py BOOTSTRAP TOPIC."""
+"""Produces each KEY:VALUE line of standard input and prints its offset: producer.py BOOTSTRAP TOPIC."""
 
 import sys
 
@@ -8,7 +8,7 @@ if len(sys.argv) != 3:
     sys.exit("usage: producer.py BOOTSTRAP TOPIC")
 bootstrap, topic = sys.argv[1:]
 
-# acks=all, and neither doubles nor another order when a broker dies and batches are sent again.
+# Idempotence implies acks=all, and prevents duplicates and reordering when batches are retried.
 producer = KafkaProducer(bootstrap_servers=bootstrap.split(","), enable_idempotence=True, linger_ms=5)
 written = []
 for line in sys.stdin:
@@ -17,6 +17,6 @@ for line in sys.stdin:
         sys.exit(f"not KEY:VALUE: {line}")
     written.append((key, value, producer.send(topic, key=key.encode(), value=value.encode())))
 for key, value, answer in written:
-    where = answer.get(timeout=60)  # raises what went wrong
+    where = answer.get(timeout=60)  # raises on failure
     print(where.partition, where.offset, key, value, sep="\t")
 producer.close()

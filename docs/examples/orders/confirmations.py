@@ -1,13 +1,13 @@
-"""The confirmation service: joins three answers to an order into one record of order-confirmations.
+"""The confirmation service: joins the three results for an order into one record of order-confirmations.
 
-A member of the group confirmations, on confluent-kafka-python. Several share the work: the range assignor gives
-the same partition of all three topics to the same member, and an order's answers stand in the same partition.
+A member of the group confirmations, on confluent-kafka-python. Members share the work: the range assignor gives
+the same partition of all three topics to the same member, and an order's results have the same partition number.
 
-What is half known lives in memory only. So what is committed is never beyond the first answer of an order that
-still waits for another one: whoever takes the partition over reads those again. Orders that have their
-confirmation are known by it, from order-confirmations itself. The group's lag counts what waits.
+Incomplete joins are kept only in memory. The committed offset therefore never passes the first result of an
+incomplete order, and the partition's next owner reads those results again. Orders that are already in
+order-confirmations are skipped. The group's lag includes the results of incomplete orders.
 
-BOOTSTRAP says where the cluster is.
+BOOTSTRAP sets the bootstrap servers.
 """
 
 import json
@@ -39,13 +39,13 @@ class Join:
         self.next = {}  # topic -> offset to read next
 
     def add(self, record):
-        """Takes an answer in; returns all three once they are there, by topic."""
+        """Adds a result. Returns all three results by topic once the order is complete."""
         key, topic = record.key(), record.topic()
         self.next[topic] = record.offset() + 1
         if key in self.confirmed:
             return None
         answers = self.waiting.setdefault(key, {})
-        # The first counts, so that it does not matter if a service answered twice.
+        # The first result wins, so a duplicate from a service has no effect.
         answers.setdefault(topic, (record.offset(), json.loads(record.value())))
         if len(answers) < len(STATUSES):
             return None
@@ -54,7 +54,7 @@ class Join:
         return {topic: answer for topic, (_, answer) in answers.items()}
 
     def committable(self):
-        """Up to where nothing is needed again, by topic."""
+        """Returns the offset that is safe to commit for each topic."""
         return {
             topic: min(
                 (answers[topic][0] for answers in self.waiting.values() if topic in answers),
@@ -75,11 +75,11 @@ class Confirmations:
     def assigned(self, consumer, partitions):
         for number in {each.partition for each in partitions}:
             if sum(each.partition == number for each in partitions) < len(STATUSES):
-                sys.exit("the three topics must have as many partitions as each other")
+                sys.exit("the three topics must have the same partition count")
             self.joins[number] = Join(service.keys(self.bootstrap, CONFIRMED, number))
 
     def revoked(self, consumer, partitions):
-        # Before another member looks for the confirmations they must be there.
+        # The confirmations must be written before the next owner loads them.
         self.finish()
         self.lost(consumer, partitions)
 
@@ -90,7 +90,7 @@ class Confirmations:
     def take(self, record):
         partition = record.partition()
         if partition not in self.joins:
-            return  # another member's by now
+            return  # the partition has been reassigned
         answers = self.joins[partition].add(record)
         if answers is not None:
             value = json.dumps(verdict(record.key(), answers))

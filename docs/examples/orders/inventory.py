@@ -1,10 +1,10 @@
-"""The inventory service: answers each record of order-events with one in inventory-status.
+"""The inventory service: writes a result to inventory-status for each record of order-events.
 
 A member of the group inventory, on confluent-kafka-python. Nothing is reserved twice: the offset of an order is
-committed after its answer is written, and an order that comes again, because this service or a broker died in
-between, is known by its answer, which is looked for in inventory-status whenever a partition is taken over.
+committed after its result is written. An order may be redelivered if this service or a broker fails in between.
+To detect that, the service loads the existing results from inventory-status whenever it is assigned a partition.
 
-BOOTSTRAP says where the cluster is.
+BOOTSTRAP sets the bootstrap servers.
 """
 
 import json
@@ -19,7 +19,7 @@ LARGEST = 10
 
 
 def reserve(order):
-    """Where a real service asks its database."""
+    """A real service would query its database here."""
     if order["quantity"] > LARGEST:
         return {"order": order["order"], "status": "refused", "reason": "not so many in stock"}
     return {"order": order["order"], "status": "accepted"}
@@ -28,7 +28,7 @@ def reserve(order):
 class Inventory:
     def __init__(self, bootstrap):
         self.bootstrap = bootstrap
-        self.answered = {}  # partition -> keys of orders that have their answer
+        self.answered = {}  # partition -> keys of orders that have a result
         self.next = {}  # partition -> offset to commit
         self.writer = service.Writer(bootstrap)
         self.consumer = Consumer({
@@ -40,7 +40,7 @@ class Inventory:
             self.answered[each.partition] = service.keys(self.bootstrap, ANSWERED, each.partition)
 
     def revoked(self, consumer, partitions):
-        # Before another member looks for the answers they must be there.
+        # The results must be written before the next owner loads them.
         self.finish()
         self.lost(consumer, partitions)
 
@@ -52,10 +52,10 @@ class Inventory:
     def take(self, record):
         partition = record.partition()
         if partition not in self.answered:
-            return  # another member's by now
+            return  # the partition has been reassigned
         if record.key() not in self.answered[partition]:
             answer = json.dumps(reserve(json.loads(record.value())))
-            # The order's own partition, by number: whoever joins the answers finds them together.
+            # Uses the order's partition number, so that the result topics are co-partitioned for the join.
             self.writer.write(ANSWERED, partition, record.key(), answer)
             self.answered[partition].add(record.key())
         self.next[partition] = record.offset() + 1

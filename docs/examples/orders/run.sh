@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the five services of this directory in the foreground; Ctrl-C stops them. The Go programs are those below
-# bin/ where this is called. BOOTSTRAP and LISTEN move them away from `make cluster` and port 8080.
+# Runs the five services of this directory in the foreground. Ctrl-C stops them. The Go programs must be in ./bin.
+# BOOTSTRAP and LISTEN override the defaults, which are the brokers of `make cluster` and port 8080.
 set -euo pipefail
 
 export BOOTSTRAP=${BOOTSTRAP:-localhost:9092,localhost:9093,localhost:9094}
@@ -17,5 +17,5 @@ trap finish INT TERM EXIT
 
 for service in "${services[@]}"; do "$service" & done
 for service in inventory shipping confirmations; do python3 "$here/$service.py" & done
-# A service that ends takes the others with it: here nobody would start it again.
+# If one service exits, the others are stopped too, because this script does not restart services.
 wait -n

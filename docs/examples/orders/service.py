@@ -1,4 +1,4 @@
-"""What the services on confluent-kafka share: what a partition holds, writing without loss, and their loop."""
+"""Shared code of the confluent-kafka services: reading a partition's keys, a reliable producer and the poll loop."""
 
 import signal
 import sys
@@ -6,21 +6,21 @@ import sys
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 
-# An election: asked again, the next leader answers.
+# Retriable errors that occur during a leader election.
 PASSING = (
     KafkaError.OFFSET_NOT_AVAILABLE, KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE,
     KafkaError._TRANSPORT, KafkaError._TIMED_OUT)
 
 
 def keys(bootstrap, topic, partition):
-    """The keys of all records that a partition holds now."""
+    """Returns the keys of all records that are currently in a partition."""
     place = TopicPartition(topic, partition, 0)
     reader = Consumer({
         "bootstrap.servers": bootstrap, "group.id": "unused", "enable.auto.commit": False,
         "auto.offset.reset": "earliest"})
     try:
-        # The leader is asked for the end. It would not do to read until there is no more: just after an election
-        # a leader gives out less than is there, but it does not say that that is the end.
+        # Gets the end offset from the leader. Reading until no more records arrive would be wrong: just after an
+        # election, the new leader's high watermark can lag behind the committed records.
         following, end = bounds(reader, place)
         found = set()
         reader.assign([place])
@@ -35,19 +35,19 @@ def keys(bootstrap, topic, partition):
 
 
 def bounds(reader, place):
-    """First and next offset of a partition."""
+    """Returns the start and end offset of a partition."""
     while True:
         try:
             return reader.get_watermark_offsets(place, timeout=5)
         except KafkaException as error:
             if error.args[0].code() not in PASSING:
                 raise
-            # Without this librdkafka keeps to the leader it knows.
+            # Refreshes the metadata. Otherwise librdkafka keeps using the old leader.
             reader.list_topics(place.topic, timeout=30)
 
 
 class Writer:
-    """An idempotent producer of which nothing is lost unnoticed."""
+    """An idempotent producer that detects every failed delivery."""
 
     def __init__(self, bootstrap):
         self.failures = []
@@ -66,14 +66,14 @@ class Writer:
             self.failures.append(error)
 
     def finish(self):
-        """Waits until all is written. What was not is a reason to die: nothing is committed then."""
+        """Waits for all deliveries. A failed delivery is fatal, so that no offset is committed."""
         self.producer.flush()
         if self.failures:
             raise KafkaException(self.failures[0])
 
 
 def commit(consumer, offsets):
-    """Commits. What fails is read again, by this member or the next, and known."""
+    """Commits offsets. If the commit fails, the records are redelivered and deduplicated."""
     try:
         if offsets:
             consumer.commit(offsets=offsets, asynchronous=False)
@@ -82,7 +82,7 @@ def commit(consumer, offsets):
 
 
 def run(consumer, take, finish, batch=500):
-    """Takes records until Ctrl-C or SIGTERM; finishes when nothing more is there, or enough is under way."""
+    """Consumes until Ctrl-C or SIGTERM. Calls `finish` when a poll is empty or enough records are in flight."""
     told = []
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: told.append(True))

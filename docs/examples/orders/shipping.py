@@ -1,10 +1,10 @@
-"""The shipping service: answers each record of order-events with one in shipping-status.
+"""The shipping service: writes a result to shipping-status for each record of order-events.
 
 A member of the group shipping, on kafka-python. No parcel is sent twice: the offset of an order is committed after
-its answer is written, and an order that comes again, because this service or a broker died in between, is known by
-its answer, which is looked for in shipping-status whenever a partition is taken over.
+its result is written. An order may be redelivered if this service or a broker fails in between. To detect that,
+the service loads the existing results from shipping-status whenever it is assigned a partition.
 
-BOOTSTRAP says where the cluster is.
+BOOTSTRAP sets the bootstrap servers.
 """
 
 import json
@@ -20,7 +20,7 @@ COUNTRIES = {"CH", "DE", "FR", "IT"}
 
 
 def send(order):
-    """Where a real service asks a carrier."""
+    """A real service would call a carrier here."""
     if order["country"] not in COUNTRIES:
         return {"order": order["order"], "status": "refused", "reason": "nobody goes there"}
     return {"order": order["order"], "status": "accepted"}
@@ -29,7 +29,7 @@ def send(order):
 class Shipping(ConsumerRebalanceListener):
     def __init__(self, bootstrap):
         self.servers = bootstrap.split(",")
-        self.answered = {}  # partition -> keys of orders that have their answer
+        self.answered = {}  # partition -> keys of orders that have a result
         self.producer = KafkaProducer(bootstrap_servers=self.servers, enable_idempotence=True)
         self.consumer = KafkaConsumer(
             bootstrap_servers=self.servers, group_id="shipping", auto_offset_reset="earliest",
@@ -40,12 +40,12 @@ class Shipping(ConsumerRebalanceListener):
             self.answered[each.partition] = self.past(each.partition)
 
     def on_partitions_revoked(self, revoked):
-        # Between two polls all that was read is answered and committed.
+        # All consumed records are processed and committed before the next poll.
         for each in revoked:
             self.answered.pop(each.partition, None)
 
     def past(self, partition):
-        """The keys of all answers in a partition."""
+        """Returns the keys of all results in a partition."""
         answers = TopicPartition(ANSWERED, partition)
         reader = KafkaConsumer(bootstrap_servers=self.servers, group_id=None)
         try:
@@ -61,19 +61,19 @@ class Shipping(ConsumerRebalanceListener):
             reader.close()
 
     def take(self, records):
-        """Answers, and returns once the answers are written."""
+        """Processes the orders, and returns once their results are acknowledged."""
         written = []
         for record in records:
             done = self.answered[record.partition]
             if record.key in done:
                 continue
             answer = json.dumps(send(json.loads(record.value))).encode()
-            # The order's own partition, by number: whoever joins the answers finds them together.
+            # Uses the order's partition number, so that the result topics are co-partitioned for the join.
             written.append(self.producer.send(
                 ANSWERED, key=record.key, value=answer, partition=record.partition))
             done.add(record.key)
         for answer in written:
-            answer.get(timeout=120)  # raises what went wrong, and nothing is committed then
+            answer.get(timeout=120)  # raises on failure, so that no offset is committed
 
     def run(self):
         told = []
@@ -86,7 +86,7 @@ class Shipping(ConsumerRebalanceListener):
             except KafkaError as error:
                 if not error.retriable:
                     raise
-                print(error, file=sys.stderr)  # a broker is gone: the next poll asks another
+                print(error, file=sys.stderr)  # a broker is unavailable; the next poll uses another
                 continue
             for records in batches.values():
                 self.take(records)
@@ -94,7 +94,7 @@ class Shipping(ConsumerRebalanceListener):
                 try:
                     self.consumer.commit()
                 except KafkaError as error:
-                    print(error, file=sys.stderr)  # read again, by this member or the next, and known
+                    print(error, file=sys.stderr)  # the orders are redelivered and deduplicated
         self.consumer.close()
         self.producer.close()
 

@@ -1,6 +1,5 @@
-// confluent-kafka-go against a cluster: main produce|consume|admin BOOTSTRAP TOPIC COUNT. Writes "PARTITION
-// OFFSET VALUE" for each record that was acknowledged or read; ends with 1 and the reason if anything is not as
-// it must be.
+// A confluent-kafka-go test client: main produce|consume|admin BOOTSTRAP TOPIC COUNT. Prints "PARTITION OFFSET VALUE"
+// for each acknowledged or consumed record. Exits with 1 and the reason if a check fails.
 package main
 
 import (
@@ -57,7 +56,7 @@ func produce(brokers string, topic string, count int) {
 			Value:          []byte(fmt.Sprintf("value-%d", n)),
 			Headers:        []kafka.Header{{Key: "n", Value: []byte(strconv.Itoa(n))}}}
 		if n%100 == 0 {
-			// Over some seconds, so that a node can be killed in the middle.
+			// Spreads the records over several seconds, so that a node can be killed meanwhile.
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
@@ -87,7 +86,7 @@ func consume(brokers string, topic string, count int) {
 	}
 }
 
-// A broker that is down is told of as an error between records; the client goes on with the others.
+// An unavailable broker is reported as an error event. The client continues with the other brokers.
 func isPassing(err error) bool {
 	told, isKafkas := err.(kafka.Error)
 	return isKafkas && (told.Code() == kafka.ErrTransport || told.Code() == kafka.ErrAllBrokersDown)

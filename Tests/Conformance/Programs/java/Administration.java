@@ -1,5 +1,5 @@
-// Every method of Kafka's Admin: Administration served|unserved BOOTSTRAP TOPIC. Ends with 1 and the reason if one
-// does not do what it says, or does not refuse at once what Martlet does not serve.
+// Calls every method of Kafka's Admin: Administration served|unserved BOOTSTRAP TOPIC. Exits with 1 and the reason if a
+// supported call has no effect, or if an unsupported call does not fail immediately.
 
 import java.time.Duration;
 import java.util.List;
@@ -70,7 +70,7 @@ public class Administration {
         Main.expect(false, by.getSimpleName() + " instead of " + answer);
     }
 
-    /** Brokers hear of a change a little after the one that was asked for it. */
+    /** Metadata changes reach the other brokers shortly after the broker that handled the request. */
     static void eventually(Callable<Boolean> condition) throws Exception {
         long limit = System.nanoTime() + Duration.ofSeconds(15).toNanos();
         while (true) {
@@ -204,7 +204,7 @@ public class Administration {
         var filter = ClientQuotaFilter.containsOnly(
             List.of(ClientQuotaFilterComponent.ofEntity("user", "ann " + topic)));
         Map<String, Double> limits = Map.of();
-        // Each broker learns of it in its own time.
+        // The change reaches each broker at a different time.
         for (int n = 0; n < 100 && limits.isEmpty(); n++) {
             limits = admin.describeClientQuotas(filter).entities().get().getOrDefault(ann, Map.of());
             Thread.sleep(limits.isEmpty() ? 50 : 0);
@@ -232,7 +232,7 @@ public class Administration {
             () -> admin.alterUserScramCredentials(List.of(deletion)).all().get());
     }
 
-    /** What is not served yet, or only to who has logged in, is refused, by the client itself where ApiVersions tells enough. */
+    /** Calls that are unsupported or need authentication must fail, in the client if ApiVersions rules them out. */
     private void unserved() throws Exception {
         var rule = new AclBinding(
             new ResourcePattern(ResourceType.TOPIC, topic, PatternType.LITERAL),

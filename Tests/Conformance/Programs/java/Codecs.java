@@ -1,5 +1,5 @@
-// Writes 100 records in every codec to partition 0 of each topic, and reads them all back: Codecs BOOTSTRAP
-// TOPIC... Ends with 1 and the reason if one has changed on its way.
+// Produces 100 records with every compression codec to partition 0 of each topic, and consumes them: Codecs BOOTSTRAP
+// TOPIC... Exits with 1 and the reason if a record differs.
 
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;

@@ -1,5 +1,5 @@
-// Kafka's own client by the settings of a file: Encrypted FILE BOOTSTRAP TOPIC. Writes large records, reads them again
-// and says "read COUNT"; or "refused REASON", if it was refused for who it is.
+// Produces and consumes large records with the client properties in a file: Encrypted FILE BOOTSTRAP TOPIC. Prints
+// "read COUNT", or "refused REASON" if authentication fails.
 
 import java.io.FileInputStream;
 import java.time.Duration;

@@ -1,5 +1,5 @@
-// Logs in with the given properties: Login BOOTSTRAP TOPIC NAME=VALUE… Writes a record and reads it again, and says
-// "done"; or says the class and the message of the exception by which the client was refused.
+// Authenticates with the given properties, then produces and consumes a record: Login BOOTSTRAP TOPIC NAME=VALUE…
+// Prints "done", or the class and message of the exception.
 
 import java.time.Duration;
 import java.util.HashMap;
@@ -23,7 +23,7 @@ public class Login {
             settings.put(pair[0], pair[1]);
         }
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
-            // For as long as is asked, so that sessions end meanwhile.
+            // Runs for the requested duration, so that SASL sessions expire meanwhile.
             long end = System.nanoTime() + Duration.ofSeconds(Long.getLong("seconds", 0)).toNanos();
             do {
                 producer.send(new ProducerRecord<>(topic, 0, "key", "value")).get();

@@ -1,6 +1,5 @@
-// Apache Kafka's own client against a cluster: Main produce|consume BOOTSTRAP TOPIC COUNT. Writes "PARTITION
-// OFFSET VALUE" for each record that was acknowledged or read; ends with 1 and the reason if anything is not as it
-// must be.
+// A test client that uses Apache Kafka's Java client: Main produce|consume BOOTSTRAP TOPIC COUNT. Prints "PARTITION
+// OFFSET VALUE" for each acknowledged or consumed record. Exits with 1 and the reason if a check fails.
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -21,13 +20,13 @@ public class Main {
     }
 
     private static void produce(String bootstrap, String topic, int count) throws Exception {
-        // All else is as the client has it: idempotent, acks=all, telemetry on.
+        // All other settings are the client's defaults: idempotence, acks=all and telemetry.
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap);
         List<Future<RecordMetadata>> written = new ArrayList<>();
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
             for (int n = 0; n < count; n++) {
                 written.add(producer.send(new ProducerRecord<>(topic, "" + n, "value-" + n)));
-                // Over some seconds, so that a node can be killed in the middle.
+                // Spreads the records over several seconds, so that a node can be killed meanwhile.
                 if (n % 100 == 0) Thread.sleep(20);
                 if (n == 100) show(written.get(0).get(), 0);
             }

@@ -1,6 +1,5 @@
-// A member of a group, as group_member.py has it of other clients: Member BOOTSTRAP GROUP TOPIC PROTOCOL
-// SESSION [INSTANCE]. Prints a line "PARTITION OFFSET" for each record before it commits; ends on SIGTERM, leaving
-// the group.
+// The Java counterpart of group_member.py: Member BOOTSTRAP GROUP TOPIC PROTOCOL SESSION [INSTANCE]. Prints "PARTITION
+// OFFSET" for each record before it commits. On SIGTERM, it leaves the group and exits.
 
 import java.time.Duration;
 import java.util.HashMap;
@@ -55,7 +54,7 @@ public class Member {
         try {
             consumer.commitSync(Duration.ofSeconds(5));
         } catch (CommitFailedException | RebalanceInProgressException | TimeoutException error) {
-            // Who owns the partitions now reads the records again.
+            // The new owner of the partitions consumes these records again.
             System.err.println(error);
         }
     }

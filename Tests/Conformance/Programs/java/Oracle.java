@@ -1,4 +1,4 @@
-// Kafka's own classes read what Martlet writes.
+// Decodes Martlet's output with Kafka's own classes.
 //
 // Oracle messages: for each line "NAME TAB VERSION TAB HEX" of standard input a line "LEFT TAB HEX TAB VALUE": how
 // many bytes were not read, what Kafka writes for the same value, and the value as JSON, texts and bytes in hex;
@@ -63,7 +63,7 @@ public class Oracle {
     }
 
     private static Message empty(String name) throws ReflectiveOperationException {
-        // A request or response is called …Data, other messages are not.
+        // Request and response classes have the suffix Data. Other message classes do not.
         for (String suffix : List.of("Data", "")) {
             try {
                 Class<?> type = Class.forName("org.apache.kafka.common.message." + name + suffix);
@@ -75,7 +75,7 @@ public class Oracle {
         return null;
     }
 
-    /** Appends a value as JSON, of a message every field under its own name. */
+    /** Appends a value as JSON. A message becomes an object with one key per field. */
     private static void describe(Object value, StringBuilder json) throws ReflectiveOperationException {
         if (value == null || value instanceof Boolean || value instanceof Number) {
             json.append(value);
@@ -90,7 +90,7 @@ public class Oracle {
         } else if (value instanceof Message message) {
             json.append("{\"\":0");
             for (var field : message.getClass().getDeclaredFields()) {
-                // Links of collections are not of the message.
+                // Skips the link fields of collection elements, which are not part of the message.
                 if (Modifier.isStatic(field.getModifiers()) || List.of("next", "prev").contains(field.getName()))
                     continue;
                 field.setAccessible(true);
@@ -143,7 +143,7 @@ public class Oracle {
                 }
             }
         } finally {
-            // `close` would cut off what was written since `open`.
+            // `close` would truncate the data that was written since `open`.
             file.closeHandlers();
         }
         System.out.println(path + " " + batches + " " + records + " " + String.join(",", kinds));

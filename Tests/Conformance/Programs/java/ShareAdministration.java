@@ -1,5 +1,5 @@
-// Share groups as Kafka's Admin sees them: ShareAdministration BOOTSTRAP TOPIC GROUP, with a topic of three partitions.
-// Ends with 1 and the reason if anything is not as it must be.
+// Checks share groups through Kafka's Admin: ShareAdministration BOOTSTRAP TOPIC GROUP. The topic must have three
+// partitions. Exits with 1 and the reason if a check fails.
 
 import java.time.Duration;
 import java.util.List;
@@ -101,7 +101,7 @@ public class ShareAdministration {
     }
 
     private void offsets() throws Exception {
-        // Forth and back again.
+        // Moves the offsets forward and back again.
         alter(0, 8);
         alter(0, 3);
         alter(1, RECORDS);
@@ -124,7 +124,7 @@ public class ShareAdministration {
         Main.expect(listed(new ListGroupsOptions()).isEmpty(), "it is gone");
         Administration.refused(
             GroupIdNotFoundException.class, () -> admin.deleteShareGroups(List.of(group)).all().get());
-        // Nothing is left of it for its namesake.
+        // A new group with the same name inherits no state.
         alter(1, 4);
         Main.expect(known().size() == 1, known());
     }

@@ -1,5 +1,5 @@
-// Members of share groups: ShareConsumers PLAY BOOTSTRAP TOPIC GROUP [COUNT], with a topic of one partition and a group that
-// begins with the log. Ends with 1 and the reason if anything is not as it must be.
+// Runs a share consumer scenario: ShareConsumers SCENARIO BOOTSTRAP TOPIC GROUP [COUNT]. The topic must have one
+// partition, and the group must start at the earliest offset. Exits with 1 and the reason if a check fails.
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -24,7 +24,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 public class ShareConsumers {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private final String bootstrap;
     private final String topic;
@@ -65,16 +65,16 @@ public class ShareConsumers {
     }
 
     private void write(int from, int count) {
-        // A batch is given to one member as a whole.
+        // One member acquires a whole batch.
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "batch.size", 500);
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
             for (int n = from; n < from + count; n++) producer.send(new ProducerRecord<>(topic, "" + n));
         }
     }
 
-    /** The next records that a member is given, as many as it is given at once. */
+    /** Returns the records of the member's next non-empty poll. */
     private static List<ConsumerRecord<String, String>> next(KafkaShareConsumer<String, String> member) {
-        long limit = System.nanoTime() + PATIENCE.toNanos();
+        long limit = System.nanoTime() + TIMEOUT.toNanos();
         while (System.nanoTime() < limit) {
             List<ConsumerRecord<String, String>> found = new ArrayList<>();
             member.poll(Duration.ofMillis(200)).forEach(found::add);
@@ -124,7 +124,7 @@ public class ShareConsumers {
             member.acknowledge(given.get(3), AcknowledgeType.RENEW);
             member.acknowledge(given.get(4), AcknowledgeType.RELEASE);
             committed(member);
-            // What was renewed comes again from the client's own memory.
+            // The client returns renewed records again from its own buffer.
             Map<String, Short> again = new HashMap<>();
             while (again.size() < 3) {
                 for (var record : next(member)) {
@@ -138,7 +138,7 @@ public class ShareConsumers {
         }
     }
 
-    /** The group's locks last two seconds. */
+    /** The group's acquisition locks expire after two seconds. */
     private void late() {
         write(0, 3);
         try (var slow = explicit(); var quick = explicit()) {
@@ -160,7 +160,7 @@ public class ShareConsumers {
         try (var one = member("max.poll.records", 50); var other = member("max.poll.records", 50)) {
             Set<String> found = ConcurrentHashMap.newKeySet();
             int[] counts = new int[2];
-            long limit = System.nanoTime() + PATIENCE.toNanos();
+            long limit = System.nanoTime() + TIMEOUT.toNanos();
             while (found.size() < 1000) {
                 Main.expect(System.nanoTime() < limit, found.size() + " records are all in time");
                 for (var record : one.poll(Duration.ofMillis(100))) {
@@ -176,7 +176,7 @@ public class ShareConsumers {
         }
     }
 
-    /** The group gives a record up after two deliveries. */
+    /** The group's delivery count limit is 2. */
     private void limit() {
         write(0, 20);
         try (var member = explicit("max.poll.records", 7, "share.acquire.mode", "record_limit")) {
@@ -194,7 +194,7 @@ public class ShareConsumers {
         }
     }
 
-    /** The group reads what was committed. */
+    /** The group's isolation level is read_committed. */
     private void committed() throws Exception {
         var text = new StringSerializer();
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "transactional.id", topic);
@@ -217,8 +217,8 @@ public class ShareConsumers {
     }
 
     /**
-     * Three members process what comes until the group has seen `count` values and lags behind nowhere. Writes READY with the
-     * first. With a leader that dies what was accepted may be told of as failed, and what was not comes again.
+     * Three members consume until the group has seen `count` values and has no lag. Prints READY at the first record.
+     * If the leader dies, an acknowledgement may be reported as failed, and unacknowledged records are redelivered.
      */
     private void work(int count) throws Exception {
         Set<String> seen = ConcurrentHashMap.newKeySet();

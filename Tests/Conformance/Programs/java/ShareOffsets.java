@@ -1,5 +1,5 @@
-// A share group begins where it is told: ShareOffsets BOOTSTRAP TOPIC GROUP, with a topic of three partitions and
-// share.auto.offset.reset=earliest for the group. Ends with 1 and the reason if it reads too little, or the same twice.
+// Checks a share group's start offsets: ShareOffsets BOOTSTRAP TOPIC GROUP. The topic must have three partitions, and
+// the group share.auto.offset.reset=earliest. Exits with 1 and the reason on missing or duplicate records.
 
 import java.time.Duration;
 import java.util.HashMap;
@@ -33,7 +33,7 @@ public class ShareOffsets {
             admin.alterShareGroupOffsets(group, back).all().get();
             expectLag(RECORDS / 3 - 50, admin, group);
             readsFrom(50, settings, topic);
-            // Without offsets, and as another group of that name, it begins anew.
+            // After its offsets are deleted, or the group is deleted and recreated, it starts from the beginning.
             admin.deleteShareGroupOffsets(group, Set.of(topic)).all().get();
             readsFrom(0, settings, topic);
             admin.deleteShareGroups(List.of(group)).all().get();

@@ -1,5 +1,5 @@
-// A streams group as Kafka's Admin sees it: StreamsAdministration members|empty BOOTSTRAP GROUP INPUT TABLE, with members of
-// StreamsMember or after they have left. Ends with 1 and the reason if anything is not as it must be.
+// Checks a streams group through Kafka's Admin: StreamsAdministration members|empty BOOTSTRAP GROUP INPUT TABLE. The
+// members are StreamsMember processes. Exits with 1 and the reason if a check fails.
 
 import java.util.Collection;
 import java.util.List;
@@ -61,7 +61,7 @@ public class StreamsAdministration {
         Main.expect(parts.get("1").sourceTopics().equals(List.of(table)), found);
         Main.expect(parts.get("1").repartitionSourceTopics().keySet().equals(Set.of(words)), found);
         Main.expect(parts.get("1").stateChangelogTopics().keySet().equals(Set.of(counts)), found);
-        // The broker has made both, with as many partitions as the table that the words are joined with.
+        // The broker has created both topics, co-partitioned with the table that the words are joined with.
         int wanted = admin.describeTopics(List.of(table)).allTopicNames().get().get(table).partitions().size();
         for (var topic : admin.describeTopics(List.of(words, counts)).allTopicNames().get().values())
             Main.expect(topic.partitions().size() == wanted, topic);
@@ -85,7 +85,7 @@ public class StreamsAdministration {
             var mine = tasks(member.assignment().activeTasks());
             active += mine.size();
             mine.retainAll(tasks(member.assignment().standbyTasks()));
-            Main.expect(mine.isEmpty(), "nobody stands by for himself: " + member);
+            Main.expect(mine.isEmpty(), "no member has a standby of its own active task: " + member);
         }
         int wanted = 0;
         for (var topic : admin.describeTopics(List.of(input, table)).allTopicNames().get().values())

@@ -1,10 +1,10 @@
-// A member of a streams group (KIP-1071), of the classes that Kafka Streams itself drives. Its application counts words:
+// A streams group member (KIP-1071) built from the client classes that Kafka Streams uses. It counts words:
 //
 //   0: input ──► GROUP-words-repartition      1: GROUP-words-repartition, table ──► GROUP-counts-changelog
 //
-// StreamsMember BOOTSTRAP GROUP INPUT TABLE PROCESS [exactly_once]. Writes a line for each change of its tasks, of what it is told of the
-// group, and for each word that it has counted. A line on its standard input asks for the end of the application; it leaves
-// when the input ends.
+// StreamsMember BOOTSTRAP GROUP INPUT TABLE PROCESS [exactly_once]. Prints a line for each change of its tasks or of
+// the group status, and for each counted word. A line on standard input requests the shutdown of the application. The
+// member leaves the group when standard input closes.
 
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -66,7 +66,7 @@ public class StreamsMember implements StreamsRebalanceListener {
         say("LOST");
     }
 
-    /** Where queries of the application's state are to go. */
+    /** The endpoint for interactive queries. */
     private static String hosts(StreamsRebalanceData data) {
         return data.partitionsByHost().entrySet().stream()
             .map(it -> it.getKey().host() + "=" + it.getValue().activePartitions().size() + "+"
@@ -74,9 +74,9 @@ public class StreamsMember implements StreamsRebalanceListener {
             .sorted().collect(Collectors.joining(" "));
     }
 
-    /** The application's topology, as Kafka Streams tells it. */
+    /** The application's topology, in the form that Kafka Streams sends. */
     private static Map<String, Subtopology> topology(String input, String table, String words, String counts) {
-        // As many partitions as what it is joined with: the broker finds out.
+        // The broker derives the partition count from the co-partitioned topic.
         var repartition = new TopicInfo(Optional.empty(), Optional.empty(), Map.of("cleanup.policy", "delete"));
         var changelog = new TopicInfo(Optional.empty(), Optional.empty(), Map.of("cleanup.policy", "compact"));
         return Map.of(
@@ -103,7 +103,7 @@ public class StreamsMember implements StreamsRebalanceListener {
         });
         watch.setDaemon(true);
         watch.start();
-        // As Kafka Streams has them: who asks for the application's own topics must not be the one who makes them.
+        // As in Kafka Streams, metadata requests must not auto-create the application's internal topics.
         boolean isExact = arguments.length > 5;
         Map<String, Object> reading = Map.of(
             "bootstrap.servers", bootstrap, "group.id", group, "client.id", arguments[4],

@@ -1,7 +1,7 @@
-// Delegation tokens by Kafka's own admin client: Tokens ACTION WORD NAME=VALUE…, with the client's properties. `issue`
-// makes a token for the owner WORD, or for oneself, which the user `rob` may renew, and prints its id and its HMAC; `look`
-// prints owner and requester of each token that it sees; `renew` and `expire` do that with the HMAC WORD. What is refused
-// is told by the exception's class.
+// Manages delegation tokens with Kafka's Admin: Tokens ACTION WORD NAME=VALUE…, where the pairs are client properties.
+// `issue` creates a token for the owner WORD, or for the caller, with the renewer `rob`, and prints its ID and HMAC.
+// `look` prints the owner and requester of each visible token. `renew` and `expire` take the HMAC as WORD. On failure,
+// the program prints the exception's class.
 
 import java.util.Base64;
 import java.util.HashMap;

@@ -1,4 +1,4 @@
-// Transactions of Kafka's own client, in the protocol that the cluster's transaction.version asks for:
+// Runs transactions with Kafka's Java client, in the protocol that the cluster's transaction.version selects:
 // Transactions BOOTSTRAP TOPIC TARGET.
 
 import java.time.Duration;
@@ -74,7 +74,7 @@ public class Transactions {
         return kept;
     }
 
-    /** All values that are there, in order; `count` are waited for. */
+    /** Waits for `count` values, and returns all available values in order. */
     private List<String> read(String topic, int count) {
         List<String> found = new ArrayList<>();
         try (var consumer = consumer("reader-of-" + topic)) {

@@ -1,6 +1,5 @@
-/* librdkafka's C interface against a cluster: main produce|consume BOOTSTRAP TOPIC COUNT. Writes "PARTITION
- * OFFSET VALUE" for each record that was acknowledged or read; ends with 1 and the reason if anything is not as
- * it must be. */
+/* A librdkafka test client: main produce|consume BOOTSTRAP TOPIC COUNT. Prints "PARTITION OFFSET VALUE" for each
+ * acknowledged or consumed record. Exits with 1 and the reason if a check fails. */
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,7 +51,7 @@ static void produce(const char *brokers, const char *topic, int count) {
         RD_KAFKA_V_VALUE(value, (size_t)length), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_END);
     must(!error, value, rd_kafka_err2str(error));
-    /* Over some seconds, so that a node can be killed in the middle. */
+    /* Spreads the records over several seconds, so that a node can be killed meanwhile. */
     rd_kafka_poll(client, n % 100 == 0 ? 20 : 0);
   }
   rd_kafka_flush(client, 60000);

@@ -1,6 +1,6 @@
-// Sarama against a cluster: main produce|consume|admin BOOTSTRAP TOPIC COUNT. Writes "PARTITION OFFSET VALUE"
-// for each record that was acknowledged or read; ends with 1 and the reason if anything is not as it must be.
-// SARAMA_VERSION names the Kafka version that the client shall believe it speaks to.
+// A Sarama test client: main produce|consume|admin BOOTSTRAP TOPIC COUNT. Prints "PARTITION OFFSET VALUE" for each
+// acknowledged or consumed record. Exits with 1 and the reason if a check fails. SARAMA_VERSION sets the Kafka version
+// that the client is configured for.
 package main
 
 import (
@@ -107,7 +107,7 @@ func admin(brokers []string, topic string) {
 	shorter := "50000"
 	must(admin.AlterConfig(
 		sarama.TopicResource, topic, map[string]*string{"retention.ms": &shorter}, false), "alter")
-	// Neither DescribeConfig nor ListTopics: they ask with a version that Kafka 4 has dropped too.
+	// DescribeConfig and ListTopics are skipped, because they use an API version that Kafka 4 has also removed.
 	topics, err := admin.DescribeTopics([]string{topic})
 	must(err, "describe")
 	expect(len(topics[0].Partitions) == 5, "the topic has its partitions")

@@ -1,5 +1,5 @@
-// Reads a topic as a member of a group: consumer BOOTSTRAP GROUP TOPIC [COUNT]. Ends after COUNT records, or on
-// Ctrl-C or SIGTERM; in either case its partitions are with the other members at once.
+// Consumes a topic as a member of a group: consumer BOOTSTRAP GROUP TOPIC [COUNT]. Exits after COUNT records, or on
+// Ctrl-C or SIGTERM. It leaves the group first, so its partitions are reassigned immediately.
 package main
 
 import (
@@ -29,9 +29,9 @@ func main() {
 		"bootstrap.servers": os.Args[1],
 		"group.id":          os.Args[2],
 		"auto.offset.reset": "earliest",
-		// What is committed, every 5 s and at the end, is what was stored: records that are done with.
+		// Stored offsets are committed every 5 s and on close. An offset is stored after its record is processed.
 		"enable.auto.offset.store": false,
-		// A member that is killed is missed after this time.
+		// The coordinator removes a member that sends no heartbeat for this long.
 		"session.timeout.ms": 6000,
 	})
 	if err != nil {
@@ -53,18 +53,18 @@ func main() {
 		switch event := consumer.Poll(200).(type) {
 		case *kafka.Message:
 			where := event.TopicPartition
-			// The work.
+			// Process the record here.
 			fmt.Printf("%d\t%v\t%s\t%s\n", where.Partition, where.Offset, event.Key, event.Value)
 			where.Offset++
 			if _, err := consumer.StoreOffsets([]kafka.TopicPartition{where}); err != nil {
-				log.Println(err) // the partition has just gone to another member, which reads this again
+				log.Println(err) // the partition was reassigned, and its new owner reads the record again
 			}
 			left--
 		case kafka.Error:
-			log.Println(event) // a broker that is away, for example: the client goes on by itself
+			log.Println(event) // for example, an unavailable broker; the client recovers automatically
 		}
 	}
-	// Commits what is stored, and leaves the group.
+	// Commits the stored offsets and leaves the group.
 	if err := consumer.Close(); err != nil {
 		log.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Writes the lines of standard input, each KEY:VALUE, and says where each stands: producer BOOTSTRAP TOPIC.
+// Produces each KEY:VALUE line of standard input and prints its offset: producer BOOTSTRAP TOPIC.
 package main
 
 import (
@@ -18,23 +18,23 @@ func main() {
 	topic := os.Args[2]
 	producer, err := kafka.NewProducer(&kafka.ConfigMap{
 		"bootstrap.servers": os.Args[1],
-		// acks=all, and neither doubles nor another order when a broker dies and batches are sent again.
+		// Idempotence implies acks=all, and prevents duplicates and reordering when batches are retried.
 		"enable.idempotence": true,
-		// Where Java's clients put a key; librdkafka's own default is another hash.
+		// Partitions keys as the Java client does. librdkafka's default is a different hash.
 		"partitioner": "murmur2_random",
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 
-	// The producer sends in the background; each record comes back once, as delivered or as failed.
+	// The producer sends in the background; each record gets one delivery report, for success or failure.
 	reported := make(chan int)
 	go func() {
 		failures := 0
 		for event := range producer.Events() {
 			record, isRecord := event.(*kafka.Message)
 			if !isRecord {
-				log.Println(event) // a broker that is away, for example: the client goes on by itself
+				log.Println(event) // for example, an unavailable broker; the client recovers automatically
 				continue
 			}
 			if where := record.TopicPartition; where.Error != nil {

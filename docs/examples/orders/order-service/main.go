@@ -1,10 +1,9 @@
-// The order service: PUT /orders/ID takes an order, GET /orders/ID tells what became of it. Written with
-// confluent-kafka-go.
+// The order service: PUT /orders/ID places an order, and GET /orders/ID returns its status. It uses confluent-kafka-go.
 //
-// An order is taken when order-events has it on the disks of all in-sync replicas. A client that gets no answer,
-// or 503, asks again with the same ID: the services behind look at the ID and do nothing twice.
+// An order is accepted once all in-sync replicas of order-events have it on disk. After a timeout or a 503, a client
+// retries with the same ID. The downstream services deduplicate by that ID.
 //
-// BOOTSTRAP and LISTEN say where the cluster is, and where to listen.
+// BOOTSTRAP sets the bootstrap servers, and LISTEN the HTTP address.
 package main
 
 import (
@@ -30,11 +29,11 @@ type order struct {
 
 var identifier = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
 
-// shop answers the requests.
+// shop handles the HTTP requests.
 type shop struct {
 	producer *kafka.Producer
 	lock     sync.Mutex
-	verdicts map[string][]byte // by order, as they stand in order-confirmations
+	verdicts map[string][]byte // the records of order-confirmations, by order ID
 }
 
 func (s *shop) ServeHTTP(answer http.ResponseWriter, request *http.Request) {
@@ -92,8 +91,8 @@ func (s *shop) tell(answer http.ResponseWriter, id string) {
 	answer.Write(append(verdict, '\n'))
 }
 
-// follow reads order-confirmations from its start and on: every instance of this service needs all of it, so it
-// takes the partitions by itself and is in no group.
+// follow consumes order-confirmations from the beginning. Every instance of this service needs all records, so it
+// assigns the partitions manually and joins no group.
 func (s *shop) follow(bootstrap string) {
 	topic := "order-confirmations"
 	consumer, err := kafka.NewConsumer(&kafka.ConfigMap{
@@ -119,11 +118,11 @@ func (s *shop) follow(bootstrap string) {
 	for {
 		record, err := consumer.ReadMessage(-1)
 		if err != nil {
-			log.Println(err) // a broker that is away, for example: the client goes on by itself
+			log.Println(err) // for example, an unavailable broker; the client recovers automatically
 			continue
 		}
 		s.lock.Lock()
-		// The first counts.
+		// The first record for an order wins.
 		if _, isKnown := s.verdicts[string(record.Key)]; !isKnown {
 			s.verdicts[string(record.Key)] = record.Value
 		}

@@ -1,11 +1,11 @@
-// The payment service: answers each record of order-events with one in payment-status. Written with Sarama; a
+// The payment service: writes a result to payment-status for each record of order-events. It uses Sarama and is a
 // member of the group payment.
 //
-// A card must not be charged twice. So the offset of an order is committed after its answer is written, and an
-// order that comes again, because this service or a broker died in between, is known by its answer: that is
-// looked for in payment-status whenever a partition is taken over.
+// A card must not be charged twice, so an order's offset is committed only after its result is written. An order may be
+// redelivered if this service or a broker fails in between. To detect that, the service loads the existing results from
+// payment-status whenever it is assigned a partition.
 //
-// BOOTSTRAP says where the cluster is.
+// BOOTSTRAP sets the bootstrap servers.
 package main
 
 import (
@@ -38,7 +38,7 @@ type status struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// charge is where a real service asks a bank.
+// charge is where a real service would call a bank.
 func charge(wanted order) status {
 	if wanted.Amount > limit {
 		return status{wanted.ID, "refused", "more than the card allows"}
@@ -54,7 +54,7 @@ type payment struct {
 func (*payment) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (*payment) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-// ConsumeClaim runs once for each partition, side by side.
+// ConsumeClaim runs concurrently, once for each partition.
 func (p *payment) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	done, err := p.past(claim.Partition())
 	if err != nil {
@@ -89,14 +89,14 @@ func (p *payment) answer(record *sarama.ConsumerMessage) error {
 	if err != nil {
 		return err
 	}
-	// The order's own partition, by number: whoever joins the answers finds them together, whatever hash clients use.
+	// Uses the order's partition number, so that the result topics are co-partitioned with any client's partitioner.
 	_, _, err = p.producer.SendMessage(&sarama.ProducerMessage{
 		Topic: answered, Partition: record.Partition,
 		Key: sarama.ByteEncoder(record.Key), Value: sarama.ByteEncoder(value)})
 	return err
 }
 
-// past tells which orders of a partition have their answer.
+// past returns the orders of a partition that already have a result.
 func (p *payment) past(partition int32) (map[string]bool, error) {
 	done := map[string]bool{}
 	end, err := p.client.GetOffset(answered, partition, sarama.OffsetNewest)
@@ -176,7 +176,7 @@ func main() {
 		<-signals
 		stop()
 	}()
-	// Consume returns whenever the group is shared out anew, or a broker has died: then it is called again.
+	// Consume returns after a rebalance or a broker failure, so it is called in a loop.
 	for running.Err() == nil {
 		if err := group.Consume(running, []string{asked}, &payment{client, producer}); err != nil {
 			log.Println(err)

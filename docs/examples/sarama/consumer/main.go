@@ -1,5 +1,5 @@
-// Reads a topic as a member of a group: consumer BOOTSTRAP GROUP TOPIC [COUNT]. Ends after COUNT records, or on
-// Ctrl-C or SIGTERM; in either case its partitions are with the other members at once.
+// Consumes a topic as a member of a group: consumer BOOTSTRAP GROUP TOPIC [COUNT]. Exits after COUNT records, or on
+// Ctrl-C or SIGTERM. It leaves the group first, so its partitions are reassigned immediately.
 package main
 
 import (
@@ -17,10 +17,10 @@ import (
 	"github.com/Shopify/sarama"
 )
 
-// reader is what Sarama calls as partitions come and go; ConsumeClaim runs once for each partition, side by side.
+// reader handles Sarama's rebalance callbacks. ConsumeClaim runs concurrently, once for each partition.
 type reader struct {
 	lock sync.Mutex
-	left int // records still wanted, negative for all
+	left int // records left to consume; negative means no limit
 	done context.CancelFunc
 }
 
@@ -34,7 +34,7 @@ func (r *reader) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.
 			if !isOpen || !r.work(record) {
 				return nil
 			}
-			// What is committed, every second and at the end, is what was marked: records that are done with.
+			// Marked offsets are committed every second and on close. A record is marked after it is processed.
 			session.MarkMessage(record, "")
 		case <-session.Context().Done():
 			return nil
@@ -42,7 +42,7 @@ func (r *reader) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.
 	}
 }
 
-// work says whether the record was still wanted.
+// work processes a record. It returns false if the record limit had already been reached.
 func (r *reader) work(record *sarama.ConsumerMessage) bool {
 	r.lock.Lock()
 	defer r.lock.Unlock()
@@ -73,7 +73,7 @@ func main() {
 	config.Version = sarama.V2_2_0_0
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Return.Errors = true
-	// A member that is killed is missed after this time.
+	// The coordinator removes a member that sends no heartbeat for this long.
 	config.Consumer.Group.Session.Timeout = 6 * time.Second
 	config.Consumer.Group.Heartbeat.Interval = time.Second
 	config.Metadata.Retry.Max = 20
@@ -83,7 +83,7 @@ func main() {
 	}
 	go func() {
 		for err := range group.Errors() {
-			log.Println(err) // a broker that is away, for example
+			log.Println(err) // for example, an unavailable broker
 		}
 	}()
 	stop := make(chan os.Signal, 1)
@@ -93,7 +93,7 @@ func main() {
 		done()
 	}()
 
-	// Consume returns whenever the group is shared out anew, or a broker has died: then it is called again.
+	// Consume returns after a rebalance or a broker failure, so it is called in a loop.
 	for limit.Err() == nil {
 		if err := group.Consume(limit, []string{os.Args[3]}, work); err != nil && limit.Err() == nil {
 			log.Println(err)

@@ -1,4 +1,4 @@
-// Writes the lines of standard input, each KEY:VALUE, and says where each stands: producer BOOTSTRAP TOPIC.
+// Produces each KEY:VALUE line of standard input and prints its offset: producer BOOTSTRAP TOPIC.
 package main
 
 import (
@@ -19,7 +19,7 @@ func main() {
 	config := sarama.NewConfig()
 	config.Version = sarama.V2_2_0_0
 	config.Producer.Return.Successes = true
-	// Neither doubles nor another order when a broker dies and records are sent again; asks for both of these.
+	// Idempotence prevents duplicates and reordering on retries. It requires the next two settings.
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Net.MaxOpenRequests = 1
