@@ -20,10 +20,10 @@ sys.path.insert(0, HERE)
 
 import counts  # noqa: E402
 import group_bench  # noqa: E402
-import moments  # noqa: E402
+import lifecycle  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
-from loads import Ours, Theirs, catch_up, count, measure, send  # noqa: E402
+from loads import MartletCluster, ComparisonCluster, catch_up, count, measure, send  # noqa: E402
 from plot import picture  # noqa: E402
 from programs import Programs  # noqa: E402
 from report import Report  # noqa: E402
@@ -43,11 +43,11 @@ def requests(table, _):
 
 # Each entry holds the function, its estimated fixed duration in seconds, and the estimated seconds per run.
 PARTS = {
-    "start": (moments.start, 1, 0.5), "idle": (moments.idle, 3, 6), "partitions": (moments.partitions, 1, 10),
-    "failover": (moments.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
+    "start": (lifecycle.start, 1, 0.5), "idle": (lifecycle.idle, 3, 6), "partitions": (lifecycle.partitions, 1, 10),
+    "failover": (lifecycle.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
     "groups": (groups, 100, 0), "counts": (requests, 25, 0)}
 QUICK = ("loads", "start", "idle")
-SECONDS_OF_A_LOAD = (3, 4)
+WORKLOAD_SECONDS = (3, 4)
 # A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
 FROM_DISK_MAX, ATTEMPTS = 0.005, 3
 
@@ -60,7 +60,7 @@ class Loads:
 
     def cell(self, cell):
         load = cell.load
-        theirs = Theirs(self.options.against, self.options.against_pids) if self.options.against else None
+        theirs = ComparisonCluster(self.options.against, self.options.against_pids) if self.options.against else None
         if theirs:
             # Use as many brokers as the comparison cluster has.
             brokers = len(theirs.servers.split(","))
@@ -69,10 +69,10 @@ class Loads:
                 return
             load = replace(load, nodes=brokers)
         figures = {}
-        with Ours(load.nodes) as ours:
+        with MartletCluster(load.nodes) as ours:
             for turn in range(self.options.runs):
                 for side in filter(None, (ours, theirs)):
-                    figures.setdefault(side.name, []).append(self._true_run(cell, load, side, turn))
+                    figures.setdefault(side.name, []).append(self._validated_run(cell, load, side, turn))
         for run, more in zip(figures[ours.name], [count(load, self.programs)] if load.way != "catch-up" else []):
             run |= more
         for name, runs in figures.items():
@@ -80,7 +80,7 @@ class Loads:
         if theirs:
             self.report.ratio(cell.name, *figures.values())
 
-    def _true_run(self, cell, load, side, turn):
+    def _validated_run(self, cell, load, side, turn):
         """Runs a cell, and retries if a fetch that should hit the page cache read from disk.
 
         Some kernels evict cached pages within seconds even though memory is free (DAMON).
@@ -123,7 +123,7 @@ def plan(options):
     """Returns the selected benchmarks as (name, estimated seconds, function)."""
     report, runs = options.report, options.runs
     loads = Loads(report, options, options.programs)
-    first, more = SECONDS_OF_A_LOAD
+    first, more = WORKLOAD_SECONDS
     chosen = options.only or (QUICK if options.quick else ("loads", *PARTS))
     tasks = [(cell.name, first + more * runs, lambda cell=cell: loads.cell(cell))
              for cell in CELLS if "loads" in chosen and options.cell in cell.name]

@@ -38,11 +38,11 @@ EACH, BEFORE = 100, 50
 def requests(connection):
     """Creates the records and the group that the requests need, and returns the requests by name."""
     large, one = frames.records(64, 1000), frames.records(1, 100)
-    connection.insist(frames.produce("written", one))
+    connection.retry(frames.produce("written", one))
     for _ in range(20):
-        connection.insist(frames.produce("read", large))
-    connection.insist(frames.find_coordinator("group"))
-    connection.insist(frames.commit("group", "read", 1))
+        connection.retry(frames.produce("read", large))
+    connection.retry(frames.find_coordinator("group"))
+    connection.retry(frames.commit("group", "read", 1))
     return {
         "produce 64 records of 1 kB": frames.produce("written", large),
         "produce one record of 100 B": frames.produce("written", one),
@@ -92,15 +92,15 @@ class Instructions:
         self.pid = pid
         self.idle = self.window(lambda: time.sleep(2)) / 2
 
-    def _tell(self, command):
+    def _send_command(self, command):
         subprocess.run(["vgdb", f"--pid={self.pid}", command], check=True, capture_output=True, timeout=60)
 
     def window(self, work):
-        self._tell("zero")
+        self._send_command("zero")
         began = time.monotonic()
         work()
         seconds = time.monotonic() - began
-        self._tell("dump")
+        self._send_command("dump")
         newest = max(glob.glob(self.dumps + ".*"), key=lambda path: int(path.rsplit(".", 1)[1]))
         with open(newest) as file:
             total = next(int(line.split()[1]) for line in file if line.startswith("totals:"))

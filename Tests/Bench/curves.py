@@ -7,7 +7,7 @@ from usage import cpu
 STEPS = (10, 100, 1_000, 10_000)
 # The maximum number of partitions that one request creates.
 TOPIC = 1_000
-REQUESTS, UNDER_WAY = 10_000, 10
+REQUESTS, IN_FLIGHT = 10_000, 10
 
 
 def curves(table, runs):
@@ -22,8 +22,8 @@ def _partitions(table, runs):
     with Cluster(1) as cluster:
         cluster.start()
         connections = [frames.Connection(cluster.nodes[1].port)]
-        _create(cluster, connections[0], "asked", UNDER_WAY)
-        have = UNDER_WAY
+        _create(cluster, connections[0], "asked", IN_FLIGHT)
+        have = IN_FLIGHT
         for step in STEPS:
             while have < step:
                 more = min(step - have, TOPIC)
@@ -37,7 +37,7 @@ def _connections(table, runs):
     with Cluster(1) as cluster:
         cluster.start()
         connections = [frames.Connection(cluster.nodes[1].port)]
-        _create(cluster, connections[0], "asked", UNDER_WAY)
+        _create(cluster, connections[0], "asked", IN_FLIGHT)
         for step in STEPS:
             connections += [frames.Connection(cluster.nodes[1].port) for _ in range(step - len(connections))]
             _measure(table, cluster.nodes[1], connections, step, "connections", runs)
@@ -47,14 +47,14 @@ def _create(cluster, connection, topic, count):
     cluster.create_topic(topic, count)
     data = frames.records(1, 100)
     for partition in range(count):
-        connection.insist(frames.produce(topic, data, partition))
+        connection.retry(frames.produce(topic, data, partition))
 
 
 def _measure(table, node, connections, held, of, runs):
     data = frames.records(1, 100)
     for what, requests in (
-            ("write", [frames.produce("asked", data, p) for p in range(UNDER_WAY)]),
-            ("read", [frames.fetch("asked", 0, 1, p) for p in range(UNDER_WAY)])):
+            ("write", [frames.produce("asked", data, p) for p in range(IN_FLIGHT)]),
+            ("read", [frames.fetch("asked", 0, 1, p) for p in range(IN_FLIGHT)])):
         # Warm up each connection and partition before measuring.
         _drive(connections, requests, len(connections))
         figures = []
@@ -68,8 +68,8 @@ def _measure(table, node, connections, held, of, runs):
 
 def _drive(connections, requests, count):
     """Sends `count` requests in rounds. A round starts when all in-flight requests have their responses."""
-    for first in range(0, count, UNDER_WAY):
-        used = [connections[(first + n) % len(connections)] for n in range(UNDER_WAY)]
+    for first in range(0, count, IN_FLIGHT):
+        used = [connections[(first + n) % len(connections)] for n in range(IN_FLIGHT)]
         for connection, request in zip(used, requests):
             connection.send(request.frame)
         for connection, request in zip(used, requests):

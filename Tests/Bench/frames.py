@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from cluster import batch
 
+decode_binary_at = struct.unpack_from
+
 CLIENT = b"\0\5bench"
 
 
@@ -41,7 +43,7 @@ class Reader:
         self.data, self.at = data, 0
 
     def take(self, form):
-        values = struct.unpack_from(form, self.data, self.at)
+        values = decode_binary_at(form, self.data, self.at)
         self.at += struct.calcsize(form)
         return values[0]
 
@@ -65,7 +67,7 @@ class Reader:
         return self.varint() - 1
 
 
-class Refused(Exception):
+class ErrorResponse(Exception):
     pass
 
 
@@ -75,9 +77,9 @@ class Request(NamedTuple):
     error_at: int | None
 
     def check(self, answer):
-        error = 0 if self.error_at is None else struct.unpack_from(">h", answer, self.error_at)[0]
+        error = 0 if self.error_at is None else decode_binary_at(">h", answer, self.error_at)[0]
         if error != 0:
-            raise Refused(f"the broker returned error {error}")
+            raise ErrorResponse(f"the broker returned error {error}")
 
 
 def records(count, size):
@@ -134,12 +136,12 @@ class Connection:
 
     def answer(self):
         """Returns the next response without its length prefix."""
-        while len(self.buffer) < 4 or len(self.buffer) < 4 + struct.unpack_from(">i", self.buffer)[0]:
+        while len(self.buffer) < 4 or len(self.buffer) < 4 + decode_binary_at(">i", self.buffer)[0]:
             more = self.socket.recv(1 << 20)
             if not more:
                 raise AssertionError("the connection was closed")
             self.buffer += more
-        end = 4 + struct.unpack_from(">i", self.buffer)[0]
+        end = 4 + decode_binary_at(">i", self.buffer)[0]
         found = bytes(self.buffer[4:end])
         del self.buffer[:end]
         return found
@@ -150,13 +152,13 @@ class Connection:
         request.check(answer)
         return answer
 
-    def insist(self, request, seconds=30):
+    def retry(self, request, seconds=30):
         """Retries the request until it succeeds, for example while a new leader or coordinator is still loading."""
         deadline = time.monotonic() + seconds
         while True:
             try:
                 return self.ask(request)
-            except Refused:
+            except ErrorResponse:
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)

@@ -41,7 +41,7 @@ class Member:
         self.id = str(uuid.uuid4())
         self.epoch = 0
         self.owned = {}
-        self.has_news = True
+        self.has_update = True
 
     @property
     def count(self):
@@ -54,7 +54,7 @@ class Member:
         body += compact(None) + compact(None) + struct.pack(">i", 60_000 if first else -1)
         body += varint(2) + compact(self.topic) if first else b"\0"
         body += compact(None) + compact(None)
-        if first or self.has_news:
+        if first or self.has_update:
             owned = {} if first else self.owned
             body += varint(len(owned) + 1)
             for topic, partitions in owned.items():
@@ -62,22 +62,22 @@ class Member:
                 body += struct.pack(f">{len(partitions)}i", *partitions) + b"\0"
         else:
             body += b"\0"
-        self.has_news = False
+        self.has_update = False
         body += b"\0"
         return struct.pack(">i", len(body)) + body
 
-    def answered(self, reader):
+    def on_response(self, reader):
         reader.take(">i")
         error = reader.take(">h")
         message = reader.text()
         if error in (LOADING, NOT_COORDINATOR):
             # The next heartbeat retries and reports the owned partitions again.
-            self.has_news = True
+            self.has_update = True
             return
         assert error == 0, f"{self.group}: error {error}: {message}"
         reader.text()
         epoch = reader.take(">i")
-        self.has_news = self.has_news or epoch != self.epoch
+        self.has_update = self.has_update or epoch != self.epoch
         self.epoch = epoch
         reader.take(">i")
         if reader.take("b") < 0:
@@ -89,10 +89,10 @@ class Member:
             owned[topic] = [reader.take(">i") for _ in range(reader.count())]
             reader.varint()
         if owned != self.owned:
-            self.owned, self.has_news = owned, True
+            self.owned, self.has_update = owned, True
 
 
-class Line(Connection):
+class PipelinedConnection(Connection):
     """A connection with many requests in flight."""
 
     def beat(self, members, window=100):
@@ -103,7 +103,7 @@ class Line(Connection):
             began = time.monotonic()
             self.send(b"".join(m.request(n) for n, m in enumerate(part)))
             for member in part:
-                member.answered(self.answer())
+                member.on_response(self.answer())
             longest = max(longest, time.monotonic() - began)
         return longest
 
@@ -130,12 +130,12 @@ def is_settled(members, partitions):
     counts = [member.count for member in members]
     return (sum(counts) == partitions and max(counts) - min(counts) <= 1
             and len({member.epoch for member in members}) == 1
-            and not any(member.has_news for member in members))
+            and not any(member.has_update for member in members))
 
 
 def heartbeats(node, table, count):
     """Measures the CPU time of one heartbeat with `count` members in groups of ten."""
-    line = Line(node.port)
+    line = PipelinedConnection(node.port)
     members = [Member(f"idle-{n // MEMBERS}", "small") for n in range(count)]
     settle(line, members, MEMBERS)
     line.beat(members)
@@ -151,7 +151,7 @@ def heartbeats(node, table, count):
 
 def newcomers(node, table, groups):
     """Adds a member to one group after another, while members of the other groups continue to send heartbeats."""
-    line = Line(node.port)
+    line = PipelinedConnection(node.port)
     members = [Member(f"busy-{n // MEMBERS}", "large") for n in range(groups * MEMBERS)]
     settle(line, members, PARTITIONS)
     # Otherwise the first new member waits until its group's last target assignment is one second old (KIP-1263).
@@ -195,7 +195,7 @@ def stall(node, table):
         run(
             "configs", "--bootstrap-server", f"127.0.0.1:{node.port}", "--alter", "--entity-type", "groups", "--entity-name",
             group, "--add-config", f"consumer.assignor.offload.enable={offload},consumer.assignment.interval.ms=0")
-        line, other = Line(node.port), Line(node.port)
+        line, other = PipelinedConnection(node.port), PipelinedConnection(node.port)
         neighbour = Member(f"neighbour-{way}", "small")
         settle(other, [neighbour], MEMBERS)
         members = [Member(group, "huge") for _ in range(HUGE_MEMBERS)]
@@ -212,7 +212,7 @@ def stall(node, table):
             while time.monotonic() < end:
                 worst = max(worst, other.beat([neighbour]))
             longest.append(worst)
-            new.answered(line.answer())
+            new.on_response(line.answer())
             settle(line, members, HUGE_PARTITIONS)
         name = f"{HUGE_MEMBERS:,} members, target by {way}: heartbeats, "
         table.row(name + "a newcomer", longest, "s", "", 4)
@@ -246,7 +246,7 @@ def single(**settings):
     try:
         cluster.start()
         cluster.create_topic("small", MEMBERS, 1)
-        Connection(cluster.nodes[1].port).insist(find_coordinator("idle-0"))
+        Connection(cluster.nodes[1].port).retry(find_coordinator("idle-0"))
         time.sleep(1)
         yield cluster
     finally:

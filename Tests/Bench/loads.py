@@ -10,14 +10,14 @@ from dataclasses import replace
 
 import frames
 from cluster import Cluster, run
-from usage import (allocations, cpu, forget_peak, machine_times, read_from_disk, status, system_calls, take_memory,
+from usage import (allocations, cpu, reset_peak, machine_times, read_from_disk, status, system_calls, prefault_memory,
                    value)
 
 LIMIT = 150  # seconds for one load
 REQUESTS = "kafka_network_requestmetrics_requests_total"
 
 
-class Ours:
+class MartletCluster:
     """A Martlet cluster of the build under test, created for one cell."""
 
     name = "martlet"
@@ -68,7 +68,7 @@ class Ours:
                 sum(allocations(self._counted(node)) for node in self.nodes))
 
 
-class Theirs:
+class ComparisonCluster:
     """An external cluster for comparison. Its resource usage is measured only if local process IDs are given."""
 
     cluster = None
@@ -86,7 +86,7 @@ class Theirs:
         run("topics", "--bootstrap-server", self.servers, "--create", "--topic", topic, "--partitions",
             str(load.partitions), "--replication-factor", str(load.replication))
 
-    delete = Ours.delete
+    delete = MartletCluster.delete
 
 
 def send(load, servers, topic, programs):
@@ -95,23 +95,23 @@ def send(load, servers, topic, programs):
         return _by_librdkafka(load, servers, topic, programs)
     if load.client == "none":
         return _by_ready_batches(load, servers, topic)
-    return _by_our_consumer(load, servers, topic) if load.way == "fetch" else _by_our_producer(load, servers, topic)
+    return _by_swift_consumer(load, servers, topic) if load.way == "fetch" else _by_swift_producer(load, servers, topic)
 
 
 def _by_ready_batches(load, servers, topic):
     """Sends a prebuilt batch over two connections, each with its own partition and five requests in flight."""
-    batch, under_way, connections = 1000, 5, 2
+    batch, in_flight, connections = 1000, 5, 2
     count = load.records // batch // connections
     data = frames.records(batch, load.size)
 
     def write(partition):
         request = frames.produce(topic, data, partition)
         connection = frames.Connection(int(servers.rsplit(":", 1)[1]))
-        connection.insist(request)
-        for turn in range(1, count + under_way):
+        connection.retry(request)
+        for turn in range(1, count + in_flight):
             if turn < count:
                 connection.send(request.frame)
-            if turn > under_way:
+            if turn > in_flight:
                 request.check(connection.answer())
         connection.close()
 
@@ -133,7 +133,7 @@ def _by_librdkafka(load, servers, topic, programs):
     return json.loads(done.stdout)
 
 
-def _by_our_producer(load, servers, topic):
+def _by_swift_producer(load, servers, topic):
     properties = {"acks": load.acks, "batch.size": load.batch, "linger.ms": load.linger,
                   "compression.type": load.compression, "enable.idempotence": "false"}
     done = run(
@@ -149,7 +149,7 @@ def _by_our_producer(load, servers, topic):
         "timeline": [float(mib) * 1.048576 for mib in re.findall(r"\(([0-9.]+) MB/sec\)", "\n".join(windows))]}
 
 
-def _by_our_consumer(load, servers, topic):
+def _by_swift_consumer(load, servers, topic):
     done = run(
         "consumer-perf-test", "--bootstrap-server", servers, "--topic", topic, "--num-records",
         str(load.records), "--hide-header", timeout=LIMIT)
@@ -162,11 +162,11 @@ def _by_our_consumer(load, servers, topic):
 def measure(side, load, topic, programs):
     """Runs the workload once, and returns the figures for one row of the table."""
     for pid in side.pids:
-        forget_peak(pid)
+        reset_peak(pid)
     # Skip this for a fixed-rate workload. It writes little, and would still be running when the host reclaims the
     # memory, which pauses the virtual machine.
     if load.way != "fetch" and not load.rate:
-        take_memory(load.volume * load.replication)
+        prefault_memory(load.volume * load.replication)
     # Create the partitions' files first, so that a fixed-rate workload does not measure their creation.
     if load.rate:
         send(replace(load, way="produce", records=1), side.servers, topic, programs)
@@ -214,7 +214,7 @@ def catch_up(side, load, topic):
 def count(load, programs):
     """Counts system calls and allocations per request in a separate short run."""
     load = replace(load, records=max(load.records // 10, 1_000))
-    with Ours(load.nodes, programs.counted) as side:
+    with MartletCluster(load.nodes, programs.counted) as side:
         side.create("counted", load)
         if load.way == "fetch":
             send(replace(load, way="produce", client="martlet"), side.servers, "counted", programs)

@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from usage import take_memory
+from usage import prefault_memory
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CHECKSUMS = os.path.join(HERE, "..", "..", "Sources", "CCRC")
@@ -32,7 +32,7 @@ class Programs:
         or the p99 latency of a disk sync in milliseconds (sync).
         """
         if what in ("produce", "batched", "replicas"):
-            take_memory(amount / 1e3 * (3 if what == "replicas" else 1))
+            prefault_memory(amount / 1e3 * (3 if what == "replicas" else 1))
         done = subprocess.run(
             [self._floor, what, self.directory, str(amount)], check=True, timeout=120,
             capture_output=True, text=True)

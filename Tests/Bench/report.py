@@ -67,10 +67,10 @@ class Report:
                "is_drawn": cell.is_drawn, "is_steady": cell.load.rate > 0}
         if side == "martlet":
             self.known[cell.name] = middle
-            row["asked"] = [self._judge(target, middle) for target in cell.targets]
+            row["asked"] = [self._check_target(target, middle) for target in cell.targets]
         self.rows.append(row)
 
-    def _judge(self, target, middle):
+    def _check_target(self, target, middle):
         try:
             most = target.most(self.known)
             is_met = middle[target.column] <= most

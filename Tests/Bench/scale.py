@@ -5,7 +5,7 @@ import time
 
 from cluster import Cluster
 from failover_bench import rebalance
-from moments import come_back, shown, wait_in_sync, write_everywhere
+from lifecycle import restart_node, shown, wait_in_sync, write_everywhere
 from usage import cpu, resident
 
 TOPICS = [f"many-{number}" for number in range(10)]
@@ -55,7 +55,7 @@ def moves(table, cluster, runs):
     for _ in range(runs):
         cluster.nodes[1].kill()
         gone.append(until(lambda: all(p.leader in (2, 3) for p in shown(watcher, TOPICS))))
-        back.append(come_back(cluster.nodes[1]))
+        back.append(restart_node(cluster.nodes[1]))
         wait_in_sync(watcher, TOPICS, PARTITIONS)
         began = time.monotonic()
         rebalance(cluster)
@@ -66,10 +66,10 @@ def moves(table, cluster, runs):
     table.row("leader-election gives it 10,000 leaders back", given, "s")
 
 
-def until(is_so):
+def until(condition):
     """Polls until the condition is true, and returns the elapsed seconds."""
     began = time.monotonic()
-    while not is_so():
+    while not condition():
         if time.monotonic() - began > 60:
             raise AssertionError("leaders do not move")
     return time.monotonic() - began

@@ -23,7 +23,7 @@ def machine_times():
 
 
 def status(pid, field):
-    """Returns a field of /proc/PID/status in megabytes: VmRSS, or VmHWM (the peak since `forget_peak`)."""
+    """Returns a field of /proc/PID/status in megabytes: VmRSS, or VmHWM (the peak since `reset_peak`)."""
     with open(f"/proc/{pid}/status") as file:
         for line in file:
             if line.startswith(field):
@@ -41,12 +41,12 @@ def read_from_disk(pid):
         return next(int(line.split()[1]) for line in file if line.startswith("read_bytes")) / 1e9
 
 
-def forget_peak(pid):
+def reset_peak(pid):
     with open(f"/proc/{pid}/clear_refs", "w") as file:
         file.write("5")
 
 
-def take_memory(gigabytes):
+def prefault_memory(gigabytes):
     """Touches and frees memory, so that the hypervisor has backed it before the measurement starts.
 
     A hypervisor reclaims memory that has been free for two seconds (free page reporting). Faulting it back in costs up

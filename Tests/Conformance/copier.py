@@ -18,12 +18,12 @@ BATCH = 200
 # The request timeout and the transaction timeout, in milliseconds.
 REQUEST, TRANSACTION = 3_000, 10_000
 # The time limit for one transaction in seconds, including the client's retries.
-PATIENCE = 10
+TIMEOUT = 10
 
 
 def next_turn():
     """Restarts the watchdog timer. If the process hangs, SIGALRM terminates it."""
-    signal.alarm(PATIENCE)
+    signal.alarm(TIMEOUT)
     return True
 
 
@@ -33,11 +33,11 @@ def librdkafka(bootstrap, source, target):
     common = {"bootstrap.servers": bootstrap, "socket.timeout.ms": REQUEST}
     producer = Producer({**common, "transactional.id": target, "transaction.timeout.ms": TRANSACTION, "linger.ms": 0})
     # This must come first: it completes the previous process's transaction, so the committed offsets are final.
-    producer.init_transactions(PATIENCE)
+    producer.init_transactions(TIMEOUT)
     consumer = Consumer({
         **common, "group.id": target, "isolation.level": "read_committed", "enable.auto.commit": False,
         "auto.offset.reset": "earliest"})
-    consumer.assign(consumer.committed([TopicPartition(source, n) for n in range(PARTITIONS)], PATIENCE))
+    consumer.assign(consumer.committed([TopicPartition(source, n) for n in range(PARTITIONS)], TIMEOUT))
     while next_turn():
         batch = [message for message in consumer.consume(BATCH, 0.1) if not message.error()]
         if not batch:
@@ -47,8 +47,8 @@ def librdkafka(bootstrap, source, target):
             producer.produce(target, message.value(), partition=message.partition())
         ends = {message.partition(): message.offset() + 1 for message in batch}
         producer.send_offsets_to_transaction(
-            [TopicPartition(source, *end) for end in ends.items()], consumer.consumer_group_metadata(), PATIENCE)
-        producer.commit_transaction(PATIENCE)
+            [TopicPartition(source, *end) for end in ends.items()], consumer.consumer_group_metadata(), TIMEOUT)
+        producer.commit_transaction(TIMEOUT)
 
 
 def kafka_python(bootstrap, source, target):
@@ -58,7 +58,7 @@ def kafka_python(bootstrap, source, target):
     common = {"bootstrap_servers": bootstrap.split(","), "request_timeout_ms": REQUEST}
     producer = KafkaProducer(
         **common, transactional_id=target, transaction_timeout_ms=TRANSACTION, acks="all",
-        max_block_ms=PATIENCE * 1000)
+        max_block_ms=TIMEOUT * 1000)
     producer.init_transactions()
     consumer = KafkaConsumer(
         **common, group_id=target, isolation_level="read_committed", enable_auto_commit=False,

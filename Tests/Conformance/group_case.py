@@ -9,7 +9,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, decode_binary  # noqa: E402
 
 RECORDS = 200
 
@@ -25,7 +25,7 @@ class GroupCase(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
-    def filled(self, partitions=4):
+    def filled_topic(self, partitions=4):
         """Creates a topic with RECORDS records, named after the test, and returns its name."""
         name = self.id().split(".")[-1].replace("test_", "")
         self.fill(name, partitions)
@@ -77,7 +77,7 @@ class GroupCase(unittest.TestCase):
         with socket.create_connection(("127.0.0.1", self.live_port()), 10) as connection:
             connection.sendall(struct.pack(">i", len(body)) + body)
             answer = connection.recv(4096)
-        error, node = struct.unpack(">hi", answer[8:14])
+        error, node = decode_binary(">hi", answer[8:14])
         self.assertEqual(error, 0)
         return node
 

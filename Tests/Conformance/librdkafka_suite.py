@@ -80,7 +80,7 @@ def build(sources):
     return home
 
 
-def play(tests, environment, test, part=""):
+def run_test(tests, environment, test, part=""):
     """Runs one test, or all tests if `test` is empty. Returns True on success."""
     name = "-".join(word for word in (test or "all", part) if word)
     path = os.path.join(tests, f"{name}.log")
@@ -120,9 +120,9 @@ def main():
         environment = {
             **os.environ, "KAFKA_PATH": home, "BROKERS": cluster.bootstrap, "TEST_KAFKA_VERSION": "3.4.0",
             "LD_LIBRARY_PATH": "../src:../src-cpp", "TESTS_SKIP": ",".join([*LEFT_OUT, *PARTS])}
-        passed = [play(tests, environment, test) for test in chosen or [""] if test not in PARTS]
+        passed = [run_test(tests, environment, test) for test in chosen or [""] if test not in PARTS]
         environment["TESTS_SKIP"] = ""
-        passed += [play(tests, environment, test, part)
+        passed += [run_test(tests, environment, test, part)
                    for test, parts in PARTS.items() if not chosen or test in chosen for part in parts]
     sys.exit(0 if all(passed) else 1)
 

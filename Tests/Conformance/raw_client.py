@@ -85,7 +85,7 @@ class RawClient:
     def receive(self):
         """The next response without its length prefix, or None if the server closed the connection."""
         size = self.read(4)
-        return size and self.read(struct.unpack(">i", size)[0])
+        return size and self.read(codec.decode_binary(">i", size)[0])
 
     def exchange(self, request):
         self.socket.sendall(request)

@@ -35,7 +35,7 @@ class Clients(unittest.TestCase):
 
     # confluent-kafka (librdkafka)
 
-    def test_librdkafka_reads_what_it_wrote_in_every_codec(self):
+    def test_librdkafka_produces_and_consumes_with_every_compression_codec(self):
         from confluent_kafka import Consumer, Producer, TopicPartition
 
         topic = self.topic(1)
@@ -66,7 +66,7 @@ class Clients(unittest.TestCase):
         consumer.close()
         self.assertEqual(read, expected)
 
-    def test_librdkafka_admin_makes_describes_and_deletes_topics(self):
+    def test_librdkafka_admin_creates_describes_and_deletes_topics(self):
         from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
         from confluent_kafka import KafkaException
 
@@ -87,7 +87,7 @@ class Clients(unittest.TestCase):
         admin.delete_topics([name])[name].result(15)
         self.assertNotIn(name, admin.list_topics(timeout=10).topics)
 
-    def test_librdkafka_is_told_what_is_wrong_when_it_does_not_wait(self):
+    def test_librdkafka_create_topics_without_waiting_still_returns_validation_errors(self):
         from confluent_kafka.admin import AdminClient, NewTopic
         from confluent_kafka import KafkaException
 
@@ -104,7 +104,7 @@ class Clients(unittest.TestCase):
         self.eventually(
             lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic exists")
 
-    def test_librdkafka_is_not_shown_internal_settings(self):
+    def test_describe_configs_omits_internal_configs(self):
         from confluent_kafka.admin import AdminClient, ConfigResource
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
@@ -114,7 +114,7 @@ class Clients(unittest.TestCase):
             self.assertEqual([n for n in names if n.startswith("internal.")], [], kind)
             self.assertGreater(len(names), 25, kind)
 
-    def test_librdkafka_finds_offsets_by_time(self):
+    def test_librdkafka_looks_up_offsets_by_timestamp(self):
         from confluent_kafka import Consumer, Producer, TopicPartition
 
         topic = self.topic(1)
@@ -133,7 +133,7 @@ class Clients(unittest.TestCase):
 
     # kafka-python
 
-    def test_kafka_python_reads_what_it_wrote(self):
+    def test_kafka_python_consumes_the_records_it_produced(self):
         from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 
         topic = self.topic(1)
@@ -160,7 +160,7 @@ class Clients(unittest.TestCase):
 
     # aiokafka
 
-    def test_aiokafka_reads_what_it_wrote(self):
+    def test_aiokafka_consumes_the_records_it_produced(self):
         from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
         topic = self.topic(1)
@@ -191,7 +191,7 @@ class Clients(unittest.TestCase):
     # kcat
 
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
-    def test_kcat_reads_what_it_wrote(self):
+    def test_kcat_consumes_the_records_it_produced(self):
         topic = self.topic(1)
         lines = "".join(f"line {n}\n" for n in range(300))
         broker = self.cluster.bootstrap
@@ -208,7 +208,7 @@ class Clients(unittest.TestCase):
         self.assertIn("3 brokers", listed.stdout)
 
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
-    def test_kcat_makes_a_topic_by_writing_to_it(self):
+    def test_kcat_auto_creates_a_topic_by_producing_to_it(self):
         broker = self.cluster.bootstrap
         subprocess.run(
             ["kcat", "-b", broker, "-t", "on-demand", "-P"], input="hello\n", text=True,
@@ -235,7 +235,7 @@ class Clients(unittest.TestCase):
         self.assertEqual(producer.flush(15), 0)
         return errors
 
-    def test_librdkafka_is_told_of_a_message_too_large(self):
+    def test_librdkafka_gets_message_too_large_above_max_message_bytes(self):
         topic = self.topic(1, **{"max.message.bytes": 100_000})
         for idempotence in [False, True]:
             errors = self.produced(
@@ -243,12 +243,12 @@ class Clients(unittest.TestCase):
                 **{"enable.idempotence": idempotence, "batch.num.messages": 1})
             self.assertEqual(errors, ["MSG_SIZE_TOO_LARGE", None])
 
-    def test_librdkafka_is_told_of_a_timestamp_too_far_ahead(self):
+    def test_librdkafka_gets_invalid_timestamp_for_a_record_too_far_in_the_future(self):
         ahead = int(time.time() * 1000) + 7_200_000
         errors = self.produced(self.topic(1), {"value": b"v", "timestamp": ahead})
         self.assertEqual(errors, ["INVALID_TIMESTAMP"])
 
-    def test_kafka_python_is_told_which_record_of_a_compacted_topic_has_no_key(self):
+    def test_kafka_python_gets_invalid_record_for_a_null_key_on_a_compacted_topic(self):
         from kafka import KafkaProducer
         from kafka.errors import InvalidRecordError, KafkaError
 
@@ -264,7 +264,7 @@ class Clients(unittest.TestCase):
         producer.close()
         self.assertEqual(kinds, [False, True, False])
 
-    def test_librdkafka_starts_anew_beyond_the_end(self):
+    def test_librdkafka_applies_auto_offset_reset_when_the_offset_is_out_of_range(self):
         from confluent_kafka import Consumer, TopicPartition
 
         topic = self.topic(1)
@@ -282,20 +282,20 @@ class Clients(unittest.TestCase):
 
     # Every version of a request
 
-    def test_kafka_python_asks_in_every_version_it_may(self):
-        from wire import Connection, questions
+    def test_kafka_python_requests_succeed_in_every_supported_api_version(self):
+        from wire import Connection, request_specs
 
         topic = self.topic(1)
         self.assertEqual(self.produced(topic, {"value": b"v"}), [None])
         connection = Connection(self.cluster.bootstrap.split(",")[0])
         self.addCleanup(connection.close)
         versions = connection.versions()
-        for question in questions(topic):
+        for question in request_specs(topic):
             served = versions[question.request.API_KEY]
             for version in served:
                 with self.subTest(request=question.request.__name__, version=version):
                     answer = connection.call(question, version)
-                    self.assertTrue(question.is_answered(answer, version), answer)
+                    self.assertTrue(question.is_successful(answer, version), answer)
 
 
 if __name__ == "__main__":

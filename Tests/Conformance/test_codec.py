@@ -29,8 +29,8 @@ RENAMED = {
 
 def classes():
     """Returns kafka-python's message classes, keyed by Kafka's message name."""
-    for room in ["admin", "consumer", "metadata", "producer", "sasl"]:
-        module = importlib.import_module(f"kafka.protocol.{room}")
+    for package in ["admin", "consumer", "metadata", "producer", "sasl"]:
+        module = importlib.import_module(f"kafka.protocol.{package}")
         for found in pkgutil.walk_packages(getattr(module, "__path__", []), f"{module.__name__}."):
             importlib.import_module(found.name)
     found, waiting = {}, [ApiMessage]
@@ -90,7 +90,7 @@ class Codec(FieldByField, unittest.TestCase):
         else:
             self.assertEqual(plain(found), wanted, here)
 
-    def test_kafka_python_reads_and_writes_the_same_bytes(self):
+    def test_kafka_python_decodes_and_encodes_every_sample_message_identically(self):
         known, compared = classes(), set()
         for message, version, value, encoded in independent_codec.samples():
             theirs = known.get(message["name"])
@@ -109,7 +109,7 @@ class Codec(FieldByField, unittest.TestCase):
                 compared.add(message["name"])
         self.assertEqual(compared, set(known))
 
-    def test_the_golden_bytes_are_these_samples(self):
+    def test_golden_file_matches_the_generated_sample_messages(self):
         with open(os.path.join(independent_codec.ROOT, "..", "Tests", "WireMessagesTests",
                                "golden.txt")) as file:
             golden = [line.rstrip("\n").split("\t") for line in file]

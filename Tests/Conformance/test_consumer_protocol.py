@@ -53,7 +53,7 @@ class ConsumerProtocol(GroupCase):
     # Groups that use only the consumer protocol
 
     def share(self, **more):
-        topic = self.filled()
+        topic = self.filled_topic()
         first = self.consumer(topic, topic, **more)
         self.shared([first], 4)
         second = self.consumer(topic, topic, **more)
@@ -64,14 +64,14 @@ class ConsumerProtocol(GroupCase):
         self.shared([second], 4)
         second.close()
 
-    def test_members_share_by_the_uniform_assignor(self):
+    def test_uniform_assignor_distributes_partitions_among_members(self):
         self.share()
 
-    def test_members_share_by_the_range_assignor(self):
+    def test_range_assignor_distributes_partitions_among_members(self):
         self.share(**{"group.remote.assignor": "range"})
 
-    def test_it_goes_on_where_it_committed(self):
-        topic = self.filled()
+    def test_restarted_consumer_resumes_from_committed_offsets(self):
+        topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
         got = self.read([consumer], RECORDS)
         self.assertEqual(len({(p, o) for p, o, _ in got}), RECORDS)
@@ -84,8 +84,8 @@ class ConsumerProtocol(GroupCase):
         self.assertEqual([p.offset for p in committed], [RECORDS // 4] * 4)
         again.close()
 
-    def test_members_outlive_their_coordinator(self):
-        topic = self.filled()
+    def test_members_keep_their_assignment_after_coordinator_failover(self):
+        topic = self.filled_topic()
         members = [self.consumer(topic, topic) for _ in range(2)]
         before = self.shared(members, 4)
         node = self.cluster.nodes[self.coordinator(topic)]
@@ -99,8 +99,8 @@ class ConsumerProtocol(GroupCase):
         for member in members:
             member.close()
 
-    def test_a_static_member_comes_back_to_what_it_had(self):
-        topic = self.filled()
+    def test_restarted_static_member_gets_its_previous_assignment(self):
+        topic = self.filled_topic()
         names = {"group.instance.id": "one"}, {"group.instance.id": "two"}
         first, second = [self.consumer(topic, topic, **name) for name in names]
         parts = self.shared([first, second], 4)
@@ -110,8 +110,8 @@ class ConsumerProtocol(GroupCase):
         again.close()
         second.close()
 
-    def test_new_partitions_are_taken_up(self):
-        topic = self.filled()
+    def test_partitions_added_to_a_subscribed_topic_are_assigned(self):
+        topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
         self.shared([consumer], 4)
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", topic,
@@ -119,8 +119,8 @@ class ConsumerProtocol(GroupCase):
         self.shared([consumer], 6)
         consumer.close()
 
-    def test_epochs_and_targets_are_described(self):
-        topic = self.filled()
+    def test_describe_group_shows_epochs_and_target_assignments(self):
+        topic = self.filled_topic()
         members = [self.consumer(topic, topic) for _ in range(2)]
         self.shared(members, 4)
 
@@ -147,8 +147,8 @@ class ConsumerProtocol(GroupCase):
         for member in members:
             member.close()
 
-    def test_who_subscribes_to_what_is_not_there_harms_nobody(self):
-        topic = self.filled()
+    def test_member_subscribed_to_a_missing_topic_does_not_disrupt_its_group(self):
+        topic = self.filled_topic()
         first = self.consumer(topic, topic)
         self.shared([first], 4)
         # The second consumer joins the group, but has no partitions until its topic exists.
@@ -165,8 +165,8 @@ class ConsumerProtocol(GroupCase):
                    "--members", "--group", group, check=False).stdout
         return sum(line.startswith(group) for line in told.splitlines())
 
-    def test_a_pattern_is_matched_on_the_broker(self):
-        topic = self.filled()
+    def test_regex_subscription_is_resolved_by_the_broker(self):
+        topic = self.filled_topic()
         consumer = self.consumer(topic, f"^{topic}(_more)?")
         self.shared([consumer], 4)
         self.cluster.create_topic(topic + "_more", 3, 3)
@@ -190,8 +190,8 @@ class ConsumerProtocol(GroupCase):
 
     # Groups with members of both protocols
 
-    def test_a_group_moves_to_the_new_protocol_and_back_while_it_reads(self):
-        topic = self.filled()
+    def test_group_migrates_online_from_classic_to_consumer_protocol_and_back(self):
+        topic = self.filled_topic()
         old = self.librdkafka(topic, topic)
         self.read([old], RECORDS)
         self.assertEqual(self.type_of(topic), "classic")
@@ -217,7 +217,7 @@ class ConsumerProtocol(GroupCase):
         self.assertIn("the group changed its protocol", told)
         self.assertIn("a member left", told)
 
-    def test_a_group_has_settings_of_its_own(self):
+    def test_group_configs_can_be_set_described_and_deleted(self):
         tool = ["configs", "--bootstrap-server", self.cluster.bootstrap, "--entity-type", "groups",
                 "--entity-name", "tuned"]
         run(*tool, "--alter", "--add-config",
@@ -234,15 +234,15 @@ class ConsumerProtocol(GroupCase):
         run(*tool, "--alter", "--delete-config", "consumer.session.timeout.ms")
         self.assertNotIn("consumer.session.timeout.ms", run(*tool, "--describe").stdout)
 
-    def test_a_group_without_a_name_is_an_error(self):
+    def test_describing_an_empty_group_id_fails_with_invalid_group_id(self):
         done = run(
             "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
             "--group", "", check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("groupId is invalid", done.stdout + done.stderr)
 
-    def test_cooperative_members_keep_what_does_not_move(self):
-        topic = self.filled()
+    def test_cooperative_classic_member_rebalances_with_a_consumer_protocol_member(self):
+        topic = self.filled_topic()
         old = self.librdkafka(
             topic, topic, **{"partition.assignment.strategy": "cooperative-sticky"})
         self.shared([old], 4)

@@ -21,7 +21,7 @@ from cluster import run  # noqa: E402
 
 SOURCE = "source"
 # The time in seconds after which a client that makes no progress is considered stuck.
-NEVER = 60
+WAIT_LIMIT = 60
 
 
 class Copier:
@@ -41,7 +41,7 @@ class Copier:
             [sys.executable, os.path.join(HERE, "copier.py"), self.client, self.test.servers(), SOURCE, self.client],
             stderr=self.errors)
 
-    def look(self):
+    def restart_if_exited(self):
         if self.process.poll() is not None:
             self.ends.append(f"after {time.monotonic() - self.began:.1f} s by {self.process.returncode}")
             self.start()
@@ -89,7 +89,7 @@ class ExactlyOnce(GroupCase):
 
     def end_writing(self):
         self.stopping.set()
-        self.writer.join(NEVER)
+        self.writer.join(WAIT_LIMIT)
 
     def write(self):
         """Produces records until the test stops it, and stores the acknowledged values."""
@@ -107,14 +107,14 @@ class ExactlyOnce(GroupCase):
             number += 1
             producer.produce(SOURCE, b"%d" % number, partition=number % PARTITIONS, on_delivery=delivered)
             producer.poll(0)
-        producer.flush(NEVER)
+        producer.flush(WAIT_LIMIT)
 
-    def read_on(self):
+    def poll_reader(self):
         for message in self.reader.consume(1_000, 0.05):
             if not message.error():
                 self.seen[message.topic()][message.value()] += 1
         for copier in self.copiers:
-            copier.look()
+            copier.restart_if_exited()
 
     def catch_up(self):
         """Waits until every client has copied all records written so far. Returns the elapsed seconds."""
@@ -123,11 +123,11 @@ class ExactlyOnce(GroupCase):
         self.until(lambda: len(self.written) > count + PARTITIONS or self.stopping.is_set(), "more records are written")
         goal = list(self.written)
         while behind := [one for one in self.copiers if not all(v in self.seen[one.client] for v in goal)]:
-            if time.monotonic() - since > NEVER:
+            if time.monotonic() - since > WAIT_LIMIT:
                 self.fail("\n".join(
                     f"{one.client} has copied {len(self.seen[one.client])} of {len(goal)} in {one.lives} lives, "
                     f"which ended {', '.join(one.ends)}: {one.tail()}" for one in behind))
-            self.read_on()
+            self.poll_reader()
         return time.monotonic() - since
 
     def common_coordinator(self):
@@ -135,7 +135,7 @@ class ExactlyOnce(GroupCase):
         shown = run("transactions", "--bootstrap-server", self.cluster.bootstrap, "list").stdout
         return self.cluster.nodes[int(shown.splitlines()[1].split()[1])]
 
-    def test_copies_are_whole_whoever_coordinates_them(self):
+    def test_transactional_copy_is_exactly_once_when_coordinators_are_killed_or_paused(self):
         took = [self.catch_up()]
         victim = self.common_coordinator()
         victim.kill()

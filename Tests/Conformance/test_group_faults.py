@@ -21,7 +21,7 @@ from group_member import HEARTBEAT  # noqa: E402
 
 PARTITIONS = 6
 # The timeout of every wait, in seconds.
-NEVER = 60
+WAIT_LIMIT = 60
 
 
 def console_consumer(bootstrap, group, topic, protocol, session):
@@ -75,7 +75,7 @@ class Member:
 
     def leave(self):
         self.process.terminate()
-        self.process.wait(NEVER)
+        self.process.wait(WAIT_LIMIT)
 
 
 class Group:
@@ -158,7 +158,7 @@ class GroupFaultCase(unittest.TestCase):
 
     def end_writing(self):
         self.stopping.set()
-        self.writer.join(NEVER)
+        self.writer.join(WAIT_LIMIT)
 
     def write(self):
         """Produces records until the test stops it, and stores the acknowledged offsets of each partition."""
@@ -177,10 +177,10 @@ class GroupFaultCase(unittest.TestCase):
                 producer.produce(
                     self.topic, str(number).encode(), partition=partition, on_delivery=delivered)
             producer.poll(0)
-        producer.flush(NEVER)
+        producer.flush(WAIT_LIMIT)
 
     def until(self, condition, what, missing=lambda: ""):
-        deadline = time.monotonic() + NEVER
+        deadline = time.monotonic() + WAIT_LIMIT
         while not condition():
             if time.monotonic() > deadline:
                 # During a rebalance, only the member list shows which member the group is waiting for.
@@ -211,10 +211,10 @@ class GroupFaultCase(unittest.TestCase):
 
 
 class GroupFaults(GroupFaultCase):
-    def test_members_and_brokers_are_killed(self):
+    def test_groups_resume_consuming_after_members_and_brokers_are_killed(self):
         """Injects one fault at a time. Both groups must resume consuming after each fault."""
         classic, consumer = self.groups
-        java = [] if java_client.lack() else ["java"]
+        java = [] if java_client.missing_prerequisite() else ["java"]
         for client in ("librdkafka", "kafka-python", "aiokafka", "martlet", *java):
             classic.join(client)
         for client in ("librdkafka", *(java or ["librdkafka"]), "martlet"):
@@ -232,7 +232,7 @@ class GroupFaults(GroupFaultCase):
         for group in self.groups:
             group.members[1].resume()
             group.members[-1].leave()
-        victim.wait_ready(NEVER)
+        victim.wait_ready(WAIT_LIMIT)
         took.append(self.catch_up())
         consumer.coordinator().kill()
         took.append(self.catch_up())
@@ -247,7 +247,7 @@ class StaticMembers(GroupFaultCase):
     # The session timeout is longer than any outage in this test.
     SESSION = 45000
 
-    def test_static_members_outlive_the_whole_cluster(self):
+    def test_static_members_keep_their_assignment_after_a_full_cluster_restart(self):
         for group in self.groups:
             for instance in ("one", "two"):
                 group.join("librdkafka", instance)
@@ -256,7 +256,7 @@ class StaticMembers(GroupFaultCase):
             self.until(lambda: sorted(group.owners()) == ["one", "two"]
                        and group.state() == "Stable", f"{group.name} has both instances")
         before = [group.owners() for group in self.groups]
-        self.cluster.kill_and_restart(NEVER)
+        self.cluster.kill_and_restart(WAIT_LIMIT)
         self.catch_up()
         after = [group.owners() for group in self.groups]
         self.assertEqual(after, before, "".join(group.describe("--history") for group in self.groups))

@@ -21,7 +21,7 @@ from cluster import BINARY, Cluster, run  # noqa: E402
 PLACES = [1, 2, 3, 1, 2, 3]
 
 
-class OwnMember:
+class SwiftMember:
     """A `verifiable-consumer` process, and the partitions that it reports as assigned."""
 
     def __init__(self, case, group, topic, rack, *more):
@@ -60,7 +60,7 @@ class GroupRacks(GroupCase):
             node.write_config(**{"broker.rack": f"rack-{node.number}"})
         cls.cluster.start()
 
-    def placed(self):
+    def rack_topic(self):
         """Creates a topic with two partitions in each rack and returns its name."""
         name = self.id().split(".")[-1].replace("test_", "")
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
@@ -79,7 +79,7 @@ class GroupRacks(GroupCase):
     NEAR = [{0, 3}, {1, 4}, {2, 5}]
     EXCHANGED = [{1, 3}, {0, 4}, {2, 5}]
 
-    def librdkafkas(self, topic, **more):
+    def librdkafka_members(self, topic, **more):
         from confluent_kafka import Consumer
 
         members = []
@@ -97,40 +97,40 @@ class GroupRacks(GroupCase):
 
         return owned
 
-    def owns(self, *more):
-        topic = self.placed()
-        members = [OwnMember(self, topic, topic, rack, *more) for rack in (1, 2, 3)]
+    def check_swift_client(self, *more):
+        topic = self.rack_topic()
+        members = [SwiftMember(self, topic, topic, rack, *more) for rack in (1, 2, 3)]
 
         def owned():
             time.sleep(0.02)
             return [member.owned for member in members]
 
-        self.follows(topic, owned)
+        self.check_rack_changes(topic, owned)
 
-    def follows(self, topic, owned):
+    def check_rack_changes(self, topic, owned):
         self.until(lambda: owned() == self.NEAR, "each member owns the partitions in its rack")
         self.exchange(topic)
         self.until(lambda: owned() == self.EXCHANGED, "the assignment follows the replicas")
 
-    def test_librdkafka_shares_by_racks(self):
-        topic = self.placed()
-        owned = self.librdkafkas(topic, **{"partition.assignment.strategy": "range"})
+    def test_librdkafka_range_assignor_assigns_partitions_by_rack(self):
+        topic = self.rack_topic()
+        owned = self.librdkafka_members(topic, **{"partition.assignment.strategy": "range"})
         self.until(lambda: owned() == self.NEAR, "each member owns the partitions in its rack")
 
-    def test_librdkafka_follows_racks_with_the_uniform_assignor(self):
-        topic = self.placed()
-        self.follows(topic, self.librdkafkas(topic, **{"group.protocol": "consumer"}))
+    def test_server_side_uniform_assignor_is_rack_aware_for_librdkafka(self):
+        topic = self.rack_topic()
+        self.check_rack_changes(topic, self.librdkafka_members(topic, **{"group.protocol": "consumer"}))
 
-    def test_librdkafka_follows_racks_with_the_range_assignor(self):
-        topic = self.placed()
-        self.follows(topic, self.librdkafkas(
+    def test_server_side_range_assignor_is_rack_aware_for_librdkafka(self):
+        topic = self.rack_topic()
+        self.check_rack_changes(topic, self.librdkafka_members(
             topic, **{"group.protocol": "consumer", "group.remote.assignor": "range"}))
 
-    def test_the_own_client_follows_racks_in_the_classic_protocol(self):
-        self.owns("--assignment-strategy", "org.apache.kafka.clients.consumer.RangeAssignor")
+    def test_swift_client_gets_a_rack_aware_assignment_with_the_classic_protocol(self):
+        self.check_swift_client("--assignment-strategy", "org.apache.kafka.clients.consumer.RangeAssignor")
 
-    def test_the_own_client_follows_racks_in_the_consumer_protocol(self):
-        self.owns("--group-protocol", "consumer")
+    def test_swift_client_gets_a_rack_aware_assignment_with_the_consumer_protocol(self):
+        self.check_swift_client("--group-protocol", "consumer")
 
 
 if __name__ == "__main__":

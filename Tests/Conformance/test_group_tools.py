@@ -16,7 +16,7 @@ COUNT = 10
 
 
 class GroupTools(GroupCase):
-    def timed(self):
+    def timestamped_topic(self):
         """Creates a topic whose records have known timestamps and returns its name."""
         from confluent_kafka import Producer
 
@@ -43,8 +43,8 @@ class GroupTools(GroupCase):
         finally:
             probe.close()
 
-    def test_offsets_are_reset_by_every_method(self):
-        topic = self.timed()
+    def test_reset_offsets_supports_every_reset_option(self):
+        topic = self.timestamped_topic()
 
         def reset(*method, scope=topic, more=("--execute",)):
             return self.tool("--reset-offsets", "--group", topic, "--topic", scope, *method, *more).stdout
@@ -76,8 +76,8 @@ class GroupTools(GroupCase):
             self.tool("--reset-offsets", "--group", topic, "--from-file", file.name, "--execute")
         self.assertEqual(self.offsets(topic, topic), [0, 7])
 
-    def test_a_group_with_members_is_left_alone_until_they_are_removed(self):
-        topic = self.timed()
+    def test_group_cannot_be_reset_or_deleted_while_it_has_members(self):
+        topic = self.timestamped_topic()
         member = self.librdkafka(topic, topic, **{"group.instance.id": "one"})
         self.read([member], 2 * COUNT)
         member.commit(asynchronous=False)
@@ -99,8 +99,8 @@ class GroupTools(GroupCase):
         self.tool("--delete", "--group", topic)
         self.assertNotIn(topic, self.tool("--list").stdout.split())
 
-    def test_lag_and_states_are_told(self):
-        topic = self.timed()
+    def test_consumer_groups_tool_shows_lag_and_group_state(self):
+        topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
         rows = [line.split() for line in self.tool("--describe", "--group", topic).stdout.splitlines()
                 if line.startswith(topic)]
@@ -110,8 +110,8 @@ class GroupTools(GroupCase):
         self.assertIn([topic, "Empty"], listed)
         self.assertNotIn(topic, self.tool("--list", "--state", "Stable").stdout)
 
-    def test_a_file_that_cannot_be_used_changes_nothing(self):
-        topic = self.timed()
+    def test_reset_offsets_from_an_invalid_file_fails_and_keeps_the_offsets(self):
+        topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
         for text, said in (
                 (f"{topic},0\n", "is not topic,partition,offset"), (f"{topic},x,3\n", "is not topic,partition,offset"),
@@ -125,7 +125,7 @@ class GroupTools(GroupCase):
             self.assertIn(said, done.stdout + done.stderr)
             self.assertEqual(self.offsets(topic, topic), [4, 4])
 
-    def test_patterns_are_judged_as_the_broker_does(self):
+    def test_validate_regex_accepts_only_patterns_that_the_broker_supports(self):
         said = self.tool("--validate-regex", "orders-[0-9]+").stdout
         self.assertEqual(said.strip(), "The regular expression `orders-[0-9]+` is valid.")
         # RE2 does not support lookahead. The second pattern is invalid in every regex syntax.

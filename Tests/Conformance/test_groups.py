@@ -13,7 +13,8 @@ import unittest
 sys.path.insert(0, os.path.dirname(__file__))
 
 from group_case import RECORDS, GroupCase  # noqa: E402
-from wire import Connection, Question  # noqa: E402
+from cluster import decode_binary  # noqa: E402
+from wire import Connection, RequestSpec  # noqa: E402
 
 
 class Groups(GroupCase):
@@ -22,7 +23,7 @@ class Groups(GroupCase):
     # librdkafka, with eager and cooperative rebalancing
 
     def share(self, strategy):
-        topic = self.filled()
+        topic = self.filled_topic()
         options = {"partition.assignment.strategy": strategy}
         first = self.librdkafka(topic, topic, **options)
         second = self.librdkafka(topic, topic, **options)
@@ -40,17 +41,17 @@ class Groups(GroupCase):
         self.until(lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four partitions are assigned")
         second.close()
 
-    def test_librdkafka_range(self):
+    def test_librdkafka_members_split_partitions_with_the_range_assignor(self):
         self.share("range")
 
-    def test_librdkafka_round_robin(self):
+    def test_librdkafka_members_split_partitions_with_the_round_robin_assignor(self):
         self.share("roundrobin")
 
-    def test_librdkafka_cooperative_sticky(self):
+    def test_librdkafka_members_split_partitions_with_the_cooperative_sticky_assignor(self):
         self.share("cooperative-sticky")
 
-    def test_librdkafka_goes_on_where_it_committed(self):
-        topic = self.filled()
+    def test_librdkafka_resumes_from_committed_offsets(self):
+        topic = self.filled_topic()
         consumer = self.librdkafka(topic, topic)
         got = self.read([consumer], RECORDS)
         self.assertEqual(len({(p, o) for p, o, _ in got}), RECORDS)
@@ -63,10 +64,10 @@ class Groups(GroupCase):
         self.assertEqual([p.offset for p in committed], [RECORDS // 4] * 4)
         again.close()
 
-    def test_offsets_survive_the_coordinator_and_the_whole_cluster(self):
+    def test_committed_offsets_survive_coordinator_failover_and_a_full_cluster_restart(self):
         from confluent_kafka import Consumer, TopicPartition
 
-        topic = self.filled(1)
+        topic = self.filled_topic(1)
         consumer = self.librdkafka(topic, topic)
         self.read([consumer], RECORDS)
         consumer.commit(offsets=[TopicPartition(topic, 0, 77, "here")], asynchronous=False)
@@ -94,8 +95,8 @@ class Groups(GroupCase):
             other.wait_ready()
         self.assertEqual(committed(), (77, "here"))
 
-    def test_a_member_outlives_its_coordinator(self):
-        topic = self.filled()
+    def test_member_keeps_its_assignment_and_commits_after_coordinator_failover(self):
+        topic = self.filled_topic()
         consumer = self.librdkafka(topic, topic)
         self.read([consumer], RECORDS)
         node = self.cluster.nodes[self.coordinator(topic)]
@@ -108,11 +109,11 @@ class Groups(GroupCase):
             node.wait_ready()
         consumer.close()
 
-    def test_admin_lists_describes_and_deletes(self):
+    def test_admin_client_lists_describes_and_deletes_consumer_groups(self):
         from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, TopicPartition
         from confluent_kafka.admin import AdminClient
 
-        topic = self.filled()
+        topic = self.filled_topic()
         consumer = self.librdkafka(topic, topic, **{"client.id": "reader"})
         self.read([consumer], RECORDS)
         consumer.commit(asynchronous=False)
@@ -140,10 +141,10 @@ class Groups(GroupCase):
 
     # Other clients
 
-    def test_kafka_python_shares_and_goes_on(self):
+    def test_kafka_python_group_consumer_resumes_from_committed_offsets(self):
         from kafka import KafkaConsumer
 
-        topic = self.filled()
+        topic = self.filled_topic()
         options = {
             "bootstrap_servers": self.cluster.bootstrap.split(","), "group_id": topic,
             "auto_offset_reset": "earliest", "enable_auto_commit": False,
@@ -158,10 +159,10 @@ class Groups(GroupCase):
         self.assertEqual(list(again), [])
         again.close()
 
-    def test_aiokafka_goes_on_where_it_committed(self):
+    def test_aiokafka_resumes_from_committed_offsets(self):
         from aiokafka import AIOKafkaConsumer
 
-        topic = self.filled()
+        topic = self.filled_topic()
 
         async def read(count):
             consumer = AIOKafkaConsumer(
@@ -185,8 +186,8 @@ class Groups(GroupCase):
         self.assertEqual(asyncio.run(asyncio.wait_for(read(0), 60)), 0)
 
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
-    def test_kcat_in_a_group(self):
-        topic = self.filled()
+    def test_kcat_group_consumer_resumes_from_committed_offsets(self):
+        topic = self.filled_topic()
         command = ["kcat", "-b", self.cluster.bootstrap, "-G", topic, "-e", "-q",
                    "-X", "auto.offset.reset=earliest", topic]
         first = subprocess.run(command, capture_output=True, text=True, timeout=60)
@@ -194,10 +195,10 @@ class Groups(GroupCase):
         second = subprocess.run(command, capture_output=True, text=True, timeout=60)
         self.assertEqual(second.stdout, "", second.stderr)
 
-    def test_commits_of_the_first_versions_are_kept(self):
+    def test_offset_commit_v0_and_v1_store_offsets(self):
         from confluent_kafka import Consumer, TopicPartition
 
-        topic = self.filled(1)
+        topic = self.filled_topic(1)
         self.assertEqual(self.coordinator(topic) > 0, True)
         address = ("127.0.0.1", self.cluster.nodes[self.coordinator(topic)].port)
         for version, offset in ((0, 11), (1, 12)):
@@ -211,16 +212,16 @@ class Groups(GroupCase):
             with socket.create_connection(address, 10) as connection:
                 connection.sendall(struct.pack(">i", len(body)) + body)
                 answer = connection.recv(4096)
-            self.assertEqual(struct.unpack(">h", answer[-2:]), (0,))
+            self.assertEqual(decode_binary(">h", answer[-2:]), (0,))
             probe = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": topic})
             found = probe.committed([TopicPartition(topic, 0)], timeout=20)[0]
             probe.close()
             self.assertEqual(found.offset, offset)
 
-    def test_offsets_expire_and_stay_away(self):
+    def test_expired_offsets_do_not_reappear_after_coordinator_failover(self):
         from confluent_kafka import Consumer, TopicPartition
 
-        topic = self.filled(1)
+        topic = self.filled_topic(1)
         node = self.cluster.nodes[self.coordinator(topic)]
         def commits(group, kept):
             """Commits with OffsetCommit v2, which carries a retention time. `kept` is that time in milliseconds."""
@@ -231,7 +232,7 @@ class Groups(GroupCase):
             address = ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port)
             with socket.create_connection(address, 10) as connection:
                 connection.sendall(struct.pack(">i", len(body)) + body)
-                return struct.unpack(">h", connection.recv(4096)[-2:]) == (0,)
+                return decode_binary(">h", connection.recv(4096)[-2:]) == (0,)
 
         self.until(lambda: commits(topic, 1000), "the coordinator accepts the commit")
         self.until(lambda: commits(topic + "-kept", 3_600_000), "the other group's commit is accepted")
@@ -255,11 +256,11 @@ class Groups(GroupCase):
             node.start()
             node.wait_ready()
 
-    def test_one_call_asks_for_many_groups(self):
+    def test_offset_fetch_returns_offsets_of_multiple_groups_in_one_request(self):
         import kafka.protocol.consumer as consumer
         import kafka.protocol.metadata as metadata
 
-        topic = self.filled(2)
+        topic = self.filled_topic(2)
         groups = [f"{topic}-{n}" for n in range(3)]
         for group in groups[:2]:
             self.until(lambda: self.commit(group, topic, "m") == 0, "the coordinator accepts a commit")
@@ -267,7 +268,7 @@ class Groups(GroupCase):
         self.addCleanup(connection.close)
 
         def ask(request, response, version):
-            return connection.call(Question(type(request), response, lambda _: request, None), version)
+            return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
 
         # KIP-699: the response has one entry for each key.
         found = ask(
@@ -312,17 +313,17 @@ class Groups(GroupCase):
         """Sends JoinGroup v1 as a new member and returns the error code."""
         body = self.string(group) + struct.pack(">ii", session, 10000) + self.string("")
         body += self.string("consumer") + struct.pack(">i", 1) + self.string(assignor)
-        return struct.unpack(">h", self.ask(group, 11, 1, body + struct.pack(">i", 0))[:2])[0]
+        return decode_binary(">h", self.ask(group, 11, 1, body + struct.pack(">i", 0))[:2])[0]
 
     def heartbeat(self, group, generation, member):
         body = self.string(group) + struct.pack(">i", generation) + self.string(member)
-        return struct.unpack(">h", self.ask(group, 12, 0, body)[:2])[0]
+        return decode_binary(">h", self.ask(group, 12, 0, body)[:2])[0]
 
     def commit(self, group, topic, metadata, generation=-1, member=""):
         """Sends OffsetCommit v2 and returns the error code."""
         body = self.string(group) + struct.pack(">i", generation) + self.string(member)
         body += struct.pack(">qi", -1, 1) + self.string(topic) + struct.pack(">iiq", 1, 0, 5)
-        return struct.unpack(">h", self.ask(group, 8, 2, body + self.string(metadata))[-2:])[0]
+        return decode_binary(">h", self.ask(group, 8, 2, body + self.string(metadata))[-2:])[0]
 
     def consumer_heartbeat(self, group, epoch, assignor):
         """Sends ConsumerGroupHeartbeat v1 and returns the error code."""
@@ -332,10 +333,10 @@ class Groups(GroupCase):
         body = compact(group) + compact("a-member") + struct.pack(">i", epoch) + b"\0\0"
         body += struct.pack(">i", 60_000) + b"\x02" + compact("t") + b"\0" + compact(assignor)
         answer = self.ask(group, 68, 1, body + b"\x01\0", flexible=True)
-        return struct.unpack(">h", answer[4:6])[0]
+        return decode_binary(">h", answer[4:6])[0]
 
-    def test_bad_input_leaves_the_group_unharmed(self):
-        topic = self.filled()
+    def test_invalid_group_requests_are_rejected_without_disrupting_the_group(self):
+        topic = self.filled_topic()
         members = [self.librdkafka(topic, topic, **{"partition.assignment.strategy": "range"})
                    for _ in range(2)]
 
@@ -373,7 +374,7 @@ class StalledCoordinator(GroupCase):
     # The session timeout is long enough that the paused coordinator is not replaced.
     PROPERTIES = {**GroupCase.PROPERTIES, "broker_session_timeout_ms": 30_000}
 
-    def test_what_it_was_asked_before_it_stood_still_is_answered(self):
+    def test_request_pending_during_a_coordinator_pause_succeeds_after_it_resumes(self):
         """A coordinator that resumes with an expired lease must not fail the request.
 
         librdkafka would report any error in the response to the application.
@@ -387,7 +388,7 @@ class StalledCoordinator(GroupCase):
         connection = Connection(f"127.0.0.1:{node.port}")
         self.addCleanup(connection.close)
         wanted = consumer.OffsetFetchRequest.OffsetFetchRequestGroup
-        question = Question(
+        question = RequestSpec(
             consumer.OffsetFetchRequest, consumer.OffsetFetchResponse,
             lambda _: consumer.OffsetFetchRequest(
                 groups=[wanted(group_id=group, topics=None)], require_stable=False), None)

@@ -6,7 +6,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from hand_case import HandCase  # noqa: E402
+from raw_request_case import RawRequestCase  # noqa: E402
 from logins import LoginCluster  # noqa: E402
 from wire import Connection  # noqa: E402
 
@@ -16,10 +16,10 @@ UNKNOWN_TOPIC_OR_PARTITION = 3
 TOPIC = 2
 
 
-class EquivalentNames(HandCase):
+class EquivalentNames(RawRequestCase):
     """One coordinator holds all groups and transactions, so equivalent ids meet in the same table."""
 
-    PROPERTIES = HandCase.PROPERTIES | {
+    PROPERTIES = RawRequestCase.PROPERTIES | {
         "offsets_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
 
     def commit(self, group, topic, offset):
@@ -43,7 +43,7 @@ class EquivalentNames(HandCase):
             responses.append(connection.ask(api, version, **fields))
         return responses
 
-    def test_an_equivalent_topic_name_does_not_reach_a_denied_topic(self):
+    def test_unicode_equivalent_topic_name_does_not_bypass_a_deny_acl(self):
         self.cluster.create_topic("Keys")
         self.deny("All", "--topic", "Ke", "--resource-pattern-type", "prefixed")
         for response in self.ask_all_brokers("ListOffsets", 6, ReplicaId=-1, Topics=[
@@ -53,7 +53,7 @@ class EquivalentNames(HandCase):
                 {"ResourceType": TOPIC, "ResourceName": f"{KELVIN}eys", "ConfigurationKeys": None}]):
             self.assertEqual(response["Results"][0]["Configs"], [])
 
-    def test_equivalent_group_ids_have_separate_offsets(self):
+    def test_unicode_equivalent_group_ids_have_separate_offsets(self):
         self.cluster.create_topic("offsets")
         self.until(lambda: any(one["Coordinators"][0]["ErrorCode"] == 0 for one in self.ask_all_brokers(
             "FindCoordinator", 4, KeyType=0, CoordinatorKeys=["Kim"])), "a group coordinator exists")
@@ -62,7 +62,7 @@ class EquivalentNames(HandCase):
             self.commit(group, "offsets", offset)
         self.assertEqual({group: self.committed(group, "offsets") for group in offsets}, offsets)
 
-    def test_equivalent_transactional_ids_do_not_fence_each_other(self):
+    def test_unicode_equivalent_transactional_ids_do_not_fence_each_other(self):
         from confluent_kafka import Producer
 
         self.cluster.create_topic("transactions")
@@ -77,7 +77,7 @@ class EquivalentNames(HandCase):
 
 
 class EquivalentUsers(unittest.TestCase):
-    def test_a_user_with_an_equivalent_name_is_not_the_super_user(self):
+    def test_user_with_a_unicode_equivalent_name_is_not_a_super_user(self):
         from confluent_kafka.admin import AdminClient
 
         with LoginCluster(1, authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",

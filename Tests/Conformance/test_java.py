@@ -9,7 +9,7 @@ import sys
 import unittest
 
 from test_codec import FieldByField
-from test_programs import Programs
+from test_go_and_c_clients import Programs
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
@@ -47,36 +47,36 @@ def in_hex(value):
 
 class Java(Programs, unittest.TestCase):
     @classmethod
-    def lack(cls):
-        return java_client.lack()
+    def missing_prerequisite(cls):
+        return java_client.missing_prerequisite()
 
     @classmethod
     def build(cls):
         cls.command = java_client.command(PROGRAMS, "Main")
 
-    def play(self, program, *arguments):
+    def run_java(self, program, *arguments):
         done = subprocess.run(
             [*java_client.command(PROGRAMS, program), *arguments], capture_output=True, text=True, timeout=120)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
-    def test_does_what_its_admin_can(self):
-        self.play("Administration", "served", self.cluster.bootstrap, "made-by-java")
+    def test_java_admin_client_operations_succeed(self):
+        self.run_java("Administration", "served", self.cluster.bootstrap, "made-by-java")
 
-    def test_commits_and_aborts_in_both_protocols(self):
-        self.play("Transactions", self.cluster.bootstrap, self.topic(3, "-new"), self.topic(3, "-new-copy"))
+    def test_java_producer_commits_and_aborts_with_both_transaction_versions(self):
+        self.run_java("Transactions", self.cluster.bootstrap, self.topic(3, "-new"), self.topic(3, "-new-copy"))
         level = ["features", "--bootstrap-server", self.cluster.bootstrap]
         run(*level, "downgrade", "--feature", "transaction.version=0")
         self.addCleanup(run, *level, "upgrade", "--feature", "transaction.version=2")
-        self.play("Transactions", self.cluster.bootstrap, self.topic(3, "-old"), self.topic(3, "-old-copy"))
+        self.run_java("Transactions", self.cluster.bootstrap, self.topic(3, "-old"), self.topic(3, "-old-copy"))
 
-    def test_is_refused_at_once_what_is_not_served(self):
-        self.play("Administration", "unserved", self.cluster.bootstrap, "refused-by-java")
+    def test_java_admin_client_fails_fast_on_unsupported_apis(self):
+        self.run_java("Administration", "unserved", self.cluster.bootstrap, "refused-by-java")
 
-    def test_reads_segments_in_every_codec(self):
+    def test_kafka_java_classes_read_log_segments_in_every_compression_codec(self):
         # Cover batches as the producer compressed them and batches that the broker recompressed.
         kept = {self.topic(1, f"-{codec}", compression_type=codec): codec
                 for codec in ["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]}
-        self.play("Codecs", self.cluster.bootstrap, *kept)
+        self.run_java("Codecs", self.cluster.bootstrap, *kept)
         data = os.path.join(self.cluster.nodes[1].directory, "data")
         seen = oracle("segments", *(glob.glob(f"{data}/{topic}-0/*.log")[0] for topic in kept))
         for line, codec in zip(seen, kept.values()):
@@ -84,7 +84,7 @@ class Java(Programs, unittest.TestCase):
             self.assertEqual(line.split()[2:], ["500", codecs])
         self.assertIn("LEADER_CHANGE", oracle("segments", *glob.glob(f"{data}/__cluster_metadata-0/*.log"))[0])
 
-    def test_knows_the_versions_that_are_served(self):
+    def test_advertised_api_versions_match_the_java_client(self):
         known = {line.split(" ", 4)[0]: line.split(" ", 4)[1:] for line in oracle("apis")}
         said = run("broker-api-versions", "--bootstrap-server", self.cluster.bootstrap).stdout
         for name, key, first, last in set(re.findall(r"(\w+)\((\d+)\): (\d+) to (\d+)", said)):
@@ -105,8 +105,8 @@ class Messages(FieldByField, unittest.TestCase):
     def compare_plain(self, found, wanted, here):
         self.assertEqual(found, in_hex(wanted), here)
 
-    def test_java_reads_and_writes_the_same_bytes(self):
-        reason = java_client.lack()
+    def test_java_client_decodes_and_encodes_every_sample_message_identically(self):
+        reason = java_client.missing_prerequisite()
         if reason:
             self.skipTest(reason)
         samples = list(independent_codec.samples())

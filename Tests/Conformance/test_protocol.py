@@ -18,7 +18,7 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 from cluster import Cluster, run  # noqa: E402
-from wire import Connection, Question  # noqa: E402
+from wire import Connection, RequestSpec  # noqa: E402
 
 NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 35
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75
@@ -40,7 +40,7 @@ class Protocol(unittest.TestCase):
         return connection
 
     def call(self, connection, request, response, version):
-        return connection.call(Question(type(request), response, lambda _: request, None), version)
+        return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
 
     def topic(self, partitions=1, **configs):
         name = self.id().split(".")[-1].replace("test_", "")
@@ -123,7 +123,7 @@ class Protocol(unittest.TestCase):
         answer = self.call(connection, request, producing.ProduceResponse, version)
         return answer, answer.responses[0].partition_responses[0]
 
-    def test_acks_0_1_and_all_with_too_few_replicas(self):
+    def test_only_acks_all_fails_when_the_isr_is_below_min_insync_replicas(self):
         topic = self.topic(min_insync_replicas=3)
         leader, _ = self.leader(topic)
         connection = self.connect(leader)
@@ -138,7 +138,7 @@ class Protocol(unittest.TestCase):
         self.produce(connection, topic, 0)
         self.assertEqual(self.offsets(connection, topic, -1).error_code, NONE)
 
-    def test_a_produce_to_a_follower_names_the_leader_and_its_endpoint(self):
+    def test_produce_to_a_follower_returns_not_leader_with_the_leader_endpoint(self):
         topic = self.topic()
         leader, epoch = self.leader(topic)
         follower = next(n for n in self.cluster.nodes if n != leader)
@@ -150,7 +150,7 @@ class Protocol(unittest.TestCase):
             [(node.node_id, node.host, node.port) for node in answer.node_endpoints],
             [(leader, "127.0.0.1", self.cluster.port(leader))])
 
-    def test_a_repeated_batch_has_the_time_of_the_first(self):
+    def test_duplicate_batch_returns_the_original_offset_and_log_append_time(self):
         topic = self.topic(message_timestamp_type="LogAppendTime")
         connection = self.connect(self.leader(topic)[0])
         first, again = (self.produce(connection, topic, -1, producer=(4_711, 0))[1] for _ in range(2))
@@ -158,7 +158,7 @@ class Protocol(unittest.TestCase):
         self.assertGreater(first.log_append_time_ms, 0)
         self.assertEqual(again.log_append_time_ms, first.log_append_time_ms)
 
-    def test_a_producer_whose_first_batch_was_refused_begins_with_it(self):
+    def test_producer_whose_first_batch_was_rejected_must_retry_it_before_later_batches(self):
         topic = "first_batch"
         connections = {node: self.connect(node) for node in self.cluster.nodes}
 
@@ -182,7 +182,7 @@ class Protocol(unittest.TestCase):
         end = self.offsets(connection, topic, -1).offset
         self.assertEqual(end, 4)
 
-    def test_what_was_sent_behind_a_batch_that_is_refused_for_a_moment_is_refused_alike(self):
+    def test_batches_pipelined_after_a_retriable_error_get_the_same_error(self):
         """After a sequence error, librdkafka would duplicate records that other leaders could not acknowledge."""
         topic = self.topic(min_insync_replicas=3)
         leader, _ = self.leader(topic)
@@ -233,7 +233,7 @@ class Protocol(unittest.TestCase):
         return {
             part.partition_index: part for topic in answer.responses for part in topic.partitions}
 
-    def test_a_fetch_keeps_to_its_limit_over_all_partitions(self):
+    def test_fetch_respects_max_bytes_across_all_partitions(self):
         topic = self.topic(3)
         # One request fetches all partitions that have the same leader as partition 0.
         leaders = [self.leader(topic, number)[0] for number in range(3)]
@@ -250,7 +250,7 @@ class Protocol(unittest.TestCase):
             self.assertGreater(sum(sizes.values()), 1000, sizes)
             self.assertLessEqual(sum(sizes.values()), most, sizes)
 
-    def test_a_fetch_does_not_wait_for_more_than_fits(self):
+    def test_fetch_returns_immediately_when_max_bytes_is_reached_before_min_bytes(self):
         topic = self.topic()
         self.write(topic, 4, size=1000)
         connection = self.connect(self.leader(topic)[0])
@@ -260,7 +260,7 @@ class Protocol(unittest.TestCase):
         self.assertGreater(len(self.parts(answer)[0].records), 2000)
         self.assertLess(time.monotonic() - began, 5)
 
-    def test_a_partition_beyond_the_limit_is_answered_empty_and_has_its_turn_next(self):
+    def test_fetch_session_rotates_partitions_that_exceeded_max_bytes(self):
         name = "turns"
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
             "--replica-assignment", "1:2:3,1:2:3,1:2:3")
@@ -283,7 +283,7 @@ class Protocol(unittest.TestCase):
             served |= {n for n, part in parts.items() if len(part.records or b"") > 1000}
         self.assertEqual(served, {0, 1, 2})
 
-    def test_a_session_ends_when_nothing_is_left_in_it(self):
+    def test_fetch_session_is_closed_when_its_last_partition_is_removed(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         opened = self.fetch(connection, topic, {0: {}}, session=(0, 0))
@@ -297,23 +297,23 @@ class Protocol(unittest.TestCase):
         again = self.fetch(connection, topic, {0: {}}, session=(opened.session_id, 2))
         self.assertEqual(again.error_code, SESSION_NOT_FOUND)
 
-    def test_a_session_refuses_another_epoch(self):
+    def test_fetch_session_rejects_a_wrong_session_epoch(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         opened = self.fetch(connection, topic, {0: {}}, session=(0, 0))
         answer = self.fetch(connection, topic, {}, session=(opened.session_id, 7))
         self.assertEqual(answer.error_code, SESSION_EPOCH)
 
-    def test_a_waiting_fetch_makes_way_for_another_request(self):
+    def test_waiting_fetch_completes_early_when_another_request_arrives_on_its_connection(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         session = self.fetch(connection, topic, {0: {}}, session=(0, 0)).session_id
 
         def fetch(epoch, wait):
             request = self.fetching(topic, {}, session=(session, epoch), max_wait_ms=wait, min_bytes=1)
-            return Question(consumer.FetchRequest, consumer.FetchResponse, lambda _: request, None)
+            return RequestSpec(consumer.FetchRequest, consumer.FetchResponse, lambda _: request, None)
 
-        versions = Question(
+        versions = RequestSpec(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(), None)
         # The session's next fetch does not complete a parked fetch early. Otherwise a client with several fetches in
@@ -331,7 +331,7 @@ class Protocol(unittest.TestCase):
             else:
                 self.assertGreater(time.monotonic() - began, 0.29)
 
-    def test_a_position_out_of_range_is_told_without_anything_else(self):
+    def test_out_of_range_fetch_returns_the_error_without_watermarks(self):
         topic = self.topic()
         self.write(topic, 2)
         connection = self.connect(self.leader(topic)[0])
@@ -340,7 +340,7 @@ class Protocol(unittest.TestCase):
         self.assertEqual(
             (part.high_watermark, part.last_stable_offset, part.log_start_offset), (-1, -1, -1))
 
-    def test_another_leader_epoch_is_refused(self):
+    def test_requests_with_a_stale_or_future_leader_epoch_are_rejected(self):
         topic = self.topic()
         self.write(topic, 1)
         leader, epoch = self.leader(topic)
@@ -365,7 +365,7 @@ class Protocol(unittest.TestCase):
             ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=asked)
             self.assertEqual(ended.error_code, error)
 
-    def test_a_follower_serves_tools_that_look_at_each_replica(self):
+    def test_follower_serves_fetches_with_the_debugging_replica_id(self):
         topic = self.topic()
         self.write(topic, 3)
         leader, epoch = self.leader(topic)
@@ -394,7 +394,7 @@ class Protocol(unittest.TestCase):
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
 
-    def test_who_has_no_replica_names_the_leader_and_its_endpoint(self):
+    def test_broker_without_a_replica_returns_not_leader_with_the_leader_endpoint(self):
         topic = self.id().split(".")[-1]
         self.cluster.create_topic(topic, 1, 2)
         self.write(topic, 1)
@@ -412,7 +412,7 @@ class Protocol(unittest.TestCase):
             [(node.node_id, node.host, node.port) for node in answer.node_endpoints],
             [(leader, "127.0.0.1", self.cluster.port(leader))])
 
-    def test_a_fetch_that_diverged_is_told_where(self):
+    def test_fetch_from_a_diverged_log_returns_the_diverging_epoch(self):
         topic = self.topic()
         self.write(topic, 3)
         leader, epoch = self.leader(topic)
@@ -434,7 +434,7 @@ class Protocol(unittest.TestCase):
         answer = self.call(connection, request, consumer.ListOffsetsResponse, version)
         return answer.topics[0].partitions[0]
 
-    def test_special_positions(self):
+    def test_list_offsets_resolves_earliest_latest_and_max_timestamp(self):
         topic = self.topic()
         times = [1_000, 9_000, 5_000, 9_000, 2_000]
         self.write(topic, 5, timestamp=lambda number: times[number])
@@ -454,7 +454,7 @@ class Protocol(unittest.TestCase):
             found = self.offsets(connection, topic, position, version=version)
             self.assertEqual((found.error_code, found.offset, found.leader_epoch), (NONE, -1, -1))
 
-    def test_positions_of_an_empty_partition(self):
+    def test_list_offsets_succeeds_on_an_empty_partition(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         for position, offset in {-1: 0, -2: 0, -3: -1, -4: 0, 6_000: -1}.items():
@@ -474,7 +474,7 @@ class Protocol(unittest.TestCase):
         answer = self.call(connection, request, consumer.OffsetForLeaderEpochResponse, version)
         return answer.topics[0].partitions[0]
 
-    def test_the_end_of_an_epoch(self):
+    def test_offset_for_leader_epoch_returns_the_end_offset_of_the_epoch(self):
         topic = self.topic()
         self.write(topic, 4)
         leader, epoch = self.leader(topic)
@@ -491,7 +491,7 @@ class Protocol(unittest.TestCase):
 
     # Duplicate entries in a request
 
-    def test_a_topic_asked_for_twice_is_described_once(self):
+    def test_metadata_returns_a_topic_once_when_it_is_requested_twice(self):
         topic = self.topic()
         named = metadata.MetadataRequest.MetadataRequestTopic
         answer = self.call(
@@ -500,7 +500,7 @@ class Protocol(unittest.TestCase):
             metadata.MetadataResponse, 12)
         self.assertEqual([found.name for found in answer.topics], [topic])
 
-    def test_a_topic_made_twice_in_a_request_is_refused_once(self):
+    def test_create_topics_returns_one_error_for_a_duplicate_topic_name(self):
         wanted = admin.CreateTopicsRequest.CreatableTopic(
             name="twice", num_partitions=1, replication_factor=1, assignments=[], configs=[])
         other = admin.CreateTopicsRequest.CreatableTopic(
@@ -515,7 +515,7 @@ class Protocol(unittest.TestCase):
 
     # Administration
 
-    def test_producers_are_described_by_every_replica(self):
+    def test_describe_producers_is_served_by_every_replica(self):
         topic = self.topic()
         producer = Producer({
             "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
@@ -534,7 +534,7 @@ class Protocol(unittest.TestCase):
             self.assertEqual([state.last_sequence for state in states], [2])
             self.assertEqual(states[0].current_txn_start_offset, -1)
 
-    def test_resources_with_settings_are_listed(self):
+    def test_list_config_resources_filters_by_resource_type(self):
         topic = self.topic()
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--group", "g",
             "--add-config", "consumer.session.timeout.ms=50000")
@@ -555,7 +555,7 @@ class Protocol(unittest.TestCase):
         self.assertEqual(listed(0), (NONE, set()))
         self.assertEqual(listed(1, 99)[0], UNSUPPORTED)
 
-    def test_topics_are_described_in_pages_with_eligible_leaders(self):
+    def test_describe_topic_partitions_paginates_and_includes_eligible_leader_replicas(self):
         topic = self.topic(5, min_insync_replicas=3)
         self.down(3)
         connection = self.connect(1)
@@ -581,7 +581,7 @@ class Protocol(unittest.TestCase):
             first = answer.next_cursor.partition_index
         self.assertEqual(numbers, [[0, 1], [2, 3], [4]])
 
-    def test_replicas_are_moved(self):
+    def test_alter_partition_reassignments_moves_replicas(self):
         topic = "moved"
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", topic,
             "--replica-assignment", "1:2")
@@ -589,11 +589,11 @@ class Protocol(unittest.TestCase):
         connection = self.connect(2)
 
         def reassign(*replicas):
-            wished = admin.AlterPartitionReassignmentsRequest.ReassignableTopic
+            topic_type = admin.AlterPartitionReassignmentsRequest.ReassignableTopic
             answer = self.call(
                 connection, admin.AlterPartitionReassignmentsRequest(
-                    timeout_ms=10_000, topics=[wished(name=topic, partitions=[
-                        wished.ReassignablePartition(
+                    timeout_ms=10_000, topics=[topic_type(name=topic, partitions=[
+                        topic_type.ReassignablePartition(
                             partition_index=0, replicas=list(replicas) or None)])]),
                 admin.AlterPartitionReassignmentsResponse, 0)
             self.assertEqual(answer.error_code, NONE)
@@ -619,7 +619,7 @@ class Protocol(unittest.TestCase):
             self.connect(1), topic, -1).error_code == NOT_LEADER)
         self.write(topic, 1)
 
-    def test_settings_are_described_with_documentation(self):
+    def test_describe_configs_includes_documentation_on_request(self):
         topic = self.topic()
         resource = admin.DescribeConfigsRequest.DescribeConfigsResource
         for wanted in (True, False):
@@ -636,7 +636,7 @@ class Protocol(unittest.TestCase):
             self.assertEqual(found[0].config_type, 5)
             self.assertEqual((found[0].value, list(found[0].synonyms)), ("604800000", []))
 
-    def test_fenced_brokers_and_controllers_are_described(self):
+    def test_describe_cluster_lists_controllers_and_fenced_brokers_on_request(self):
         def brokers(connection, version=2, **fields):
             answer = self.call(
                 connection, admin.DescribeClusterRequest(**{"endpoint_type": 1, **fields}),
@@ -658,7 +658,7 @@ class Protocol(unittest.TestCase):
             brokers(connection, include_fenced_brokers=True),
             {(n, ports[n], n == 3) for n in ports})
 
-    def test_features_are_raised_and_lowered(self):
+    def test_update_features_upgrades_and_downgrades_a_feature_level(self):
         keys = admin.UpdateFeaturesRequest.FeatureUpdateKey
 
         def update(version, level, kind):

@@ -64,7 +64,7 @@ class RequestLimits(unittest.TestCase):
             "SyncGroup", 2, GroupId=self.name, GenerationId=member["GenerationId"], MemberId=member["MemberId"])
         self.assertEqual(synced["ErrorCode"], 0)
 
-    def test_a_group_that_is_named_5000_times_is_described_four_times(self):
+    def test_describe_groups_caps_the_entries_for_a_group_id_repeated_5000_times(self):
         self.large_group()
         groups = self.client.call("DescribeGroups", 0, Groups=[self.name] * 5000)["Groups"]
         self.assertEqual([len(group["Members"][0]["MemberMetadata"]) for group in groups], [500_000] * 4)
@@ -79,7 +79,7 @@ class RequestLimits(unittest.TestCase):
             "OffsetFetch", 6, GroupId=self.name, Topics=[{"Name": self.name, "PartitionIndexes": [0] * 30_000}])))
         self.assertEqual(self.reached("response_size"), 1)
 
-    def test_clients_that_never_read_are_closed_and_others_are_served(self):
+    def test_clients_that_never_read_responses_are_disconnected_and_others_are_served(self):
         self.large_group()
         request = frame("DescribeGroups", 0, Groups=[self.name] * 4)
         for _ in range(60):
@@ -90,7 +90,7 @@ class RequestLimits(unittest.TestCase):
         self.doCleanups()
         until(lambda: self.metric("martlet_response_memory_bytes") == 0, "the memory is released")
 
-    def test_slow_consumers_of_small_partitions_are_served_from_files(self):
+    def test_fetches_of_slow_consumers_are_served_from_files_instead_of_memory(self):
         count, data = 300, batch(record(bytes(15_000)), 1)
         self.client.create_topic(self.name, count)
         self.assertEqual({p["ErrorCode"] for p in self.client.produce(self.name, [(n, data) for n in range(count)])}, {0})
@@ -108,7 +108,7 @@ class RequestLimits(unittest.TestCase):
         partitions = decode("Fetch", 4, consumers[-1].receive())["Responses"][0]["Partitions"]
         self.assertEqual([partition["Records"][16:] for partition in partitions], [data[16:]] * count)
 
-    def test_many_compressed_batches_are_appended_in_order_over_several_turns(self):
+    def test_many_compressed_batches_are_appended_in_order_over_several_event_loop_turns(self):
         self.client.create_topic(self.name, 2)
         responses = self.client.produce(self.name, [(n % 2, bomb(3 << 20)) for n in range(200)])
         self.assertEqual([response["BaseOffset"] for response in responses], [n // 2 for n in range(200)])
@@ -125,12 +125,12 @@ class RequestLimits(unittest.TestCase):
         self.assertEqual([(partition["ErrorCode"], partition["Offset"]) for partition in partitions],
                          [(0, 0)] * 3 + [(INVALID_REQUEST, -1)] * 2)
 
-    def test_a_topic_that_is_named_with_many_ids_is_returned_once(self):
+    def test_metadata_returns_a_topic_once_when_it_is_requested_with_many_topic_ids(self):
         self.client.create_topic(self.name)
         topics = [{"Name": self.name, "TopicId": n.to_bytes(16, "big")} for n in range(100)]
         self.assertEqual(len(self.client.call("Metadata", 12, Topics=topics)["Topics"]), 1)
 
-    def test_oversized_topics_are_rejected_without_placing_their_partitions(self):
+    def test_create_topics_rejects_excessive_partition_counts_before_replica_placement(self):
         topics = [{"Name": f"t{n}", "NumPartitions": 20_000, "ReplicationFactor": 1} for n in range(2000)]
         results = self.client.call("CreateTopics", 7, TimeoutMs=30000, ValidateOnly=True, Topics=[
             *topics, {"Name": "small", "NumPartitions": 1, "ReplicationFactor": 1}])["Topics"]

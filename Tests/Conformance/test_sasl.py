@@ -13,14 +13,14 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 import java_client  # noqa: E402
-from cluster import run  # noqa: E402
+from cluster import decode_binary, run  # noqa: E402
 from logins import PASSWORDS, LoginCluster, plain, scram  # noqa: E402
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
 
 
-class Logins(unittest.TestCase):
+class SaslAuthentication(unittest.TestCase):
     """Tests on one node whose SASL sessions expire after three seconds."""
 
     @classmethod
@@ -41,7 +41,7 @@ class Logins(unittest.TestCase):
             "bootstrap.servers": self.cluster.bootstrap, "security.protocol": "SASL_PLAINTEXT",
             "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password or PASSWORDS[user]}
 
-    def test_librdkafka_logs_in(self):
+    def test_librdkafka_authenticates_with_every_sasl_mechanism(self):
         from confluent_kafka import Producer
 
         for mechanism in MECHANISMS:
@@ -50,7 +50,7 @@ class Logins(unittest.TestCase):
                 producer.produce("open", b"value")
                 self.assertEqual(producer.flush(20), 0)
 
-    def test_librdkafka_is_told_of_a_wrong_password(self):
+    def test_librdkafka_gets_an_authentication_error_for_a_wrong_password(self):
         from confluent_kafka import KafkaError, Producer
 
         for mechanism in MECHANISMS:
@@ -66,7 +66,7 @@ class Logins(unittest.TestCase):
                 self.assertGreater(time.monotonic() - begun, 0.3)
                 self.assertGreater(self.metric("failed_authentication"), before)
 
-    def test_librdkafka_shows_tokens(self):
+    def test_librdkafka_authenticates_with_oauthbearer_only_with_a_valid_token(self):
         from confluent_kafka import KafkaError, Producer
 
         def login(token, errors):
@@ -85,7 +85,7 @@ class Logins(unittest.TestCase):
         self.assertIn(KafkaError._AUTHENTICATION, [error.code() for error in errors])
         self.assertIn("invalid_token", str(errors))
 
-    def test_kafka_python_logs_in(self):
+    def test_kafka_python_authenticates_with_every_sasl_mechanism(self):
         from kafka import KafkaProducer
         from kafka.errors import KafkaError
 
@@ -101,7 +101,7 @@ class Logins(unittest.TestCase):
                     KafkaProducer(**settings, sasl_plain_password="wrong", bootstrap_timeout_ms=3000)
 
     def java(self, *settings, seconds=0):
-        reason = java_client.lack()
+        reason = java_client.missing_prerequisite()
         if reason:
             self.skipTest(reason)
         command = java_client.command(PROGRAMS, "Login")
@@ -112,7 +112,7 @@ class Logins(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
         return done.stdout.strip()
 
-    def test_java_logs_in(self):
+    def test_java_client_authenticates_with_every_sasl_mechanism(self):
         for mechanism in MECHANISMS:
             module = plain if mechanism == "PLAIN" else scram
             with self.subTest(mechanism=mechanism):
@@ -121,14 +121,14 @@ class Logins(unittest.TestCase):
                 said = self.java(f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', 'wrong')}")
                 self.assertRegex(said, "^SaslAuthenticationException Authentication failed")
 
-    def test_java_renews_its_session(self):
+    def test_java_client_reauthenticates_before_its_sasl_session_expires(self):
         before = self.metric("successful_reauthentication")
         self.assertEqual("done", self.java(
             "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={scram('ann', PASSWORDS['ann'])}", seconds=8))
         self.assertGreaterEqual(self.metric("successful_reauthentication"), before + 2)
         self.assertEqual(self.metric("expired_connections_killed"), 0)
 
-    def test_tools_log_in(self):
+    def test_cli_tools_authenticate_with_sasl(self):
         for user, mechanism in [("ann", "SCRAM-SHA-256"), ("bob", "PLAIN")]:
             self.assertIn("open", self.cluster.tool("topics", "--list", user=user, mechanism=mechanism).stdout)
         refused = self.cluster.tool("topics", "--list", password="wrong", check=False)
@@ -142,7 +142,7 @@ class Logins(unittest.TestCase):
         self.assertIn("invalid credentials", refused.stderr)
         self.assertLess(time.monotonic() - begun, 10)
 
-    def test_tools_renew_their_session(self):
+    def test_cli_tools_reauthenticate_before_their_sasl_session_expires(self):
         before = self.metric("successful_reauthentication")
         self.cluster.tool(
             "producer-perf-test", "--topic", "open", "--num-records", "800", "--record-size", "100", "--throughput",
@@ -150,7 +150,7 @@ class Logins(unittest.TestCase):
         self.assertGreaterEqual(self.metric("successful_reauthentication"), before + 2)
         self.assertEqual(self.metric("expired_connections_killed"), 0)
 
-    def test_who_does_not_log_in_is_sent_away(self):
+    def test_connection_is_closed_when_a_client_sends_requests_before_authenticating(self):
         port = self.cluster.port(1)
         # Send a request before authentication, a frame above the size limit for unauthenticated clients, and bytes that
         # are not a Kafka request.
@@ -161,31 +161,31 @@ class Logins(unittest.TestCase):
         refused = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list", check=False)
         self.assertEqual(refused.returncode, 1)
 
-    def test_tokens_travel_bare_after_an_old_handshake(self):
+    def test_sasl_handshake_v0_is_followed_by_raw_sasl_tokens(self):
         def frame(data):
             return struct.pack(">i", len(data)) + data
 
         def answer(connection):
-            size = struct.unpack(">i", connection.recv(4, socket.MSG_WAITALL))[0]
+            size = decode_binary(">i", connection.recv(4, socket.MSG_WAITALL))[0]
             return connection.recv(size, socket.MSG_WAITALL) if size else b""
 
-        for password, is_let_in in [(PASSWORDS["ann"], True), ("wrong", False)]:
+        for password, is_accepted in [(PASSWORDS["ann"], True), ("wrong", False)]:
             with socket.create_connection(("127.0.0.1", self.cluster.port(1)), 5) as connection:
                 connection.sendall(frame(struct.pack(">hhihh5s", 17, 0, 7, -1, 5, b"PLAIN")))
-                self.assertEqual(struct.unpack(">ih", answer(connection)[:6]), (7, 0))
+                self.assertEqual(decode_binary(">ih", answer(connection)[:6]), (7, 0))
                 connection.sendall(frame(f"\0ann\0{password}".encode()))
-                if not is_let_in:
+                if not is_accepted:
                     self.assertEqual(connection.recv(4), b"")
                     continue
                 self.assertEqual(answer(connection), b"")
                 connection.sendall(frame(struct.pack(">hhih", 18, 0, 8, -1)))
-                self.assertEqual(struct.unpack(">ih", answer(connection)[:6]), (8, 0))
+                self.assertEqual(decode_binary(">ih", answer(connection)[:6]), (8, 0))
 
 
-class Encrypted(unittest.TestCase):
+class SaslOverTls(unittest.TestCase):
     """Tests SASL over TLS."""
 
-    def test_logins_go_through_tls(self):
+    def test_sasl_authentication_works_over_tls(self):
         from confluent_kafka import Producer
 
         with LoginCluster(3, "SCRAM-SHA-256", encrypted=True) as cluster:
@@ -199,7 +199,7 @@ class Encrypted(unittest.TestCase):
             self.assertEqual(producer.flush(20), 0)
 
 
-class Rights(unittest.TestCase):
+class PerUserAclsAndQuotas(unittest.TestCase):
     """Tests two users with different ACLs and quotas."""
 
     @classmethod
@@ -210,7 +210,7 @@ class Rights(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
-    def test_users_have_rights_of_their_own(self):
+    def test_acls_apply_per_authenticated_user(self):
         tool = self.cluster.tool
         tool("topics", "--create", "--topic", "ours", "--partitions", "1", user="bob")
         self.assertNotIn("ours", tool("topics", "--list", user="ann").stdout)
@@ -224,7 +224,7 @@ class Rights(unittest.TestCase):
         log = self.cluster.nodes[1].tail(200)
         self.assertRegex(log, "accessDenied.*User:ann")
 
-    def test_users_have_limits_of_their_own(self):
+    def test_quotas_apply_per_authenticated_user(self):
         tool = self.cluster.tool
         tool("topics", "--create", "--topic", "limits", "--partitions", "1", user="bob")
         tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "Write", "--topic", "limits", user="bob")
@@ -239,10 +239,10 @@ class Rights(unittest.TestCase):
         self.assertGreater(times["ann"], times["bob"] + 2, times)
 
 
-class AllLogIn(unittest.TestCase):
+class InterBrokerSasl(unittest.TestCase):
     """Tests three nodes that authenticate to each other with SASL."""
 
-    def play(self, mechanism):
+    def run_scenario(self, mechanism):
         from confluent_kafka import Producer
 
         with LoginCluster(3, mechanism, connections_max_reauth_ms=2000) as cluster:
@@ -279,11 +279,11 @@ class AllLogIn(unittest.TestCase):
             said = cluster.tool("get-offsets", "--topic", "kept").stdout
             self.assertEqual(sum(int(line.split(":")[2]) for line in said.split()), count[0])
 
-    def test_by_plain_and_go_on_without_one(self):
-        self.play("PLAIN")
+    def test_cluster_with_inter_broker_sasl_plain_survives_a_node_failure(self):
+        self.run_scenario("PLAIN")
 
-    def test_by_scram_and_go_on_without_one(self):
-        self.play("SCRAM-SHA-512")
+    def test_cluster_with_inter_broker_scram_survives_a_node_failure(self):
+        self.run_scenario("SCRAM-SHA-512")
 
 
 if __name__ == "__main__":

@@ -15,27 +15,27 @@ from cluster import Cluster, run  # noqa: E402
 class ShareAdministration(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        reason = java_client.lack()
+        reason = java_client.missing_prerequisite()
         if reason:
             raise unittest.SkipTest(reason)
         cls.cluster = Cluster(3)
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
-    def play(self, program, *arguments):
+    def run_java(self, program, *arguments):
         command = java_client.command(os.path.join(HERE, "Programs", "java"), program)
         done = subprocess.run([*command, *arguments], capture_output=True, text=True, timeout=120)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
-    def test_sees_members_and_moves_offsets(self):
+    def test_java_admin_describes_share_group_members_and_alters_offsets(self):
         self.cluster.create_topic("shared", 3, 3)
-        self.play("ShareAdministration", self.cluster.bootstrap, "shared", "sharing")
+        self.run_java("ShareAdministration", self.cluster.bootstrap, "shared", "sharing")
 
-    def test_a_group_begins_where_it_is_told(self):
+    def test_share_group_starts_at_the_configured_or_altered_offset(self):
         self.cluster.create_topic("again", 3, 3)
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "groups",
             "--entity-name", "readers", "--add-config", "share.auto.offset.reset=earliest")
-        self.play("ShareOffsets", self.cluster.bootstrap, "again", "readers")
+        self.run_java("ShareOffsets", self.cluster.bootstrap, "again", "readers")
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from cluster import Cluster, run  # noqa: E402
 class ShareConsumers(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        reason = java_client.lack()
+        reason = java_client.missing_prerequisite()
         if reason:
             raise unittest.SkipTest(reason)
         # Allow short record locks, so that a test can wait for one to expire.
@@ -23,41 +23,41 @@ class ShareConsumers(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
-    def begin(self, play, *arguments, **settings):
+    def begin(self, scenario, *arguments, **settings):
         """Creates a topic and a group that starts at the earliest offset. Returns the topic and the Java command."""
-        topic, group = f"{play}-records", f"{play}-members"
+        topic, group = f"{scenario}-records", f"{scenario}-members"
         self.cluster.create_topic(topic, 1, 3)
         settings["share_auto_offset_reset"] = "earliest"
         told = ",".join(f"{name.replace('_', '.')}={value}" for name, value in settings.items())
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "groups",
             "--entity-name", group, "--add-config", told)
         command = java_client.command(os.path.join(HERE, "Programs", "java"), "ShareConsumers")
-        return topic, [*command, play, self.cluster.bootstrap, topic, group, *arguments]
+        return topic, [*command, scenario, self.cluster.bootstrap, topic, group, *arguments]
 
-    def play(self, play, **settings):
-        _, command = self.begin(play, **settings)
+    def run_scenario(self, scenario, **settings):
+        _, command = self.begin(scenario, **settings)
         done = subprocess.run(command, capture_output=True, text=True, timeout=180)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
-    def test_each_record_is_delivered_once(self):
-        self.play("implicit")
+    def test_share_consumer_with_implicit_acknowledgement_receives_each_record_once(self):
+        self.run_scenario("implicit")
 
-    def test_records_are_accepted_released_rejected_and_renewed(self):
-        self.play("explicit")
+    def test_share_consumer_accepts_releases_rejects_and_renews_records(self):
+        self.run_scenario("explicit")
 
-    def test_records_of_a_slow_member_go_to_another(self):
-        self.play("late", share_record_lock_duration_ms=2000)
+    def test_records_are_redelivered_to_another_member_when_the_acquisition_lock_expires(self):
+        self.run_scenario("late", share_record_lock_duration_ms=2000)
 
-    def test_two_members_share_one_partition(self):
-        self.play("two")
+    def test_two_share_consumers_consume_from_one_partition(self):
+        self.run_scenario("two")
 
-    def test_limits_hold_to_the_record(self):
-        self.play("limit", share_delivery_count_limit=2)
+    def test_share_consumer_record_limit_and_delivery_count_limit_are_enforced(self):
+        self.run_scenario("limit", share_delivery_count_limit=2)
 
-    def test_aborted_records_are_given_to_nobody(self):
-        self.play("committed", share_isolation_level="read_committed")
+    def test_read_committed_share_group_skips_aborted_records(self):
+        self.run_scenario("committed", share_isolation_level="read_committed")
 
-    def test_nothing_is_lost_with_a_leader(self):
+    def test_share_consumer_loses_no_record_when_the_leader_is_killed(self):
         count = 3000
         topic, command = self.begin("work", str(count))
         worker = subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)

@@ -15,7 +15,7 @@ from cluster import Cluster, run  # noqa: E402
 from wire import Connection  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, UNKNOWN_TOPIC_ID = 0, 3, 42, 100
-TOPIC_REFUSED, GROUP_REFUSED = 29, 30
+TOPIC_DENIED, GROUP_DENIED = 29, 30
 WRONG_STATE, NO_SESSION, WRONG_EPOCH, TOO_MANY_SESSIONS = 121, 122, 123, 133
 ACCEPT, RELEASE, RENEW = 1, 2, 4
 
@@ -88,7 +88,7 @@ class ShareFetch(unittest.TestCase):
     def batches(some):
         return [{"FirstOffset": first, "LastOffset": last, "AcknowledgeTypes": types} for first, last, types in some]
 
-    def given(self, answer):
+    def acquired_ranges(self, answer):
         """Returns the acquired ranges of each partition as (first offset, last offset, delivery count)."""
         self.assertEqual(answer["ErrorCode"], NONE)
         return {part["PartitionIndex"]: [
@@ -101,12 +101,12 @@ class ShareFetch(unittest.TestCase):
         deadline = time.monotonic() + 20
         while sum(last - first + 1 for some in found.values() for first, last, _ in some) < count:
             self.assertLess(time.monotonic(), deadline, f"only {found}")
-            for partition, some in self.given(self.fetch(member, epoch, link=link, MaxWaitMs=500)).items():
+            for partition, some in self.acquired_ranges(self.fetch(member, epoch, link=link, MaxWaitMs=500)).items():
                 found.setdefault(partition, []).extend(some)
             epoch += 1
         return epoch, found
 
-    def test_sessions_count_their_requests(self):
+    def test_share_session_epoch_is_validated_on_each_request(self):
         self.assertEqual(self.fetch("one", 1)["ErrorCode"], NO_SESSION)
         self.assertEqual(self.acknowledge("one", 1, {}), NO_SESSION)
         self.assertEqual(self.fetch("one", 0, {0: [(0, 0, [ACCEPT])]})["ErrorCode"], INVALID_REQUEST)
@@ -118,7 +118,7 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(self.fetch("one", -1)["ErrorCode"], NONE)
         self.assertEqual(self.fetch("one", -1)["ErrorCode"], NO_SESSION)
 
-    def test_sessions_are_limited(self):
+    def test_new_share_session_is_rejected_at_the_session_limit(self):
         for member in ["one", "two"]:
             self.assertEqual(self.fetch(member, 0)["ErrorCode"], NONE)
         begin = time.monotonic()
@@ -128,7 +128,7 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(self.fetch("two", -1)["ErrorCode"], NONE)
         self.assertEqual(self.fetch("three", 0)["ErrorCode"], NONE)
 
-    def test_nonsense_is_refused(self):
+    def test_invalid_share_fetch_and_share_acknowledge_requests_are_rejected(self):
         self.assertEqual(self.fetch(None, 0)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.fetch("m" * 37, 0)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.fetch("one", 0, GroupId=None)["ErrorCode"], INVALID_REQUEST)
@@ -152,28 +152,28 @@ class ShareFetch(unittest.TestCase):
             self.acknowledge("one", epoch, {partition: [(some[0], some[1], [RENEW])]}, IsRenewAck=True),
             {partition: NONE})
 
-    def test_who_waits_is_woken(self):
+    def test_waiting_share_fetch_completes_when_a_record_arrives(self):
         self.fetch("one", 0)
         self.fetch("one", 1)
         threading.Timer(1, self.write, ["late"]).start()
         begin = time.monotonic()
-        self.assertEqual(len(self.given(self.fetch("one", 2, MaxWaitMs=20_000))), 1)
+        self.assertEqual(len(self.acquired_ranges(self.fetch("one", 2, MaxWaitMs=20_000))), 1)
         self.assertLess(time.monotonic() - begin, 10)
         begin = time.monotonic()
-        self.assertEqual(self.given(self.fetch("one", 3, MaxWaitMs=300)), {})
+        self.assertEqual(self.acquired_ranges(self.fetch("one", 3, MaxWaitMs=300)), {})
         self.assertGreaterEqual(time.monotonic() - begin, 0.3)
 
-    def test_who_wants_much_waits_for_it(self):
+    def test_share_fetch_waits_for_min_bytes_until_max_wait(self):
         self.fetch("one", 0)
         self.write("little")
         begin = time.monotonic()
         # When MaxWaitMs expires, the broker returns the available records even if they are below MinBytes.
-        self.assertEqual(len(self.given(self.fetch("one", 1, MaxWaitMs=500, MinBytes=500))), 1)
+        self.assertEqual(len(self.acquired_ranges(self.fetch("one", 1, MaxWaitMs=500, MinBytes=500))), 1)
         self.assertGreaterEqual(time.monotonic() - begin, 0.5)
         threading.Timer(0.5, self.write, ["much" * 500]).start()
-        self.assertEqual(len(self.given(self.fetch("one", 2, MaxWaitMs=20_000, MinBytes=500))), 1)
+        self.assertEqual(len(self.acquired_ranges(self.fetch("one", 2, MaxWaitMs=20_000, MinBytes=500))), 1)
 
-    def test_a_lost_connection_frees_its_records(self):
+    def test_acquired_records_are_released_when_the_connection_closes(self):
         self.write("a", "b", "c")
         link = Connection(self.cluster.bootstrap)
         _, found = self.all("one", 3, link)
@@ -182,7 +182,7 @@ class ShareFetch(unittest.TestCase):
         _, again = self.all("two", 3)
         self.assertEqual({some[2] for records in again.values() for some in records}, {2})
 
-    def test_words_travel_with_fetches(self):
+    def test_share_fetch_applies_piggybacked_acknowledgements(self):
         self.write("a", "b", "c")
         epoch, found = self.all("one", 3)
         said = {partition: [(some[0], some[1], [RELEASE]) for some in records] for partition, records in found.items()}
@@ -191,11 +191,11 @@ class ShareFetch(unittest.TestCase):
                 for topic in answer["Responses"] for part in topic["Partitions"]}
         self.assertEqual(told, {partition: NONE for partition in found})
         # Released records can be acquired again, even by the request that released them.
-        again, deadline = self.given(answer), time.monotonic() + 20
+        again, deadline = self.acquired_ranges(answer), time.monotonic() + 20
         while again.keys() != found.keys():
             self.assertLess(time.monotonic(), deadline, again)
             epoch += 1
-            again.update(self.given(self.fetch("one", epoch)))
+            again.update(self.acquired_ranges(self.fetch("one", epoch)))
         self.assertEqual(
             again, {partition: [(*some[:2], 2) for some in records] for partition, records in found.items()})
         self.fetch("two", 0)
@@ -203,7 +203,7 @@ class ShareFetch(unittest.TestCase):
         told = {part["AcknowledgeErrorCode"] for topic in answer["Responses"] for part in topic["Partitions"]}
         self.assertEqual(told, {WRONG_STATE})
 
-    def test_a_state_set_up_anew_counts_at_once(self):
+    def test_reinitialized_share_partition_state_takes_effect_immediately(self):
         self.write("a", "b", "c")
         frozen = Connection(self.cluster.bootstrap)
         self.addCleanup(frozen.close)
@@ -215,7 +215,7 @@ class ShareFetch(unittest.TestCase):
         _, again = self.all("new", 3)
         self.assertEqual(again, found)
 
-    def test_a_start_beyond_the_log_hides_nothing(self):
+    def test_share_start_offset_beyond_the_log_end_is_reset_and_skips_no_records(self):
         self.set_up(self.text, epoch=1, start=100)
         self.fetch("one", 0)
         starts, deadline = {100}, time.monotonic() + 20
@@ -234,7 +234,7 @@ class ShareFetch(unittest.TestCase):
         _, rest = self.all("two", 5)
         self.assertEqual(sum(last - first + 1 for some in rest.values() for first, last, _ in some), 5)
 
-    def test_a_fetch_that_outlives_its_session_gets_nothing(self):
+    def test_waiting_share_fetch_acquires_no_records_after_its_session_is_closed(self):
         other = Connection(self.cluster.bootstrap)
         self.addCleanup(other.close)
 
@@ -246,12 +246,12 @@ class ShareFetch(unittest.TestCase):
         self.fetch("one", 0)
         timer = threading.Timer(1, move)
         timer.start()
-        self.assertEqual(self.given(self.fetch("one", 1, MaxWaitMs=20_000)), {})
+        self.assertEqual(self.acquired_ranges(self.fetch("one", 1, MaxWaitMs=20_000)), {})
         timer.join()
         _, found = self.all("two", 1, other)
         self.assertEqual({some[2] for records in found.values() for some in records}, {1})
 
-    def test_partitions_may_come_later_than_their_members(self):
+    def test_share_session_fetches_from_a_partition_created_after_it_opened(self):
         answer = self.fetch("one", 0, partitions=[3])
         self.assertEqual(answer["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
         self.tool("topics", "--alter", "--topic", self.name, "--partitions", "4")
@@ -261,11 +261,11 @@ class ShareFetch(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline)
             # Each write can go to a different partition, so repeat until one reaches the new partition.
             self.write("a")
-            found = self.given(self.fetch("one", epoch, MaxWaitMs=100))
+            found = self.acquired_ranges(self.fetch("one", epoch, MaxWaitMs=100))
             epoch += 1
         self.assertEqual(set(found), {3})
 
-    def test_topics_that_go_are_told_of(self):
+    def test_share_fetch_of_a_deleted_topic_returns_unknown_topic_id(self):
         self.write("a")
         epoch, found = self.all("one", 1)
         self.tool("topics", "--delete", "--topic", self.name)
@@ -280,9 +280,9 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(
             self.acknowledge("one", epoch, {partition: [(some[0], some[1], [ACCEPT])]}), {partition: UNKNOWN_TOPIC_ID})
 
-    def test_rights_are_asked_for(self):
+    def test_share_fetch_requires_topic_and_group_read_acls(self):
         self.assertEqual(self.fetch("one", 0)["ErrorCode"], NONE)
-        for kind, error in [("--topic", TOPIC_REFUSED), ("--group", GROUP_REFUSED)]:
+        for kind, error in [("--topic", TOPIC_DENIED), ("--group", GROUP_DENIED)]:
             self.tool("acls", "--add", "--allow-principal", "User:nobody", "--operation", "Read", kind, self.name)
             deadline = time.monotonic() + 10
             errors = set()

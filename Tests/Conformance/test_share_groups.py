@@ -5,11 +5,11 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from hand_case import (  # noqa: E402
-    GROUP_REFUSED, NOBODY, NONE, NOT_FOUND, TOPIC_REFUSED, UNSUPPORTED_VERSION, HandCase)
+from raw_request_case import (  # noqa: E402
+    GROUP_DENIED, ANONYMOUS, NONE, NOT_FOUND, TOPIC_DENIED, UNSUPPORTED_VERSION, RawRequestCase)
 
 
-class ShareGroups(HandCase):
+class ShareGroups(RawRequestCase):
     def setUp(self):
         super().setUp()
         self.cluster.create_topic(self.name, 4, 3)
@@ -42,7 +42,7 @@ class ShareGroups(HandCase):
             "DescribeShareGroupOffsets", 1, Groups=[{"GroupId": self.name, "Topics": None}])["Groups"]
         return group
 
-    def test_outlive_their_coordinator(self):
+    def test_share_group_survives_coordinator_failover_and_a_full_cluster_restart(self):
         self.join()
         epoch = self.epoch
         killed = self.cluster.nodes[self.coordinator(self.name)]
@@ -57,7 +57,7 @@ class ShareGroups(HandCase):
         self.assertEqual(self.beat(-1), NONE)
         self.assertEqual(self.described()["GroupState"], "Empty")
 
-    def test_follow_their_topics(self):
+    def test_share_group_assignment_updates_when_partitions_are_added_or_the_topic_is_deleted(self):
         self.join()
         self.assertEqual(self.interval, 5000)
         self.tool("topics", "--alter", "--topic", self.name, "--partitions", "6")
@@ -67,34 +67,35 @@ class ShareGroups(HandCase):
         self.join(0)
         self.assertEqual(self.offsets()["Topics"], [])
 
-    def test_go_by_their_own_times(self):
+    def test_share_group_uses_its_group_level_heartbeat_interval(self):
         self.tool(
             "configs", "--alter", "--entity-type", "groups", "--entity-name", self.name, "--add-config",
             "share.heartbeat.interval.ms=7000")
         self.join()
         self.until(lambda: self.beat() == NONE and self.interval == 7000, "the group has its own interval")
 
-    def test_are_hidden_with_what_may_not_be_seen(self):
+    def test_share_group_apis_enforce_topic_and_group_acls(self):
         self.join()
         self.place = self.coordinator(self.name)
         # Once a resource has an ACL, every access that no ACL allows is denied.
-        self.tool("acls", "--add", "--allow-principal", NOBODY, "--topic", self.name, "--group", self.name)
+        self.tool("acls", "--add", "--allow-principal", ANONYMOUS, "--topic", self.name, "--group", self.name)
         self.deny("Describe", "--topic", self.name)
-        self.until(lambda: self.beat(0) == TOPIC_REFUSED, "the topic is hidden")
-        self.until(lambda: self.described()["ErrorCode"] == TOPIC_REFUSED, "the members are hidden")
+        self.until(lambda: self.beat(0) == TOPIC_DENIED, "the topic is hidden")
+        self.until(lambda: self.described()["ErrorCode"] == TOPIC_DENIED, "the members are hidden")
         self.until(lambda: self.offsets()["Topics"] == [], "the offsets are hidden")
         self.deny("Describe", "--group", self.name)
-        self.until(lambda: self.described()["ErrorCode"] == GROUP_REFUSED, "the group is hidden")
-        self.until(lambda: self.offsets()["ErrorCode"] == GROUP_REFUSED, "the group's offsets are hidden")
+        self.until(lambda: self.described()["ErrorCode"] == GROUP_DENIED, "the group is hidden")
+        self.until(lambda: self.offsets()["ErrorCode"] == GROUP_DENIED, "the group's offsets are hidden")
         self.deny("Read", "--group", self.name)
-        self.until(lambda: self.beat() == GROUP_REFUSED, "heartbeats are denied")
+        self.until(lambda: self.beat() == GROUP_DENIED, "heartbeats are denied")
         altered = self.ask("AlterShareGroupOffsets", 0, GroupId=self.name, Topics=[])
-        self.assertEqual(altered["ErrorCode"], GROUP_REFUSED)
+        self.assertEqual(altered["ErrorCode"], GROUP_DENIED)
         self.deny("Delete", "--group", self.name)
         self.until(lambda: self.ask(
-            "DeleteShareGroupOffsets", 0, GroupId=self.name, Topics=[])["ErrorCode"] == GROUP_REFUSED, "offset deletion is denied")
+            "DeleteShareGroupOffsets", 0, GroupId=self.name, Topics=[])["ErrorCode"] == GROUP_DENIED,
+                "offset deletion is denied")
 
-    def test_are_served_where_the_cluster_has_them(self):
+    def test_share_group_apis_are_unsupported_when_share_version_is_0(self):
         self.tool("features", "downgrade", "--feature", "share.version=0")
         upgrade = ["features", "upgrade", "--feature", "share.version=1"]
         self.addCleanup(self.tool, *upgrade)

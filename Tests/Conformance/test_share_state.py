@@ -14,7 +14,7 @@ from wire import Connection  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, LOADING, NOT_AVAILABLE, NOT_COORDINATOR = 0, 3, 14, 15, 16
 INVALID_REQUEST, FENCED_LEADER, FENCED_STATE = 42, 74, 124
-PASSING = (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
+RETRIABLE_ERRORS = (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
 GROUP = "share: one"
 STATE_TOPIC = "__share_group_state"
 
@@ -67,7 +67,7 @@ class ShareState(GroupCase):
                     result, = result["Partitions"]
                     self.assertEqual(result["Partition"], partition)
                     # A broker may receive the topic's metadata later than the broker that created the topic.
-                    if at or result["ErrorCode"] not in (*PASSING, UNKNOWN_TOPIC):
+                    if at or result["ErrorCode"] not in (*RETRIABLE_ERRORS, UNKNOWN_TOPIC):
                         return result
                 except (OSError, AssertionError):
                     # The coordinator was killed, and the other brokers have not detected that yet.
@@ -95,7 +95,7 @@ class ShareState(GroupCase):
         return tuple(result[name] for name in (
             "ErrorCode", "StateEpoch", "LeaderEpoch", "StartOffset", "DeliveryCompleteCount"))
 
-    def test_state_outlives_its_coordinator(self):
+    def test_share_partition_state_survives_coordinator_failover(self):
         self.assertEqual(self.read(1), (INVALID_REQUEST, 0, 0, []))
         for partition in range(4):
             self.assertEqual(self.initialize(partition), NONE)
@@ -122,7 +122,7 @@ class ShareState(GroupCase):
         self.assertEqual(self.ask("DeleteShareGroupState")["ErrorCode"], NONE)
         self.assertEqual(self.summary(), (NONE, 0, 0, -1, -1))
 
-    def test_the_log_is_cut_and_forgets_nothing(self):
+    def test_share_state_log_is_pruned_without_losing_state(self):
         for partition in range(4):
             self.assertEqual(self.initialize(partition), NONE)
         for offset in range(40):
@@ -154,7 +154,7 @@ class ShareState(GroupCase):
             float(line.split()[-1]) for node in self.cluster.nodes.values()
             for line in node.metrics().splitlines() if line.startswith("martlet_share_states"))
 
-    def test_a_share_partition_has_a_coordinator_and_nothing_else_has(self):
+    def test_find_coordinator_accepts_only_valid_share_partition_keys(self):
         self.assertEqual(self.found(0, key="group")["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.found(0, version=5)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.found(0, kind=3)["ErrorCode"], INVALID_REQUEST)

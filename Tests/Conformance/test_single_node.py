@@ -10,7 +10,7 @@ from confluent_kafka import Producer, ShareConsumer
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster, batch, run  # noqa: E402
+from cluster import Cluster, batch, decode_binary, decode_binary_at, run  # noqa: E402
 from wire import Connection  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, SESSION_NOT_FOUND = 0, 3, 42, 70
@@ -114,19 +114,19 @@ class SingleNode(unittest.TestCase):
         for opener, closer in zip(connections[:3], connections[1:]):
             session = self.fetch(opener, {n: self.latest(n) for n in range(3)}, epoch=0)["SessionId"]
             self.assertGreater(session, 0)
-            news = {}
+            changed_offsets = {}
             for epoch, connection in enumerate(connections, 1):
                 end = self.produce(epoch % 3)
-                response = self.fetch(connection, news, session, epoch, wait=8000)
+                response = self.fetch(connection, changed_offsets, session, epoch, wait=8000)
                 self.assertEqual((response["ErrorCode"], response["SessionId"]), (NONE, session))
                 self.assertEqual(
                     [(part["PartitionIndex"], part["HighWatermark"]) for part in response["Responses"][0]["Partitions"]],
                     [(epoch % 3, end)])
-                news = {epoch % 3: end}
+                changed_offsets = {epoch % 3: end}
             self.assertEqual(self.fetch(closer, {}, session, -1)["ErrorCode"], NONE)
             self.eventually(lambda: self.fetch(opener, {}, session, 99)["ErrorCode"] == SESSION_NOT_FOUND)
 
-    def test_the_next_request_ends_the_wait_of_a_fetch_in_a_session_of_another_connection(self):
+    def test_next_request_completes_a_waiting_fetch_whose_session_was_opened_on_another_connection(self):
         self.create()
         session = self.fetch(self.connection, {0: 0}, epoch=0)["SessionId"]
         for epoch in range(1, 4):
@@ -135,8 +135,8 @@ class SingleNode(unittest.TestCase):
             fetch = struct.pack(">hhihiiiibiiii", 1, 7, 1, -1, -1, 600_000, 1, 1 << 20, 0, session, epoch, 0, 0)
             versions = struct.pack(">hhih", 18, 0, 2, -1)
             connection.socket.sendall(b"".join(struct.pack(">i", len(frame)) + frame for frame in (fetch, versions)))
-            response = connection.read(struct.unpack(">i", connection.read(4))[0])
-            self.assertEqual(struct.unpack_from(">iihi", response), (1, 0, NONE, session))
+            response = connection.read(decode_binary(">i", connection.read(4))[0])
+            self.assertEqual(decode_binary_at(">iihi", response), (1, 0, NONE, session))
 
     def test_a_batch_whose_offset_deltas_are_all_0_is_stored_with_consecutive_offsets(self):
         self.create()

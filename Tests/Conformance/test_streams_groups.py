@@ -7,8 +7,8 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from hand_case import (  # noqa: E402
-    GROUP_REFUSED, NOBODY, NONE, NOT_FOUND, TOPIC_REFUSED, UNSUPPORTED_VERSION, HandCase, run)
+from raw_request_case import (  # noqa: E402
+    GROUP_DENIED, ANONYMOUS, NONE, NOT_FOUND, TOPIC_DENIED, UNSUPPORTED_VERSION, RawRequestCase, run)
 
 INVALID_TOPOLOGY = 130
 MISSING_INTERNAL_TOPICS = 3
@@ -25,8 +25,8 @@ def part(number, sources=(), sinks=(), repartitions=(), changelogs=()):
             "RepartitionSourceTopics": list(repartitions), "CopartitionGroups": []}
 
 
-class StreamsGroups(HandCase):
-    PROPERTIES = HandCase.PROPERTIES | {"group_streams_initial_rebalance_delay_ms": 0}
+class StreamsGroups(RawRequestCase):
+    PROPERTIES = RawRequestCase.PROPERTIES | {"group_streams_initial_rebalance_delay_ms": 0}
 
     def setUp(self):
         super().setUp()
@@ -68,7 +68,7 @@ class StreamsGroups(HandCase):
             "StreamsGroupDescribe", 0, GroupIds=[self.name], IncludeAuthorizedOperations=False)["Groups"]
         return group
 
-    def test_have_their_topics_made(self):
+    def test_streams_group_auto_creates_its_internal_topics(self):
         self.assertEqual(self.beat(), NONE)
         self.assertEqual([status["StatusCode"] for status in self.status], [MISSING_INTERNAL_TOPICS])
         self.join()
@@ -85,7 +85,7 @@ class StreamsGroups(HandCase):
         self.assertEqual(counted["StateChangelogTopics"][0]["Partitions"], 4)
         self.assertRegex(self.tool("groups", "--list", "--streams").stdout, rf"{self.name} +Streams +streams")
 
-    def test_outlive_their_coordinator(self):
+    def test_streams_group_survives_a_full_cluster_restart(self):
         self.join()
         epoch = self.epoch
         self.cluster.kill_and_restart()
@@ -94,7 +94,7 @@ class StreamsGroups(HandCase):
         self.assertEqual(self.beat(-1), NONE)
         self.assertEqual(self.described()["GroupState"], "Empty")
 
-    def test_are_stored_as_kafka_stores_them(self):
+    def test_streams_group_is_stored_with_the_same_record_types_as_in_kafka(self):
         self.join()
         files = glob.glob(os.path.join(self.cluster.directory, "node-1", "data", "__consumer_offsets-*", "*.log"))
 
@@ -104,7 +104,7 @@ class StreamsGroups(HandCase):
                 r'key: {"type":"(\d+)","data":{"groupId":"([^"]+)"', dumped) if group == self.name}
         self.until(lambda: kinds() == {17, 19, 20, 21, 22, 23}, "a follower has all kinds of records")
 
-    def test_follow_their_topics(self):
+    def test_streams_group_gets_new_tasks_when_source_partitions_are_added(self):
         simple = {"Epoch": 0, "Subtopologies": [part(0, sources=[self.name])]}
         self.assertEqual(self.beat(topology=simple), NONE)
         self.assertEqual(len(self.tasks), 4)
@@ -112,13 +112,13 @@ class StreamsGroups(HandCase):
         self.join(6)
 
     def allow(self, kind, *operations, name=None):
-        rule = ["--allow-principal", NOBODY, kind] + ([name] if name else [])
+        rule = ["--allow-principal", ANONYMOUS, kind] + ([name] if name else [])
         for operation in operations:
             rule += ["--operation", operation]
         self.tool("acls", "--add", *rule)
         self.addCleanup(self.tool, "acls", "--remove", "--force", *rule)
 
-    def test_do_only_what_their_client_may(self):
+    def test_streams_group_apis_enforce_topic_and_group_acls(self):
         self.place = self.coordinator(self.name)
         # Once a resource has an ACL, every access that no ACL allows is denied. The nodes still need ClusterAction.
         self.allow("--cluster", "Alter", "AlterConfigs", "ClusterAction")
@@ -127,12 +127,12 @@ class StreamsGroups(HandCase):
                    "topic creation is denied")
         self.assertNotIn(self.repartition, self.tool("topics", "--list").stdout)
         self.deny("Describe", "--topic", self.name)
-        self.until(lambda: self.beat(0) == TOPIC_REFUSED, "the topic is hidden")
-        self.until(lambda: self.described()["ErrorCode"] == TOPIC_REFUSED, "the members are hidden")
+        self.until(lambda: self.beat(0) == TOPIC_DENIED, "the topic is hidden")
+        self.until(lambda: self.described()["ErrorCode"] == TOPIC_DENIED, "the members are hidden")
         self.deny("Read", "--group", self.name)
-        self.until(lambda: self.beat(0) == GROUP_REFUSED, "heartbeats are denied")
+        self.until(lambda: self.beat(0) == GROUP_DENIED, "heartbeats are denied")
 
-    def test_refuse_what_is_no_topology(self):
+    def test_streams_group_heartbeat_rejects_an_invalid_topology(self):
         for wrong in ("__consumer_offsets", "a/b"):
             self.assertEqual(
                 self.beat(topology={"Epoch": 0, "Subtopologies": [part(0, sources=[wrong])]}), INVALID_TOPOLOGY)
@@ -141,7 +141,7 @@ class StreamsGroups(HandCase):
         self.assertEqual(self.beat(topology={"Epoch": 0, "Subtopologies": [lost]}), INVALID_TOPOLOGY)
         self.assertEqual(self.described()["ErrorCode"], NOT_FOUND)
 
-    def test_are_served_where_the_cluster_has_them(self):
+    def test_streams_group_apis_are_unsupported_when_streams_version_is_0(self):
         self.tool("features", "downgrade", "--feature", "streams.version=0")
         upgrade = ["features", "upgrade", "--feature", "streams.version=1"]
         self.addCleanup(self.tool, *upgrade)

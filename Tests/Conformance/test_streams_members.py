@@ -67,7 +67,7 @@ class Member:
 class StreamsMembers(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        reason = java_client.lack()
+        reason = java_client.missing_prerequisite()
         if reason:
             raise unittest.SkipTest(reason)
         # A short session timeout lets the coordinator detect a killed member quickly.
@@ -116,7 +116,7 @@ class StreamsMembers(unittest.TestCase):
              self.input, self.table], capture_output=True, text=True, timeout=120)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
-    def test_tasks_move_and_nothing_is_missed(self):
+    def test_streams_tasks_are_reassigned_without_data_loss_when_a_member_is_killed(self):
         members = [self.member(f"zone-{n}") for n in range(3)]
         self.wait_for_tasks(*members)
         self.administration("members")
@@ -132,7 +132,7 @@ class StreamsMembers(unittest.TestCase):
         self.assertEqual(members[2].leave(), 0)
         self.administration("empty")
 
-    def test_a_coordinator_dies_and_nobody_else(self):
+    def test_streams_members_keep_their_tasks_after_coordinator_failover(self):
         members = [self.member(f"zone-{n}") for n in range(2)]
         self.wait_for_tasks(*members)
         settled = [len(member.lines) for member in members]
@@ -150,7 +150,7 @@ class StreamsMembers(unittest.TestCase):
             taken = [line for line in member.lines[begin:] if re.match(r"LOST|REVOKED \S", line)]
             self.assertEqual(taken, [])
 
-    def test_each_word_is_passed_on_once(self):
+    def test_exactly_once_streams_application_outputs_each_record_once_when_a_member_is_killed(self):
         members = [self.member(f"zone-{n}", "exactly_once") for n in range(2)]
         self.wait_for_tasks(*members)
         self.write(1, 200)
@@ -167,7 +167,7 @@ class StreamsMembers(unittest.TestCase):
                    "--timeout-ms", "10000").stdout.split()
         self.assertEqual(sorted(read), sorted(words))
 
-    def test_members_know_where_state_is_and_when_to_end(self):
+    def test_streams_members_receive_endpoint_metadata_and_shutdown_requests(self):
         members = [self.member(f"zone-{n}") for n in range(2)]
         self.wait_for_tasks(*members)
         # The counting tasks read three repartition and three table partitions, and also have standbys. The input adds
@@ -181,7 +181,7 @@ class StreamsMembers(unittest.TestCase):
         members[0].process.stdin.flush()
         self.wait(lambda: members[1].status.startswith("4 "), members)
 
-    def test_a_topic_that_is_missing_is_waited_for(self):
+    def test_streams_group_is_not_ready_until_its_missing_source_topic_is_created(self):
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", self.table)
         member = self.member("zone-a")
         self.wait(lambda: "1 " in member.status, [member])
@@ -196,7 +196,7 @@ class StreamsMembers(unittest.TestCase):
         return [line.split() for line in self.tool(
             "--describe", "--group", self.group, *arguments).stdout.splitlines()]
 
-    def test_the_tool_shows_resets_and_deletes(self):
+    def test_streams_groups_tool_describes_resets_and_deletes_groups(self):
         self.write(1, 100)
         member = self.member("zone-a")
         self.wait_for_tasks(member)
@@ -222,25 +222,25 @@ class StreamsMembers(unittest.TestCase):
         self.assertIn("is inactive, but the current state is Stable.", refused.stdout)
         self.assertEqual(member.leave(), 0)
 
-        def stands():
+        def group_offsets():
             told = self.described()
             self.assertEqual(told[:3], [
                 [], f"Error: Streams group '{self.group}' has no active members.".split(),
                 ["GROUP", "TOPIC", "PARTITION", "OFFSET-LAG"]])
             return {(row[1], int(row[2])): int(row[3]) for row in told[3:]}
 
-        self.assertEqual(sum(stands().values()), 0)
+        self.assertEqual(sum(group_offsets().values()), 0)
         reset = ["--reset-offsets", "--group", self.group]
         shown = self.tool(*reset, "--to-offset", "1", "--input-topic", f"{self.input}:0", "--dry-run").stdout
         self.assertEqual(shown.split()[4:], [self.group, self.input, "0", "1"])
-        self.assertEqual(sum(stands().values()), 0)
+        self.assertEqual(sum(group_offsets().values()), 0)
         foreign = self.tool(*reset, "--to-earliest", "--execute", "--input-topic", self.input,
                             "--delete-internal-topic", self.table, check=False)
         self.assertIn(f"The internal topic '{self.table}' is not inferred as internal", foreign.stdout)
-        self.assertEqual(sum(stands().values()), 100)
+        self.assertEqual(sum(group_offsets().values()), 100)
         deleted = self.tool("--delete-offsets", "--group", self.group, "--input-topic", f"{self.input}:1").stdout
         self.assertEqual(deleted.split()[-3:], [self.input, "1", "Successful"])
-        self.assertNotIn((self.input, 1), stands())
+        self.assertNotIn((self.input, 1), group_offsets())
         gone = self.tool("--delete", "--group", self.group, "--delete-all-internal-topics").stdout
         self.assertEqual(gone.splitlines(), [
             f"Deletion of requested streams groups ('{self.group}') was successful.",

@@ -15,13 +15,13 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 sys.path.insert(0, os.path.dirname(__file__))
 
 from group_case import GroupCase  # noqa: E402
-from wire import NO_TOPIC_ID, Connection, Question  # noqa: E402
+from wire import NO_TOPIC_ID, Connection, RequestSpec  # noqa: E402
 
 NONE, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS = 0, 6, 14, 16, 19
-TOPIC_REFUSED, INVALID_REQUEST = 29, 42
+TOPIC_DENIED, INVALID_REQUEST = 29, 42
 OUT_OF_ORDER, BAD_EPOCH, BAD_STATE, BAD_PRODUCER, CONCURRENT = 45, 47, 48, 49, 51
 NO_TRANSACTIONAL_ID, FENCED, ABORTABLE = 53, 90, 120
-PASSING = (15, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS, CONCURRENT)
+RETRIABLE_ERRORS = (15, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS, CONCURRENT)
 
 
 class TransactionProtocol(GroupCase):
@@ -31,9 +31,9 @@ class TransactionProtocol(GroupCase):
         self.transaction = self.name
         self.producer, self.epoch, self.sequence = -1, -1, 0
         for node in self.cluster.nodes:
-            self.until(lambda node=node: self.knows(node), "every node has the topic's metadata")
+            self.until(lambda node=node: self.has_topic(node), "every node has the topic's metadata")
 
-    def knows(self, node):
+    def has_topic(self, node):
         """Returns True if the node has the topic in its metadata."""
         topic = metadata.MetadataRequest.MetadataRequestTopic(name=self.name, topic_id=NO_TOPIC_ID)
         request = metadata.MetadataRequest(topics=[topic], allow_auto_topic_creation=False)
@@ -42,23 +42,23 @@ class TransactionProtocol(GroupCase):
     def call(self, node, request, response, version):
         connection = Connection(f"127.0.0.1:{self.cluster.port(node)}")
         try:
-            return connection.call(Question(type(request), response, lambda _: request, None), version)
+            return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
         finally:
             connection.close()
 
-    def asked(self, key, kind, ask):
-        """Calls `ask` with the coordinator of `key`, retrying on retriable errors. Returns (error code, response)."""
+    def call_coordinator(self, key, kind, ask):
+        """Calls `ask` with the coordinator of `key`, with retries. Returns (error code, response)."""
         answers = []
 
-        def there():
+        def is_ready_now():
             request = metadata.FindCoordinatorRequest(key=key, key_type=kind)
             found = self.call(1, request, metadata.FindCoordinatorResponse, 3)
             if found.error_code != NONE:
                 return False
             answers[:] = [ask(found.node_id)]
-            return answers[0][0] not in PASSING
+            return answers[0][0] not in RETRIABLE_ERRORS
 
-        self.until(there, "the response is not a retriable error")
+        self.until(is_ready_now, "the response is not a retriable error")
         return answers[0]
 
     def begin(self):
@@ -69,7 +69,7 @@ class TransactionProtocol(GroupCase):
             answer = self.call(node, request, producing.InitProducerIdResponse, 5)
             return answer.error_code, answer
 
-        error, answer = self.asked(self.transaction, 1, ask)
+        error, answer = self.call_coordinator(self.transaction, 1, ask)
         self.assertEqual(error, NONE)
         self.producer, self.epoch, self.sequence = answer.producer_id, answer.producer_epoch, 0
 
@@ -84,7 +84,7 @@ class TransactionProtocol(GroupCase):
             answer = self.call(node, self.end_request(commit, epoch), producing.EndTxnResponse, version)
             return answer.error_code, answer
 
-        error, answer = self.asked(self.transaction, 1, ask)
+        error, answer = self.call_coordinator(self.transaction, 1, ask)
         if error == NONE and version >= 5:
             self.producer, self.epoch, self.sequence = answer.producer_id, answer.producer_epoch, 0
         return error
@@ -102,7 +102,7 @@ class TransactionProtocol(GroupCase):
             transactional_id=self.transaction if name else None, acks=-1, timeout_ms=5000, topic_data=[data(
                 name=self.name, topic_id=NO_TOPIC_ID, partition_data=[data.PartitionProduceData(
                     index=0, records=bytes(builder.buffer()))])])
-        return Question(type(request), producing.ProduceResponse, lambda _: request, None)
+        return RequestSpec(type(request), producing.ProduceResponse, lambda _: request, None)
 
     @staticmethod
     def error_of(answer):
@@ -112,14 +112,14 @@ class TransactionProtocol(GroupCase):
         """Produces one transactional record and returns the partition's error code."""
         answers = []
 
-        def there():
+        def is_ready_now():
             question = self.one_record(value, epoch, sequence, name)
             answer = self.call(
                 self.cluster.leader(self.name, 0), question.make(version), producing.ProduceResponse, version)
             answers[:] = [self.error_of(answer)]
-            return answers[0] not in PASSING
+            return answers[0] not in RETRIABLE_ERRORS
 
-        self.until(there, "the response is not a retriable error")
+        self.until(is_ready_now, "the response is not a retriable error")
         if answers[0] == NONE:
             self.sequence += 1
         return answers[0]
@@ -138,7 +138,7 @@ class TransactionProtocol(GroupCase):
     def read_from(self, consumer, count):
         return super().read([consumer], count)
 
-    def test_leaders_enlist_their_partitions_and_each_end_brings_an_epoch(self):
+    def test_produce_adds_the_partition_to_the_transaction_and_end_txn_bumps_the_epoch(self):
         self.begin()
         for turn, commit in enumerate([True, False, True]):
             self.assertEqual(self.epoch, turn)
@@ -147,7 +147,7 @@ class TransactionProtocol(GroupCase):
             self.assertEqual(self.end(commit), NONE)
         self.assertEqual(self.read(4), [b"0-a", b"0-b", b"2-a", b"2-b"])
 
-    def test_what_is_late_enters_no_later_transaction(self):
+    def test_late_produce_with_an_old_epoch_does_not_join_the_next_transaction(self):
         self.begin()
         self.assertEqual(self.produce(b"in time"), NONE)
         self.assertEqual(self.end(), NONE)
@@ -157,7 +157,7 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.end(), NONE)
         self.assertEqual(self.read(2), [b"in time", b"next"])
 
-    def test_an_end_may_be_asked_for_again(self):
+    def test_end_txn_retry_is_idempotent(self):
         self.begin()
         self.assertEqual(self.produce(b"a"), NONE)
         self.assertEqual(self.end(), NONE)
@@ -166,25 +166,25 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.end(commit=True), BAD_STATE)
         self.assertEqual((self.end(commit=False), self.epoch), (NONE, 2))
 
-    def enlisting(self, name=None):
+    def add_partitions_request(self, name=None):
         """Builds the AddPartitionsToTxn request of a producer that adds its partitions explicitly."""
         topic = producing.AddPartitionsToTxnRequest.AddPartitionsToTxnTopic
         request = producing.AddPartitionsToTxnRequest(
             v3_and_below_transactional_id=self.transaction, v3_and_below_producer_id=self.producer,
             v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[
                 topic(name=name or self.name, partitions=[0])])
-        return Question(type(request), producing.AddPartitionsToTxnResponse, lambda _: request, None)
+        return RequestSpec(type(request), producing.AddPartitionsToTxnResponse, lambda _: request, None)
 
-    def enlist(self):
+    def add_partitions(self):
         """Adds the partition to the transaction at the current coordinator."""
         def ask(node):
             try:
-                answer = self.call(node, self.enlisting().make(3), producing.AddPartitionsToTxnResponse, 3)
+                answer = self.call(node, self.add_partitions_request().make(3), producing.AddPartitionsToTxnResponse, 3)
             except ConnectionRefusedError:
                 return NOT_COORDINATOR, None
-            return self.enlisted(answer), answer
+            return self.partition_error(answer), answer
 
-        self.assertEqual(self.asked(self.transaction, 1, ask)[0], NONE)
+        self.assertEqual(self.call_coordinator(self.transaction, 1, ask)[0], NONE)
 
     def state(self, node):
         """Returns the transaction state that the node reports."""
@@ -194,7 +194,7 @@ class TransactionProtocol(GroupCase):
 
     def coordinator(self, *others):
         """Returns the transaction coordinator, after changing the transactional id until it is not in `others`."""
-        while (node := self.asked(self.transaction, 1, lambda node: (NONE, node))[1]) in others:
+        while (node := self.call_coordinator(self.transaction, 1, lambda node: (NONE, node))[1]) in others:
             self.transaction += "-"
         return node
 
@@ -211,40 +211,40 @@ class TransactionProtocol(GroupCase):
 
         self.until(is_back, "the node coordinates again")
 
-    def enlisting_as_leader(self):
+    def leader_add_partitions_request(self):
         """Builds the AddPartitionsToTxn request that a partition leader sends."""
         form = producing.AddPartitionsToTxnRequest
         mine = form.AddPartitionsToTxnTransaction(
             transactional_id=self.transaction, producer_id=self.producer, producer_epoch=self.epoch,
             verify_only=False, topics=[form.AddPartitionsToTxnTopic(name=self.name, partitions=[0])])
         request = form(transactions=[mine])
-        return Question(form, producing.AddPartitionsToTxnResponse, lambda _: request, None)
+        return RequestSpec(form, producing.AddPartitionsToTxnResponse, lambda _: request, None)
 
-    def ending(self, commit):
+    def legacy_end_request(self, commit):
         """Builds an EndTxn request for the versions that do not bump the producer epoch."""
         request = self.end_request(commit)
-        return Question(type(request), producing.EndTxnResponse, lambda _: request, None)
+        return RequestSpec(type(request), producing.EndTxnResponse, lambda _: request, None)
 
     @staticmethod
-    def enlisted(answer):
+    def partition_error(answer):
         return answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
 
-    def test_a_transaction_begins_when_the_one_before_has_ended(self):
+    def test_request_pipelined_after_end_txn_waits_for_the_transaction_markers(self):
         """A request pipelined after EndTxn waits for the markers instead of failing with CONCURRENT_TRANSACTIONS."""
         self.begin()
         coordinator = self.coordinator()
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        self.assertEqual(self.enlisted(connection.call(self.enlisting(), 3)), NONE)
+        self.assertEqual(self.partition_error(connection.call(self.add_partitions_request(), 3)), NONE)
         for commit in (True, False) * 10:
-            questions = [(self.ending(commit), 4), (self.enlisting(), 3)]
+            questions = [(self.legacy_end_request(commit), 4), (self.add_partitions_request(), 3)]
             for question, version in questions:
                 connection.send(question, version)
             ended, begun = [connection.receive(question, version) for question, version in questions]
-            self.assertEqual((ended.error_code, self.enlisted(begun)), (NONE, NONE))
+            self.assertEqual((ended.error_code, self.partition_error(begun)), (NONE, NONE))
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
 
-    def test_who_waits_long_for_markers_is_told_to_ask_again(self):
+    def test_concurrent_transactions_is_returned_when_markers_cannot_be_written(self):
         """The markers cannot be written, because the partition's ISR is smaller than min.insync.replicas."""
         self.name += "-strict"
         self.cluster.create_topic(self.name, 1, 3, min_insync_replicas="3")
@@ -253,27 +253,27 @@ class TransactionProtocol(GroupCase):
         leader = self.cluster.leader(self.name, 0)
         other = next(node for node in self.cluster.nodes if node not in (coordinator, leader))
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        self.assertEqual(self.enlisted(connection.call(self.enlisting(), 3)), NONE)
+        self.assertEqual(self.partition_error(connection.call(self.add_partitions_request(), 3)), NONE)
         self.cluster.nodes[other].kill()
         try:
             # The commit succeeds once the killed node has left the ISR of the coordinator's partition. By then it has
             # also left the ISR of the data partition.
-            self.assertEqual(connection.call(self.ending(True), 4).error_code, NONE)
-            connection.send(self.enlisting(), 3)
+            self.assertEqual(connection.call(self.legacy_end_request(True), 4).error_code, NONE)
+            connection.send(self.add_partitions_request(), 3)
             # A leader's request fails immediately, because the requests of other producers share its connection.
             leaders = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-            told = leaders.call(self.enlisting_as_leader(), 4).results_by_transaction[0].topic_results[0]
+            told = leaders.call(self.leader_add_partitions_request(), 4).results_by_transaction[0].topic_results[0]
             self.assertEqual(told.results_by_partition[0].partition_error_code, CONCURRENT)
             self.assertEqual(select.select([connection.socket], [], [], 0)[0], [])
             leaders.close()
-            self.assertEqual(self.enlisted(connection.receive(self.enlisting(), 3)), CONCURRENT)
+            self.assertEqual(self.partition_error(connection.receive(self.add_partitions_request(), 3)), CONCURRENT)
         finally:
             self.cluster.nodes[other].start()
             self.cluster.nodes[other].wait_ready()
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
 
-    def test_a_batch_of_no_transaction_is_refused(self):
+    def test_transactional_produce_is_rejected_when_the_partition_was_not_added(self):
         """Older producers add partitions explicitly, and the leader verifies that they have done so."""
         self.begin()
         self.assertEqual(self.produce(b"x", version=8), BAD_STATE)
@@ -283,7 +283,7 @@ class TransactionProtocol(GroupCase):
         self.producer += 1_000_000
         self.assertEqual(self.produce(b"x", version=11), BAD_PRODUCER)
 
-    def test_a_zombie_does_not_take_its_successor_along(self):
+    def test_fenced_producer_does_not_fail_the_concurrent_produce_of_its_successor(self):
         """A fenced producer and its successor write while the coordinator is paused. Each is verified separately."""
         leader = self.cluster.leader(self.name, 0)
         coordinator = self.coordinator(leader)
@@ -301,41 +301,41 @@ class TransactionProtocol(GroupCase):
         finally:
             self.cluster.nodes[coordinator].resume()
         self.assertEqual(self.error_of(former.receive(questions[0], 12)), BAD_EPOCH)
-        self.assertIn(self.error_of(present.receive(questions[1], 12)), (NONE, *PASSING))
+        self.assertIn(self.error_of(present.receive(questions[1], 12)), (NONE, *RETRIABLE_ERRORS))
         for connection in (former, present):
             connection.close()
 
-    def test_a_coordinator_that_was_replaced_asleep_tells_of_no_end(self):
+    def test_stale_coordinator_does_not_report_end_txn_success_after_a_pause(self):
         """The replaced coordinator must not report success from its stale state of the previous transaction."""
         coordinator = self.coordinator(1)
         self.begin()
-        self.enlist()
+        self.add_partitions()
         self.assertEqual((self.produce(b"first", version=9), self.end(version=4)), (NONE, NONE))
         self.until(lambda: self.state(coordinator) == "CompleteCommit", "the transaction is complete")
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
         self.cluster.nodes[coordinator].pause()
         try:
             self.until(lambda: self.coordinator() != coordinator, "another node is the coordinator")
-            self.enlist()
+            self.add_partitions()
             self.assertEqual(self.produce(b"second", version=9), NONE)
-            connection.send(self.ending(True), 4)
+            connection.send(self.legacy_end_request(True), 4)
         finally:
             self.cluster.nodes[coordinator].resume()
-        self.assertIn(connection.receive(self.ending(True), 4).error_code, PASSING)
+        self.assertIn(connection.receive(self.legacy_end_request(True), 4).error_code, RETRIABLE_ERRORS)
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
         self.assertEqual(self.read(2), [b"first", b"second"])
         self.restore(coordinator)
 
-    def test_what_comes_behind_a_batch_without_a_coordinator_is_refused_alike(self):
+    def test_pipelined_batches_get_a_retriable_error_while_the_transaction_coordinator_is_down(self):
         """A producer that received OUT_OF_ORDER_SEQUENCE_NUMBER would abort its transaction."""
         leader = self.cluster.leader(self.name, 0)
         coordinator = self.coordinator(1, leader)
         # An earlier transaction creates the producer's state in the log.
         self.begin()
-        self.enlist()
+        self.add_partitions()
         self.assertEqual((self.produce(b"before", version=9), self.end(version=4)), (NONE, NONE))
-        self.enlist()
+        self.add_partitions()
         connection = Connection(f"127.0.0.1:{self.cluster.port(leader)}")
         first, second = self.one_record(b"first"), self.one_record(b"second", sequence=2)
         self.cluster.nodes[coordinator].kill()
@@ -343,8 +343,8 @@ class TransactionProtocol(GroupCase):
             # The leader retries the verification for 100 ms, which is shorter than the coordinator failover.
             connection.send(first, 9)
             refusal = self.error_of(connection.receive(first, 9))
-            self.assertIn(refusal, PASSING)
-            self.enlist()
+            self.assertIn(refusal, RETRIABLE_ERRORS)
+            self.add_partitions()
             self.assertEqual(self.error_of(connection.call(second, 9)), refusal)
             self.assertEqual([self.produce(value, version=9) for value in (b"first", b"second")], [NONE, NONE])
             self.assertEqual(self.end(version=4), NONE)
@@ -354,15 +354,15 @@ class TransactionProtocol(GroupCase):
             self.restore(coordinator)
         connection.close()
 
-    def test_producers_enlist_no_internal_topics(self):
+    def test_add_partitions_to_txn_rejects_internal_topics(self):
         self.begin()
         coordinator = self.coordinator()
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        answer = connection.call(self.enlisting("__transaction_state"), 3)
-        self.assertEqual(self.enlisted(answer), TOPIC_REFUSED)
+        answer = connection.call(self.add_partitions_request("__transaction_state"), 3)
+        self.assertEqual(self.partition_error(answer), TOPIC_DENIED)
         connection.close()
 
-    def test_readers_are_told_what_was_aborted_of_what_they_are_sent(self):
+    def test_fetch_lists_only_the_aborted_transactions_in_the_returned_range(self):
         self.begin()
         for turn in range(20):
             self.assertEqual(self.produce(b"%d" % turn), NONE)
@@ -383,12 +383,12 @@ class TransactionProtocol(GroupCase):
         self.until(lambda: aborted(1 << 20) == 20, "all are aborted")
         self.assertEqual(aborted(1), 1)
 
-    def test_a_transaction_whose_beginning_is_lost_is_refused(self):
+    def test_first_transactional_batch_with_a_nonzero_sequence_is_rejected(self):
         self.begin()
         self.assertEqual(self.produce(b"x", sequence=3), OUT_OF_ORDER)
         self.assertEqual(self.end(commit=False), NONE)
 
-    def test_a_group_enlists_its_offsets(self):
+    def test_txn_offset_commit_implicitly_adds_the_offsets_partition_to_the_transaction(self):
         self.begin()
         form = producing.TxnOffsetCommitRequest
         place = form.TxnOffsetCommitRequestTopic
@@ -410,11 +410,11 @@ class TransactionProtocol(GroupCase):
             part = self.call(node, request, consuming.OffsetFetchResponse, 9).groups[0].topics[0].partitions[0]
             return part.error_code, part.committed_offset
 
-        self.assertEqual(self.asked(self.name, 0, ask)[0], NONE)
+        self.assertEqual(self.call_coordinator(self.name, 0, ask)[0], NONE)
         self.assertEqual(self.end(), NONE)
-        self.until(lambda: self.asked(self.name, 0, committed) == (NONE, 5), "the offset is committed")
+        self.until(lambda: self.call_coordinator(self.name, 0, committed) == (NONE, 5), "the offset is committed")
 
-    def test_an_id_that_is_none_is_not_looked_for(self):
+    def test_describe_transactions_rejects_an_empty_transactional_id(self):
         request = administering.DescribeTransactionsRequest(transactional_ids=[""])
         answer = self.call(1, request, administering.DescribeTransactionsResponse, 0)
         self.assertEqual(answer.transaction_states[0].error_code, INVALID_REQUEST)

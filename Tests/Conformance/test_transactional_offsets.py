@@ -15,7 +15,7 @@ import kafka.protocol.producer as producing
 sys.path.insert(0, os.path.dirname(__file__))
 
 from group_case import GroupCase  # noqa: E402
-from wire import Connection, Question  # noqa: E402
+from wire import Connection, RequestSpec  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, NOT_LEADER, NOT_COORDINATOR, ILLEGAL_GENERATION = 0, 3, 6, 16, 22
 UNKNOWN_MEMBER, METADATA_TOO_LARGE, UNSTABLE, BAD_EPOCH, FENCED_COORDINATOR = 25, 12, 88, 47, 52
@@ -44,13 +44,13 @@ class TransactionalOffsets(GroupCase):
         return connection
 
     def call(self, node, request, response, version):
-        return self.connect(node).call(Question(type(request), response, lambda _: request, None), version)
+        return self.connect(node).call(RequestSpec(type(request), response, lambda _: request, None), version)
 
     def leader(self):
         """Waits for a running group coordinator and returns its node id. One node coordinates all groups."""
         found = []
 
-        def there():
+        def is_ready_now():
             for node in [n for n, one in self.cluster.nodes.items() if one.process.poll() is None]:
                 request = metadata.FindCoordinatorRequest(key=self.name, key_type=0)
                 answer = self.call(node, request, metadata.FindCoordinatorResponse, 3)
@@ -59,18 +59,18 @@ class TransactionalOffsets(GroupCase):
                     return self.cluster.nodes[answer.node_id].process.poll() is None
             return False
 
-        self.until(there, "a coordinator")
+        self.until(is_ready_now, "a coordinator")
         return found[0]
 
-    def asked(self, ask, *passing):
-        """Calls `ask` with the coordinator and returns the result. Retries while the coordinator moves or loads."""
+    def call_coordinator(self, ask, *retriable):
+        """Calls `ask` with the coordinator and returns the result. Retries while it moves or loads."""
         answers = []
 
-        def there():
+        def is_ready_now():
             answers[:] = [ask(self.leader())]
-            return answers[0] not in (NOT_COORDINATOR, NOT_LEADER, LOADING, *passing)
+            return answers[0] not in (NOT_COORDINATOR, NOT_LEADER, LOADING, *retriable)
 
-        self.until(there, "the response is not a retriable error")
+        self.until(is_ready_now, "the response is not a retriable error")
         return answers[0]
 
     # Request helpers
@@ -91,7 +91,7 @@ class TransactionalOffsets(GroupCase):
             answer = self.call(node, request, producing.TxnOffsetCommitResponse, version)
             return answer.topics[0].partitions[0].error_code
 
-        return self.asked(ask)
+        return self.call_coordinator(ask)
 
     def end(self, commit=True, epoch=0, coordinator_epoch=0, topic=OFFSETS, partition=0, node=None, version=1, producer=None):
         """Sends WriteTxnMarkers and returns the partition's error code."""
@@ -106,7 +106,7 @@ class TransactionalOffsets(GroupCase):
             answer = self.call(node, request, producing.WriteTxnMarkersResponse, version)
             return answer.markers[0].topics[0].partitions[0].error_code
 
-        return ask(node) if node else self.asked(ask)
+        return ask(node) if node else self.call_coordinator(ask)
 
     def fetched(self, stable=True, version=7):
         """Sends OffsetFetch and returns the error code and the offset of partition 0."""
@@ -129,11 +129,11 @@ class TransactionalOffsets(GroupCase):
             part = whole.topics[0].partitions[0]
             return part.error_code, part.committed_offset
 
-        return self.asked(ask)
+        return self.call_coordinator(ask)
 
     # Transactions
 
-    def test_offsets_count_from_the_commit_on(self):
+    def test_transactional_offsets_become_visible_only_after_commit(self):
         for version in (7, 8, 9):
             self.assertEqual(self.fetched(version=version), (NONE, -1))
         self.assertEqual(self.commit(5), NONE)
@@ -147,7 +147,7 @@ class TransactionalOffsets(GroupCase):
         self.assertEqual(self.end(commit=False), NONE)
         self.assertEqual(self.fetched(), (NONE, 5))
 
-    def test_every_version_is_served(self):
+    def test_every_version_of_txn_offset_commit_and_write_txn_markers_is_supported(self):
         connection = self.connect(1)
         versions = connection.versions()
         commits, markers = versions[28], versions[27]
@@ -161,7 +161,7 @@ class TransactionalOffsets(GroupCase):
             self.assertEqual(self.end(version=marker), NONE, version)
             self.assertEqual(self.fetched(), (NONE, offset))
 
-    def test_an_open_transaction_outlives_its_coordinators(self):
+    def test_pending_transactional_offsets_survive_coordinator_failovers(self):
         """The transaction stays open across three coordinator failovers, and the last coordinator completes it."""
         self.assertEqual(self.commit(5), NONE)
         self.assertEqual(self.end(), NONE)
@@ -183,7 +183,7 @@ class TransactionalOffsets(GroupCase):
                 node.start()
                 node.wait_ready()
 
-    def test_old_epochs_and_old_coordinators_are_refused(self):
+    def test_stale_producer_epochs_and_coordinator_epochs_are_rejected(self):
         self.assertEqual(self.commit(5, epoch=4), NONE)
         self.assertEqual(self.commit(6, epoch=3), BAD_EPOCH)
         self.assertEqual(self.end(epoch=3), BAD_EPOCH)
@@ -194,7 +194,7 @@ class TransactionalOffsets(GroupCase):
         self.assertEqual(self.end(epoch=4, coordinator_epoch=7), NONE)
         self.assertEqual(self.fetched(), (NONE, 5))
 
-    def test_bad_input_changes_nothing(self):
+    def test_invalid_txn_offset_commit_is_rejected_and_stores_no_offset(self):
         self.assertEqual(self.commit(5, topic="nowhere"), UNKNOWN_TOPIC)
         self.assertEqual(self.commit(5, partition=77), UNKNOWN_TOPIC)
         self.assertEqual(self.commit(5, text="x" * (TEXT + 1)), METADATA_TOO_LARGE)
@@ -206,7 +206,7 @@ class TransactionalOffsets(GroupCase):
         other = next(n for n in self.cluster.nodes if n != self.leader())
         self.assertEqual(self.end(node=other), NOT_LEADER)
 
-    def test_members_are_fenced_as_in_other_commits(self):
+    def test_txn_offset_commit_from_an_unknown_member_is_rejected(self):
         member = self.librdkafka(self.name, self.name)
         self.until(lambda: member.poll(0.05) is None and member.assignment(), "the member has joined")
         self.assertEqual(self.commit(5, generation=99, member="m"), UNKNOWN_MEMBER)
@@ -215,7 +215,7 @@ class TransactionalOffsets(GroupCase):
         self.assertEqual(self.fetched(), (NONE, 5))
         member.close()
 
-    def test_compaction_keeps_what_is_open(self):
+    def test_compaction_preserves_the_offsets_of_an_open_transaction(self):
         """Compaction preserves a transaction's offsets while it is open and after it has committed.
 
         In both phases the segments roll and are compacted, and a new coordinator loads the remaining records.

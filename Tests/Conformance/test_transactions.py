@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 
 from group_case import GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
-from wire import Connection, Question  # noqa: E402
+from wire import Connection, RequestSpec  # noqa: E402
 
 PARTITIONS = 3
 
@@ -69,16 +69,16 @@ class Transactions(GroupCase):
         """Waits until the `expected` values are readable. The markers are written after the commit response."""
         found = []
 
-        def there():
+        def is_ready_now():
             found[:] = self.everything(topic=topic)
             return found == sorted(expected) or len(found) > len(expected)
 
-        self.until(there, f"{expected} is read")
+        self.until(is_ready_now, f"{expected} is read")
         self.assertEqual(found, sorted(expected))
 
     # librdkafka
 
-    def test_all_of_a_transaction_is_read_or_nothing(self):
+    def test_read_committed_consumer_sees_committed_but_not_aborted_transactions(self):
         producer = self.producer()
         kept, dropped = [f"kept-{n}" for n in range(30)], [f"dropped-{n}" for n in range(30)]
         for start in range(0, 30, 10):
@@ -91,7 +91,7 @@ class Transactions(GroupCase):
         self.settled(kept)
         self.assertEqual(self.everything("read_uncommitted"), sorted(kept + dropped))
 
-    def test_an_open_transaction_is_not_read(self):
+    def test_read_committed_consumer_does_not_see_an_open_transaction(self):
         producer = self.producer()
         producer.begin_transaction()
         self.write(producer, ["one", "two", "three"])
@@ -100,7 +100,7 @@ class Transactions(GroupCase):
         producer.commit_transaction(30)
         self.settled(["one", "two", "three"])
 
-    def test_offsets_are_a_part_of_it(self):
+    def test_offsets_commit_atomically_with_the_transaction(self):
         """Each input record is copied exactly once, although every third transaction is aborted."""
         from confluent_kafka import Producer, TopicPartition
 
@@ -132,7 +132,7 @@ class Transactions(GroupCase):
         self.assertGreater(turn, 3)
         self.settled(wanted, target)
 
-    def test_a_zombie_is_fenced(self):
+    def test_zombie_producer_is_fenced_by_a_new_producer_with_the_same_transactional_id(self):
         from confluent_kafka import KafkaException
 
         first = self.producer()
@@ -147,7 +147,7 @@ class Transactions(GroupCase):
         second.commit_transaction(30)
         self.settled(["kept"])
 
-    def test_what_takes_too_long_is_aborted(self):
+    def test_transaction_is_aborted_after_the_transaction_timeout(self):
         from confluent_kafka import KafkaException
 
         producer = self.producer(**{"transaction.timeout.ms": 1_000, "message.timeout.ms": 1_000})
@@ -170,7 +170,7 @@ class Transactions(GroupCase):
         rows = [[cell.strip() for cell in line.split("\t")] for line in lines]
         return [dict(zip(rows[0], row)) for row in rows[1:]]
 
-    def test_the_tool_shows_and_aborts(self):
+    def test_transactions_tool_lists_describes_and_aborts_transactions(self):
         producer = self.producer()
         producer.begin_transaction()
         producer.produce(self.name, b"open", partition=1)
@@ -195,7 +195,7 @@ class Transactions(GroupCase):
 
     # kafka-python
 
-    def test_kafka_python_commits_and_aborts(self):
+    def test_kafka_python_commits_and_aborts_transactions(self):
         from kafka import KafkaProducer
 
         producer = KafkaProducer(
@@ -214,21 +214,21 @@ class Transactions(GroupCase):
         """Waits until a running node coordinates the transactional id, and returns its node id."""
         found = []
 
-        def there():
+        def is_ready_now():
             connection = Connection(f"127.0.0.1:{self.live_port()}")
             try:
                 request = metadata.FindCoordinatorRequest(key=name, key_type=1)
                 answer = connection.call(
-                    Question(type(request), metadata.FindCoordinatorResponse, lambda _: request, None), 3)
+                    RequestSpec(type(request), metadata.FindCoordinatorResponse, lambda _: request, None), 3)
             finally:
                 connection.close()
             found[:] = [answer.node_id]
             return answer.error_code == 0 and self.cluster.nodes[answer.node_id].process.poll() is None
 
-        self.until(there, "a coordinator")
+        self.until(is_ready_now, "a coordinator")
         return found[0]
 
-    def carry_on_through(self, victim):
+    def run_with_kills(self, victim):
         """Runs transactions and kills the node `victim()` during some. Each committed record must be read once."""
         producer = self.producer()
         kept = []
@@ -249,10 +249,10 @@ class Transactions(GroupCase):
                 killed.wait_ready()
         self.settled(kept)
 
-    def test_coordinators_are_killed(self):
-        self.carry_on_through(lambda: self.coordinator_of(self.name))
+    def test_transactions_stay_atomic_when_coordinators_are_killed(self):
+        self.run_with_kills(lambda: self.coordinator_of(self.name))
 
-    def test_what_was_committed_is_read_after_all_nodes_were_killed(self):
+    def test_committed_transaction_is_readable_after_all_nodes_are_killed_and_restarted(self):
         """No records are written after the restart, so no write advances the high watermarks."""
         producer = self.producer()
         values = [f"v{n}" for n in range(10 * PARTITIONS)]
@@ -271,8 +271,8 @@ class Transactions(GroupCase):
         self.cluster.kill_and_restart()
         self.settled(values)
 
-    def test_leaders_are_killed(self):
-        self.carry_on_through(lambda: self.cluster.leader(self.name, 0))
+    def test_transactions_stay_atomic_when_partition_leaders_are_killed(self):
+        self.run_with_kills(lambda: self.cluster.leader(self.name, 0))
 
 
 if __name__ == "__main__":

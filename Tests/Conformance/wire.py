@@ -28,13 +28,13 @@ own_messages = functools.cache(independent_codec.load)
 
 
 @dataclass
-class Question:
+class RequestSpec:
     """A test request: its class, its response class, a builder and a check of the response for each version."""
 
     request: type
     response: type
     make: Callable
-    is_answered: Callable
+    is_successful: Callable
 
 
 class Connection:
@@ -48,7 +48,7 @@ class Connection:
 
     def versions(self):
         """Returns the range of versions that the server supports for each API key."""
-        asked = Question(
+        asked = RequestSpec(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(
                 client_software_name="wire", client_software_version="1"), None)
@@ -65,7 +65,7 @@ class Connection:
         body = independent_codec.encode(request, fields, version)
         frame = struct.pack(">hhih4sb", request["key"], version, 7, 4, b"wire", 0) + body
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
-        answer = self.read(struct.unpack(">i", self.read(4))[0])
+        answer = self.read(independent_codec.decode_binary(">i", self.read(4))[0])
         if answer[:5] != struct.pack(">ib", 7, 0):
             raise AssertionError(f"unexpected response header: {answer[:5]}")
         return independent_codec.decode(response, answer[5:], version)
@@ -79,7 +79,7 @@ class Connection:
 
     def receive(self, question, version):
         """Reads and decodes a response. Fails if any bytes remain after decoding."""
-        answer = self.read(struct.unpack(">i", self.read(4))[0])
+        answer = self.read(independent_codec.decode_binary(">i", self.read(4))[0])
         header = io.BytesIO(answer)
         question.response.parse_header(header, version=version)
         flexible = question.response.flexible_version_q(version)
@@ -100,7 +100,7 @@ class Connection:
         return data
 
 
-def questions(topic):
+def request_specs(topic):
     """Returns requests that every broker can serve. `topic` must have one partition."""
     quorum = admin.DescribeQuorumRequest.TopicData
     named = metadata.MetadataRequest.MetadataRequestTopic
@@ -112,16 +112,16 @@ def questions(topic):
         return [partition.error_code for partition in answer.topics[0].partitions]
 
     return [
-        Question(
+        RequestSpec(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(
                 client_software_name="wire", client_software_version="1"),
             lambda answer, _: answer.error_code == 0),
-        Question(
+        RequestSpec(
             metadata.MetadataRequest, metadata.MetadataResponse,
             lambda _: metadata.MetadataRequest(topics=[named(name=topic, topic_id=NO_TOPIC_ID)]),
             lambda answer, _: answer.topics[0].error_code == 0 and len(answer.brokers) == 3),
-        *[Question(
+        *[RequestSpec(
             consumer.ListOffsetsRequest, consumer.ListOffsetsResponse,
             lambda _, position=position: consumer.ListOffsetsRequest(
                 replica_id=-1, topics=[offsets(name=topic, partitions=[
@@ -130,16 +130,16 @@ def questions(topic):
             lambda answer, version, first=first:
             listed(answer)[0] in ([35] if version < first else [0, 6]))
             for position, first in positions.items()],
-        Question(
+        RequestSpec(
             admin.DescribeConfigsRequest, admin.DescribeConfigsResponse,
             lambda _: admin.DescribeConfigsRequest(resources=[
                 resource(resource_type=2, resource_name=topic, configuration_keys=None)]),
             lambda answer, _: answer.results[0].error_code == 0),
-        Question(
+        RequestSpec(
             admin.DescribeClusterRequest, admin.DescribeClusterResponse,
             lambda _: admin.DescribeClusterRequest(endpoint_type=1),
             lambda answer, _: len(answer.brokers) == 3),
-        Question(
+        RequestSpec(
             admin.DescribeQuorumRequest, admin.DescribeQuorumResponse,
             lambda _: admin.DescribeQuorumRequest(topics=[quorum(
                 topic_name="__cluster_metadata",

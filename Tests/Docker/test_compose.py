@@ -39,7 +39,7 @@ class Walkthrough(ComposeTest):
         self.compose(*start)
         self.wait_for("a full ISR", lambda: len(re.findall(r"Isr: \d,\d,\d", typed(describe))) == 3)
 
-    def test_the_readme_commands_work_with_each_installed_compose(self):
+    def test_readme_commands_work_with_each_installed_docker_compose(self):
         for command in compose_commands():
             with self.subTest(command):
                 self.walk(command)
@@ -50,7 +50,7 @@ class Walkthrough(ComposeTest):
         self.wait_until("healthy", "controller-1", *BROKERS)
         self.execute("kafka-1", "cub kafka-ready -b localhost:9092 3 30")
 
-    def test_the_failover_demonstration_loses_nothing(self):
+    def test_failover_demo_script_loses_no_records(self):
         self.assertIn("nothing was lost", run(os.path.join(ROOT, "docker", "failover-demo.sh"), timeout=400).stdout)
 
 

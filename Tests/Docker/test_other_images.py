@@ -66,7 +66,7 @@ class Bitnami(ComposeTest):
 
 
 class Confluent(ComposeTest):
-    def test_health_checks_and_tool_containers_work(self):
+    def test_confluent_health_checks_and_tool_containers_work(self):
         self.up("confluent-tools.yaml")
         self.wait_until("healthy", "kafka", "client")
         self.wait_until("exited 0", "init")
@@ -77,7 +77,7 @@ class Confluent(ComposeTest):
 
 
 class ZooKeeper(ComposeTest):
-    def test_one_broker_runs_and_further_brokers_refuse_to_start(self):
+    def test_zookeeper_compose_file_runs_one_broker_and_rejects_additional_brokers(self):
         with open(os.path.join(HERE, "files", "zookeeper.Dockerfile")) as file:
             run("docker", "build", "--network", "host", "--tag", "martlet-test-zookeeper", "--build-arg",
                 f"BASE_IMAGE={os.environ.get('BASE_IMAGE', 'debian:bookworm-slim')}", "-", input=file.read(), timeout=900)
@@ -109,11 +109,11 @@ class Testcontainers(unittest.TestCase):
         finally:
             consumer.close()
 
-    def test_the_python_module_in_zookeeper_mode(self):
+    def test_python_testcontainers_module_starts_a_broker_in_zookeeper_mode(self):
         with KafkaContainer(IMAGE) as kafka:
             self.round_trip(kafka.get_bootstrap_server())
 
-    def test_the_python_module_in_kraft_mode(self):
+    def test_python_testcontainers_module_starts_a_broker_in_kraft_mode(self):
         # The module reads the tag as a version of Confluent Platform.
         tag = "martlet-test-confluent:8.0.0"
         run("docker", "tag", IMAGE, tag)
@@ -138,13 +138,13 @@ class Testcontainers(unittest.TestCase):
         run("bash", "-c", f"grep -m 1 'Transitioning from RECOVERY to RUNNING' < <(docker logs -f {container} 2>&1)")
         self.round_trip("127.0.0.1:19092")
 
-    def test_the_start_script_of_javas_kafka_container(self):
+    def test_start_script_of_java_testcontainers_kafka_container_starts_a_broker(self):
         self.start_as_other_modules_do("/etc/kafka/docker/run")
 
-    def test_the_start_script_of_javas_confluent_kafka_container(self):
+    def test_start_script_of_java_testcontainers_confluent_container_starts_a_broker(self):
         self.start_as_other_modules_do("/etc/confluent/docker/run")
 
-    def test_a_start_script_that_formats_with_a_random_id_as_the_go_module_does(self):
+    def test_start_script_of_go_testcontainers_starts_a_broker_with_a_random_cluster_id(self):
         self.start_as_other_modules_do("""
             cd /etc/confluent/docker
             source bash-config

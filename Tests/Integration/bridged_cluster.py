@@ -21,7 +21,7 @@ def shell(command):
 
 
 @functools.cache
-def lack():
+def missing_prerequisite():
     """Returns the reason why this machine cannot run such a cluster, or None if it can."""
     try:
         probe = subprocess.run(

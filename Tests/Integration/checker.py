@@ -117,7 +117,7 @@ class Load:
 
 # Retriable errors. A newly elected leader does not know the high watermark yet (KIP-207), and librdkafka destroys its
 # broker handle when metadata changes the broker's name.
-ASK_AGAIN = (
+RETRIABLE_ERRORS = (
     KafkaError.OFFSET_NOT_AVAILABLE, KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError._DESTROY_BROKER,
     KafkaError._TIMED_OUT)
 
@@ -129,18 +129,18 @@ def watermarks(consumer, partition, timeout):
         try:
             return consumer.get_watermark_offsets(partition, timeout=min(timeout, 2))
         except KafkaException as error:
-            if error.args[0].code() not in ASK_AGAIN or time.monotonic() > deadline:
+            if error.args[0].code() not in RETRIABLE_ERRORS or time.monotonic() > deadline:
                 raise
             consumer.poll(0.05)
-            learn(consumer, partition.topic)
+            refresh_metadata(consumer, partition.topic)
 
 
-def learn(consumer, topic):
+def refresh_metadata(consumer, topic):
     """Forces a metadata refresh. Without an assignment, librdkafka keeps using a leader that has died."""
     try:
         consumer.list_topics(topic, timeout=5)
     except KafkaException as error:
-        if error.args[0].code() not in ASK_AGAIN + (KafkaError._TRANSPORT,):
+        if error.args[0].code() not in RETRIABLE_ERRORS + (KafkaError._TRANSPORT,):
             raise
 
 
@@ -201,8 +201,9 @@ def check(bootstrap, loads, timeout=60, **settings):
                         f"{topic}-{partition}: {load.name}:{number} was acknowledged at {offset}, "
                         f"where {by_offset.get(offset)} is")
             if len(seen) != len(set(seen)):
-                doubles = [n for n, c in collections.Counter(seen).items() if c > 1]
-                problems.append(f"{topic}-{partition}: {load.name} has {len(doubles)} duplicates, such as {doubles[:5]}")
+                duplicates = [n for n, c in collections.Counter(seen).items() if c > 1]
+                problems.append(
+                    f"{topic}-{partition}: {load.name} has {len(duplicates)} duplicates, such as {duplicates[:5]}")
             if seen != sorted(seen):
                 problems.append(f"{topic}-{partition}: {load.name} is out of order")
             counts["acknowledged"] += len(load.acknowledged[partition])

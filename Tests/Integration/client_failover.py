@@ -51,12 +51,13 @@ SETTLED = 3.5
 GAP_MAX = 90
 
 
-def lack(fault, client):
+def missing_prerequisite(fault, client):
     """Returns the reason why this machine cannot run the trial, or None if it can."""
     program = CLIENTS[client][0]
     if program == "sarama" and not (shutil.which("go") and os.path.isdir(f"{GO_PATH}/src/github.com/Shopify/sarama")):
         return "Go or Sarama is not installed"
-    return (java_client.lack() if program == "java" else None) or (bridged_cluster.lack() if fault == "cut" else None)
+    return (java_client.missing_prerequisite() if program == "java" else None) or (
+        bridged_cluster.missing_prerequisite() if fault == "cut" else None)
 
 
 @functools.cache
@@ -179,7 +180,7 @@ def main():
         return
     cells = [(fault, client) for fault in options.faults for client in options.clients]
     for fault, client in cells:
-        if reason := lack(fault, client):
+        if reason := missing_prerequisite(fault, client):
             sys.exit(f"Cannot measure {fault} with {client}: {reason}. Select others with --faults and --clients.")
         build(CLIENTS[client][0])
     ports = queue.SimpleQueue()

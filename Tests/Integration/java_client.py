@@ -15,7 +15,7 @@ import tempfile
 JARS = os.path.join(sys.prefix, "java")
 
 
-def lack():
+def missing_prerequisite():
     """Returns the reason why Java programs cannot run on this machine, or None if they can."""
     if shutil.which("javac") is None:
         return "no Java compiler is installed"

@@ -28,7 +28,7 @@ def in_base64(data):
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
-class TokenGiver:
+class TokenIssuer:
     """A fake identity provider that signs JWTs with its own key."""
 
     def __init__(self, directory):
@@ -72,7 +72,7 @@ class LoginCluster(Cluster):
             "sasl.oauthbearer.expected.issuer": "https://id.example",
             "sasl.oauthbearer.expected.audience": "kafka",
             **properties})
-        self.tokens = TokenGiver(self.directory)
+        self.tokens = TokenIssuer(self.directory)
         self.certificates = Certificates(os.path.join(self.directory, "certificates")) if encrypted else None
         for node in self.nodes.values():
             node.write_config(**{

@@ -30,7 +30,7 @@ GARBAGE, TLS, HTTP, LENGTH, FLOOD, SILENCE, VERSION = (f"127.0.7.{n}" for n in r
 IDLE = 2
 
 
-class Visits(unittest.TestCase):
+class BadInputCase(unittest.TestCase):
     """A base class with one node and a well-behaved producer that bad input from other clients must not affect."""
 
     settings = {}
@@ -47,14 +47,14 @@ class Visits(unittest.TestCase):
         self.producer = Producer({
             "bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 10_000,
             "log_level": 0})
-        self.addCleanup(self.goodbye)
-        self.witness()
+        self.addCleanup(self.close_producer)
+        self.assert_producer_works()
 
-    def goodbye(self):
-        self.witness()
+    def close_producer(self):
+        self.assert_producer_works()
         del self.producer
 
-    def witness(self):
+    def assert_producer_works(self):
         """Asserts that the well-behaved producer can still write a record."""
         errors = []
         self.producer.produce("orders", b"unharmed", on_delivery=lambda error, _: errors.append(error and str(error)))
@@ -104,10 +104,10 @@ class Visits(unittest.TestCase):
         return resource.prlimit(self.node.process.pid, resource.RLIMIT_NOFILE)[0]
 
 
-class Strangers(Visits):
+class MalformedInput(BadInputCase):
     """Tests bytes that no Kafka client would send, while another client keeps producing."""
 
-    def test_garbage_closes_the_connection(self):
+    def test_malformed_request_closes_the_connection(self):
         chance = random.Random(1)
         for size in (1, 4, 8, 14, 100, 5000):
             # Use a valid length prefix, so that only the request itself is malformed.
@@ -115,7 +115,7 @@ class Strangers(Visits):
             self.assertEqual(self.refused(GARBAGE, struct.pack(">i", size) + body), b"")
         self.one_line(GARBAGE, "requestRefused")
 
-    def test_garbage_in_every_request_that_is_served_closes_the_connection(self):
+    def test_random_request_bodies_for_every_api_do_not_crash_the_broker(self):
         chance = random.Random(2)
         for key in range(0, 83):
             for version in (0, 3, 9, 12):
@@ -130,32 +130,32 @@ class Strangers(Visits):
                         peer.recv(4)
         self.assertIsNone(self.node.process.poll())
 
-    def test_a_tls_hello_is_named(self):
+    def test_tls_handshake_on_a_plaintext_listener_is_logged_and_disconnected(self):
         hello = bytes.fromhex("16030100c8010000c40303") + bytes(194)
         self.assertEqual(self.refused(TLS, hello), b"")
         self.one_line(TLS, "invalidFrame", "TLS", "security.protocol")
 
-    def test_an_http_request_is_named(self):
+    def test_http_request_on_a_kafka_listener_is_logged_and_disconnected(self):
         self.assertEqual(self.refused(HTTP, b"GET / HTTP/1.1\r\nHost: kafka\r\n\r\n"), b"")
         self.one_line(HTTP, "invalidFrame", "HTTP")
 
-    def test_a_length_of_two_gigabytes_takes_no_memory(self):
+    def test_oversized_frame_length_is_rejected_without_allocating_memory(self):
         before = self.resident()
         for length in (0x7FFFFFFF, -1, -0x80000000, 100 * 1024 * 1024 + 1):
             self.assertEqual(self.refused(LENGTH, struct.pack(">i", length) + b"x" * 1000), b"")
         self.assertLess(self.resident() - before, 32 << 20)
         self.one_line(LENGTH, "invalidFrame")
 
-    def test_a_length_within_the_limit_takes_memory_only_for_what_came(self):
+    def test_partial_frame_allocates_memory_only_for_the_bytes_received(self):
         before = self.resident()
         with contextlib.ExitStack() as open_peers:
             for _ in range(50):
                 peer = open_peers.enter_context(contextlib.closing(self.connect(LENGTH)))
                 peer.sendall(struct.pack(">i", 100 * 1024 * 1024) + b"x" * 1000)
-            self.witness()
+            self.assert_producer_works()
             self.assertLess(self.resident() - before, 64 << 20)
 
-    def test_ten_thousand_connects(self):
+    def test_ten_thousand_connections_leak_no_file_descriptors(self):
         hard = self.enterContext(many_descriptors())
         at_once = min(10_000, hard - 200, self.descriptor_limit() * 7 // 8 - 500)
         before = self.descriptors()
@@ -166,7 +166,7 @@ class Strangers(Visits):
                 for _ in range(min(left, at_once)):
                     peers.enter_context(contextlib.closing(self.connect(FLOOD)))
                     left -= 1
-                self.witness()
+                self.assert_producer_works()
         took = time.monotonic() - began
         self.assertLess(took, 120)
         deadline = time.monotonic() + 30
@@ -176,15 +176,15 @@ class Strangers(Visits):
         print(f"\n10,000 connects in {took:.1f} s, {at_once} at once")
         self.assertLessEqual(len(self.lines(FLOOD)), 1)
 
-class Silence(Visits):
+class IdleConnections(BadInputCase):
     """Tests that the node closes idle connections."""
 
     settings = {"connections_max_idle_ms": IDLE * 1000}
 
-    def test_half_a_frame_and_silence_ends_with_the_idle_limit(self):
+    def test_connection_with_a_partial_frame_is_closed_after_the_idle_timeout(self):
         with contextlib.closing(self.connect(SILENCE)) as peer:
             peer.sendall(struct.pack(">i", 100) + b"\0\x12\0\3")
-            self.witness()
+            self.assert_producer_works()
             peer.settimeout(IDLE * 5)
             began = time.monotonic()
             self.assertEqual(peer.recv(1), b"")
@@ -205,7 +205,7 @@ def tree(directory):
     return found
 
 
-class Start(unittest.TestCase):
+class StartupCase(unittest.TestCase):
     """A base class for startup failures.
 
     The node must print the cause and a remedy, exit with status 1, and leave its files unchanged.
@@ -238,10 +238,10 @@ class Start(unittest.TestCase):
         return said
 
 
-class WrongStarts(Start):
+class StartupErrors(StartupCase):
     """Tests startup with invalid settings, directories and ports."""
 
-    def test_a_wrong_value_is_named_with_what_is_allowed(self):
+    def test_startup_fails_on_an_invalid_config_value_and_names_the_allowed_values(self):
         self.cluster.format()
         for key, value, *words in (
             ("num.network.threads", "many", "many"),
@@ -266,7 +266,7 @@ class WrongStarts(Start):
                     self.node.properties[key] = good
                 self.node.write_config()
 
-    def test_a_file_that_is_missing_or_no_text(self):
+    def test_startup_fails_when_the_config_file_is_missing_or_binary(self):
         self.cluster.format()
         missing = self.node.config + ".missing"
         self.assert_refused(missing, command=[BINARY, "server-start", missing])
@@ -275,12 +275,12 @@ class WrongStarts(Start):
         # Like Java's properties parser, the node accepts any byte as a character, so this file sets an unknown key.
         self.assert_refused("process.roles", "node.id", command=[BINARY, "server-start", missing])
 
-    def test_a_directory_that_is_not_formatted(self):
+    def test_startup_fails_when_the_log_directory_is_not_formatted(self):
         self.assert_refused(self.data, "storage format")
         os.makedirs(self.data)
         self.assert_refused(self.data, "storage format")
 
-    def test_a_directory_of_another_cluster(self):
+    def test_startup_fails_when_a_log_directory_has_another_cluster_id(self):
         self.use()
         other = os.path.join(self.node.directory, "other")
         self.node.properties["log.dirs"] = other
@@ -300,7 +300,7 @@ class WrongStarts(Start):
         self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
         self.assertEqual(tree(self.data), before)
 
-    def test_a_directory_of_another_node(self):
+    def test_startup_fails_when_the_log_directory_has_another_node_id(self):
         self.use()
         self.node.properties["node.id"] = 2
         voter = f"2@127.0.0.1:{self.cluster.controller_port(1)}"
@@ -308,7 +308,7 @@ class WrongStarts(Start):
         self.node.write_config()
         self.assert_refused(self.data, "node.id", "1", "2")
 
-    def test_a_directory_that_another_process_uses(self):
+    def test_startup_fails_when_another_process_has_locked_the_log_directory(self):
         self.use()
         self.node.start()
         self.node.wait_ready()
@@ -316,7 +316,7 @@ class WrongStarts(Start):
         self.assertIn("process", said)
         self.assertEqual(self.node.terminate(), 0)
 
-    def test_a_port_in_use(self):
+    def test_startup_fails_when_a_listener_port_is_in_use(self):
         self.use()
         for setting, port in (
             ("listeners", self.node.port),
@@ -329,7 +329,7 @@ class WrongStarts(Start):
                 holder.listen()
                 self.assert_refused(str(port), "in use", setting)
 
-    def test_an_address_of_another_machine(self):
+    def test_startup_fails_when_the_listener_address_is_not_local(self):
         self.use()
         listeners = self.node.properties["listeners"].replace(
             f"127.0.0.1:{self.node.port}", f"192.0.2.1:{self.node.port}")
@@ -337,14 +337,14 @@ class WrongStarts(Start):
         self.node.write_config()
         self.assert_refused("192.0.2.1", "advertised.listeners")
 
-    def test_a_damaged_meta_properties(self):
+    def test_startup_fails_when_meta_properties_is_corrupt(self):
         self.use()
         with open(os.path.join(self.data, "meta.properties"), "w") as file:
             file.write("version=1\nnode.id=one\n")
         self.assert_refused("meta.properties")
 
 
-    def test_a_directory_of_newer_software(self):
+    def test_startup_fails_when_the_log_directory_was_written_by_a_newer_version(self):
         self.use()
         path = os.path.join(self.data, "meta.properties")
         with open(path) as file:
@@ -371,7 +371,7 @@ class WrongStarts(Start):
 
 
 @unittest.skipUnless(os.geteuid() == 0, "mounting requires root")
-class WrongDisks(Start):
+class UnwritableDisks(StartupCase):
     """Tests startup and formatting on a dedicated file system that is full or read-only."""
 
     def setUp(self):
@@ -407,26 +407,26 @@ class WrongDisks(Start):
                 except OSError:
                     piece = piece[: len(piece) // 2]
 
-    def test_a_disk_not_to_be_written_on(self):
+    def test_startup_fails_on_a_read_only_disk(self):
         self.use()
         self.read_only(True)
         self.assert_refused(self.data, "ead-only")
 
-    def test_a_full_disk(self):
+    def test_first_startup_fails_on_a_full_disk(self):
         # This is a first start. A node that has run before starts with its reserved disk space and serves reads (see
         # test_disk).
         self.cluster.format()
         self.fill()
         self.assert_refused(self.data, "full disk", "make room")
 
-    def test_formatting_a_disk_not_to_be_written_on(self):
+    def test_storage_format_fails_on_a_read_only_disk(self):
         self.read_only(True)
         self.assert_refused(
             self.data, "ead-only",
             command=[BINARY, "storage", "format", "-t", self.cluster.cluster_id,
                      "-c", self.node.config])
 
-    def test_formatting_a_full_disk(self):
+    def test_storage_format_fails_on_a_full_disk(self):
         self.fill()
         self.assert_refused(
             self.data, "space",

@@ -94,10 +94,10 @@ class BoundaryValues(unittest.TestCase):
             Protocols=[dict(Name="range")],
         )
 
-    def test_fetch_of_a_topic_name_that_grows_when_decoded_closes_the_connection(self):
+    def test_fetch_with_an_oversized_invalid_utf8_topic_name_closes_the_connection(self):
         self.assertIsNone(self.call("Fetch", 4, Topics=[dict(Topic=INVALID_BYTES, Partitions=[{}])]))
 
-    def test_group_id_that_grows_when_decoded_does_not_break_list_groups(self):
+    def test_oversized_invalid_utf8_group_id_does_not_break_list_groups(self):
         self.join(INVALID_BYTES)
         self.assertEqual(self.errors("ListGroups", 4), set())
 
@@ -123,7 +123,7 @@ class BoundaryValues(unittest.TestCase):
         joined = self.join("long-client-id", LONG_NAME)
         self.assertEqual((joined["ErrorCode"], len(joined["MemberId"])), (0, len(LONG_NAME)))
 
-    def test_offset_commit_that_expands_beyond_a_batch_fails_and_commits_nothing(self):
+    def test_offset_commit_above_the_maximum_batch_size_fails_and_commits_nothing(self):
         group = "e" * 32_000
         self.assertEqual(self.commit(group, [0] * 70_000), {UNKNOWN_SERVER_ERROR})
         self.assertEqual(self.committed(group), [])

@@ -14,20 +14,20 @@ REDIRECTED = 20
 
 class ProducersFindTheNewLeader(unittest.TestCase):
     def assert_recovers(self, fault, client):
-        if reason := client_failover.lack(fault, client):
+        if reason := client_failover.missing_prerequisite(fault, client):
             self.skipTest(reason)
         result = client_failover.trial(fault, client)
         print(f"\n{fault}, {client}: {result}")
         self.assertLess(result["gap"], REDIRECTED)
         self.assertEqual(result["errors"], [])
 
-    def test_librdkafka_leaves_a_frozen_leader(self):
+    def test_librdkafka_fails_over_from_a_frozen_leader(self):
         self.assert_recovers("freeze", "librdkafka")
 
-    def test_idempotent_librdkafka_leaves_a_leader_that_is_cut_off(self):
+    def test_idempotent_librdkafka_fails_over_from_a_network_partitioned_leader(self):
         self.assert_recovers("cut", "librdkafka-idempotent")
 
-    def test_java_leaves_a_leader_that_is_cut_off(self):
+    def test_java_producer_fails_over_from_a_network_partitioned_leader(self):
         self.assert_recovers("cut", "java")
 
 
@@ -48,7 +48,7 @@ class BrokersDuringAFailure(unittest.TestCase):
             time.sleep(0.1)
         return found[-1]
 
-    def test_the_log_names_moved_leaders_and_then_the_lost_quorum(self):
+    def test_broker_logs_leader_changes_and_then_the_loss_of_quorum(self):
         self.cluster.create_topic("orders", 60, 3)
         survivor = self.cluster.controller()
         first, second = (number for number in self.cluster.nodes if number != survivor)
@@ -69,11 +69,11 @@ class BrokersDuringAFailure(unittest.TestCase):
 
 
 class Harness(unittest.TestCase):
-    def test_a_gap_that_has_not_ended_counts_until_the_end_of_the_measurement(self):
+    def test_ongoing_acknowledgement_gap_is_measured_until_the_end_of_the_run(self):
         self.assertEqual(longest_gap([1, 11, 14], since=10, until=15), 3)
         self.assertEqual(longest_gap([1, 11], since=10, until=70), 59)
 
-    def test_the_log_check_finds_type_names_and_floats(self):
+    def test_log_format_check_detects_swift_type_names_and_floats(self):
         prefix = "2026-01-01T00:00:00.123Z INFO event "
         wrong = [prefix + fields for fields in (
             "cause=disconnected(Ports.CloseReason.closedByPeer)", 'took="0.0123 seconds"', "ratio=0.5", "id=Optional(1)")]

@@ -31,7 +31,7 @@ class UsageErrors(unittest.TestCase):
                 self.assertEqual(second, f"Did you mean {suggestion}?")
                 self.assertIn("martlet help", third)
 
-    def test_json_is_rejected_with_an_action_that_prints_no_document(self):
+    def test_json_flag_is_rejected_for_actions_without_json_output(self):
         done = run("topics", "--create", "--topic", "t", "--json", check=False)
         self.assertEqual((done.returncode, done.stdout), (1, ""))
         self.assertIn("--json can only be used with --list or --describe", done.stderr)
@@ -76,7 +76,7 @@ class RunningCluster(unittest.TestCase):
             for server in self.cluster.bootstrap.split(",")))
         return name
 
-    def test_flags_and_properties_override_the_environment_variable(self):
+    def test_flags_and_properties_override_the_bootstrap_server_environment_variable(self):
         topic = self.topic()
         self.assertIn("MARTLET_BOOTSTRAP_SERVER", self.tool("topics", "--list", server="a:b", code=1).stderr)
         with tempfile.TemporaryDirectory() as directory:
@@ -92,7 +92,7 @@ class RunningCluster(unittest.TestCase):
         nodes = self.json("cluster", "list-endpoints", "--bootstrap-controller", controller)["nodes"]
         self.assertEqual({node["endpointType"] for node in nodes}, {"controller"})
 
-    def test_topics_offsets_and_log_directories(self):
+    def test_topics_offsets_and_log_dirs_tools_print_json(self):
         topic = self.topic(3)
         self.assertIn(topic, [one["name"] for one in self.json("topics", "--list")["topics"]])
         describe = ["topics", "--describe", "--topic", topic]
@@ -112,7 +112,7 @@ class RunningCluster(unittest.TestCase):
         self.assertGreater(replica["sizeBytes"], 0)
         self.assertEqual(self.json("reassign-partitions", "--list"), {"reassignments": []})
 
-    def test_errors_go_to_standard_error(self):
+    def test_tools_print_errors_to_standard_error(self):
         for words in (["topics", "--describe", "--topic", "missing"], ["configs", "--describe", "--topic", "missing"],
                       ["acls", "--list"], ["client-metrics", "--describe", "--name", "missing"]):
             done = self.tool(*words, "--json", code=1)
@@ -124,7 +124,7 @@ class RunningCluster(unittest.TestCase):
             self.assertEqual(document(done), {"groups": []})
             self.assertIn("'missing' does not exist", done.stderr)
 
-    def test_configs_quotas_and_subscriptions(self):
+    def test_configs_quotas_and_client_metrics_are_described_as_json(self):
         entity, = self.json("configs", "--describe", "--topic", self.topic())["entities"]
         self.assertEqual([(one["name"], one["source"]) for one in entity["configs"]],
                          [("retention.ms", "DYNAMIC_TOPIC_CONFIG")])
@@ -141,7 +141,7 @@ class RunningCluster(unittest.TestCase):
         subscription, = self.eventually(lambda: self.json("client-metrics", "--describe")["subscriptions"])
         self.assertEqual(subscription["configs"][0]["value"], "5000")
 
-    def test_consumer_groups(self):
+    def test_consumer_groups_tool_prints_json(self):
         topic, group = self.topic(3), 'quote" backslash\\ newline\n é'
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group, "client.id": "reader",
                              "auto.offset.reset": "earliest", "enable.auto.commit": False})
@@ -162,7 +162,7 @@ class RunningCluster(unittest.TestCase):
         self.assertEqual(view("--state")["memberCount"], 1)
         self.assertEqual(view("--history")["history"][-1]["memberCount"], 1)
 
-    def test_an_offset_above_2_to_the_53_is_exact(self):
+    def test_json_output_keeps_offsets_above_2_to_the_53_exact(self):
         topic, offset = self.topic(), 2**62 + 1
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
         request = ConsumerGroupTopicPartitions("large", [TopicPartition(topic, 0, offset)])
@@ -170,7 +170,7 @@ class RunningCluster(unittest.TestCase):
         row, = self.json("consumer-groups", "--describe", "--group", "large")["groups"][0]["offsets"]
         self.assertEqual((row["currentOffset"], row["memberId"]), (offset, None))
 
-    def test_share_groups(self):
+    def test_share_groups_tool_prints_json(self):
         topic = self.topic(2)
         self.tool("configs", "--alter", "--group", "shared", "--add-config", "share.auto.offset.reset=earliest")
         self.tool("console-share-consumer", "--topic", topic, "--group", "shared", "--max-messages", "2")
@@ -183,7 +183,7 @@ class RunningCluster(unittest.TestCase):
         self.eventually(lambda: view("--members")["members"] == [])
         self.assertEqual((view("--state")["type"], view("--state")["state"]), ("Share", "Empty"))
 
-    def test_transactions(self):
+    def test_transactions_tool_prints_json(self):
         topic = self.topic()
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "transactional.id": "open",
                              "transaction.timeout.ms": 600_000})
@@ -200,7 +200,7 @@ class RunningCluster(unittest.TestCase):
         self.assertEqual(self.json("transactions", "find-hanging", "--topic", topic), {"transactions": []})
         producer.abort_transaction(TIMEOUT)
 
-    def test_nodes_quorum_features_and_storage(self):
+    def test_cluster_quorum_features_and_storage_tools_print_json(self):
         self.assertEqual(self.json("cluster", "cluster-id"), {"clusterId": self.cluster.cluster_id})
         self.assertEqual([(node["id"], node["port"]) for node in self.json("cluster", "list-endpoints")["nodes"]],
                          [(number, self.cluster.port(number)) for number in (1, 2)])
@@ -221,7 +221,7 @@ class RunningCluster(unittest.TestCase):
 
 
 class SecuredCluster(unittest.TestCase):
-    def test_acls_and_delegation_tokens_as_json(self):
+    def test_acls_and_delegation_tokens_tools_print_json(self):
         cluster = LoginCluster(
             1, authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             super_users="User:node;User:ann", delegation_token_secret_key="secret")

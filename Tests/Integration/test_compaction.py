@@ -23,7 +23,7 @@ class Compaction(unittest.TestCase):
             min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
         self.load = KeyedLoad(self.cluster.bootstrap, "states")
 
-    def test_a_rate_is_kept_and_told(self):
+    def test_log_cleaner_respects_its_io_throttle_and_reports_metrics(self):
         rate = 1_500_000
         self.cluster = Cluster(
             1, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
@@ -65,7 +65,7 @@ class Compaction(unittest.TestCase):
         self.assertGreaterEqual(told["kafka_log_logcleaner_max_clean_time_secs"], 1)
         self.assertIn("kafka_log_logcleanermanager_max_dirty_percent", told)
 
-    def test_the_offsets_of_groups(self):
+    def test_committed_offsets_survive_compaction_of_the_offsets_topic(self):
         """Committed offsets survive compaction of `__consumer_offsets` during commits, and the loss of its leader."""
         self.cluster = Cluster(
             3, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
@@ -152,7 +152,7 @@ class Compaction(unittest.TestCase):
     def directory(self, number):
         return os.path.join(self.cluster.nodes[number].properties["log.dirs"], "states-0")
 
-    def test_kill_in_the_middle(self):
+    def test_kill_during_compaction_loses_no_acknowledged_record(self):
         self.begin()
         for turn in range(9):
             number = turn % 3 + 1

@@ -17,7 +17,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-from cluster import BINARY, PORT_BASE, run
+from cluster import BINARY, PORT_BASE, decode_binary, decode_binary_at, run
 
 PORT = PORT_BASE + 60
 
@@ -26,7 +26,7 @@ class ZooKeeperHandler(socketserver.StreamRequestHandler):
     """ZooKeeper's `create` and `getData`. `make docker-test` runs the same exchange against a real ZooKeeper."""
 
     def read(self):
-        return self.rfile.read(struct.unpack(">i", self.rfile.read(4))[0])
+        return self.rfile.read(decode_binary(">i", self.rfile.read(4))[0])
 
     def write(self, body):
         self.wfile.write(struct.pack(">i", len(body)) + body)
@@ -36,14 +36,14 @@ class ZooKeeperHandler(socketserver.StreamRequestHandler):
         self.write(struct.pack(">iiqi16s", 0, 5000, 1, 16, b""))
         while True:
             request = self.read()
-            xid, operation = struct.unpack_from(">ii", request)
+            xid, operation = decode_binary_at(">ii", request)
             header = struct.pack(">iqi", xid, 0, 0)
             if operation == -11:
                 return self.write(header)
-            end = 12 + struct.unpack_from(">i", request, 8)[0]
+            end = 12 + decode_binary_at(">i", request, 8)[0]
             path = request[8:end]
             if operation == 1:
-                self.server.znodes.setdefault(path, request[end:end + 4 + struct.unpack_from(">i", request, end)[0]])
+                self.server.znodes.setdefault(path, request[end:end + 4 + decode_binary_at(">i", request, end)[0]])
             self.write(header + (path if operation == 1 else self.server.znodes[path]))
 
 
@@ -105,7 +105,7 @@ class Container(unittest.TestCase):
     def servers(self):
         return ["--bootstrap-server", f"127.0.0.1:{PORT}"]
 
-    def test_a_node_starts_stops_in_order_and_keeps_its_records(self):
+    def test_container_node_shuts_down_gracefully_and_keeps_its_records_across_a_restart(self):
         environment = self.environment(CLUSTER_ID="abcdefghijklmnopqrstuv", KAFKA_NUM_PARTITIONS="3")
         first = self.start(environment)
         # Testcontainers waits for this log line.
@@ -124,7 +124,7 @@ class Container(unittest.TestCase):
             self.assertIn("cluster.id=abcdefghijklmnopqrstuv", file.read())
         self.stop(second)
 
-    def test_a_mounted_file_is_the_node_but_for_the_environment(self):
+    def test_environment_variables_override_a_mounted_config_file(self):
         environment = self.environment()
         with open(os.path.join(self.mounted, "server.properties"), "w") as file:
             file.write(
@@ -137,7 +137,7 @@ class Container(unittest.TestCase):
         self.assertIn("Leader: 4", described)
         self.stop(process)
 
-    def test_a_wrong_variable_stops_the_start_with_its_key(self):
+    def test_invalid_environment_variable_fails_startup_and_names_the_config_key(self):
         done = subprocess.run(
             [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
             env=self.environment(KAFKA_NUM_PARTITIONS="many"), capture_output=True, text=True,
@@ -199,7 +199,7 @@ class Container(unittest.TestCase):
         self.assertRegex(described, r"Topic: a\s.*PartitionCount: 3")
         self.assertRegex(described, r"Topic: b\s.*cleanup.policy=compact")
 
-    def test_only_the_first_broker_of_a_zookeeper_starts(self):
+    def test_only_the_first_broker_starts_when_several_share_a_zookeeper(self):
         zookeeper = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), ZooKeeperHandler))
         zookeeper.znodes = {}
         threading.Thread(target=zookeeper.serve_forever).start()
@@ -216,7 +216,7 @@ class Container(unittest.TestCase):
         unavailable = {**second, "KAFKA_ZOOKEEPER_CONNECT": f"127.0.0.1:{PORT + 3}"}
         self.assertIn("its ID is 8 rather than 1", self.rejection(unavailable))
 
-    def test_a_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):
+    def test_config_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):
         os.mkdir(self.config)
         path = os.path.join(self.config, "server.properties")
         with open(path, "w") as file:

@@ -12,7 +12,7 @@ from cluster import Cluster, run
 MIB = 1 << 20
 
 
-def mounts_are_possible():
+def mount_skip_reason():
     """Returns the reason why this user cannot mount a loop device, or None if mounting is possible."""
     if os.geteuid() != 0:
         return "mounting a file system needs root"
@@ -36,8 +36,8 @@ class SmallDisk:
 
     def fill(self, leave=0):
         """Fills the file system except for `leave` bytes."""
-        facts = os.statvfs(self.directory)
-        size = facts.f_bavail * facts.f_frsize - leave
+        stats = os.statvfs(self.directory)
+        size = stats.f_bavail * stats.f_frsize - leave
         with open(self.ballast, "wb") as file:
             try:
                 os.posix_fallocate(file.fileno(), 0, size)
@@ -52,17 +52,17 @@ class SmallDisk:
             except OSError:
                 pass
 
-    def make_room(self):
+    def free_space(self):
         os.remove(self.ballast)
 
     def unmount(self):
         subprocess.run(["umount", "-l", self.directory], check=False)
 
 
-REFUSED = mounts_are_possible()
+SKIP_REASON = mount_skip_reason()
 
 
-@unittest.skipIf(REFUSED, REFUSED)
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class FullDisk(unittest.TestCase):
     def begin(self, **settings):
         self.cluster = Cluster(1, **settings)
@@ -122,15 +122,15 @@ class FullDisk(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, f"no {word} in the log:\n{self.node.tail()}")
             time.sleep(0.05)
 
-    def test_errors_while_full_reads_go_on_and_writes_return(self):
+    def test_full_disk_fails_writes_but_serves_reads_and_recovers_when_space_is_freed(self):
         self.begin()
         self.cluster.create_topic("orders", 1, 1)
         producer = self.producer()
         before, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
         self.disk.fill()
-        hasty = self.producer(**{"message.timeout.ms": 2000})
-        done, failed = self.write(hasty, "orders", 100)
+        short_timeout = self.producer(**{"message.timeout.ms": 2000})
+        done, failed = self.write(short_timeout, "orders", 100)
         self.assertTrue(failed, "no write failed on a full disk")
         self.wait_for("diskFull")
         # Acknowledged records are readable while the disk is full.
@@ -138,7 +138,7 @@ class FullDisk(unittest.TestCase):
         self.assertLessEqual(set(before.values()) | set(done.values()), set(found))
         # The metadata log uses its reserved space, so topics can still be created.
         self.cluster.create_topic("born-on-a-full-disk", 1, 1)
-        self.disk.make_room()
+        self.disk.free_space()
         self.wait_for("diskHasRoom")
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
@@ -150,7 +150,7 @@ class FullDisk(unittest.TestCase):
         acknowledged = set(before.values()) | set(done.values()) | set(after.values())
         self.assertLessEqual(acknowledged, set(self.read("orders", len(acknowledged) + 1, 10)))
 
-    def test_a_producer_that_waits_loses_nothing(self):
+    def test_retrying_producer_loses_no_record_while_the_disk_is_full(self):
         self.begin()
         self.cluster.create_topic("orders", 1, 1)
         self.disk.fill(leave=8 * MIB)
@@ -162,13 +162,13 @@ class FullDisk(unittest.TestCase):
                 on_delivery=lambda error, message: done.append((error, message.offset())))
         producer.poll(0)
         self.wait_for("diskFull")
-        self.disk.make_room()
+        self.disk.free_space()
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual([error for error, _ in done if error], [])
         found = self.read("orders", 150)
         self.assertEqual([found[offset] for offset in sorted(found)], list(range(150)))
 
-    def test_retention_makes_room(self):
+    def test_retention_frees_space_on_a_full_disk(self):
         self.begin(log_retention_check_interval_ms=1000)
         self.cluster.create_topic(
             "orders", 1, 1, segment_bytes=1 * MIB, retention_bytes=-1)
@@ -176,8 +176,8 @@ class FullDisk(unittest.TestCase):
         done, failed = self.write(producer, "orders", 100)
         self.assertEqual(failed, [])
         self.disk.fill()
-        hasty = self.producer(**{"message.timeout.ms": 2000})
-        _, failed = self.write(hasty, "orders", 60)
+        short_timeout = self.producer(**{"message.timeout.ms": 2000})
+        _, failed = self.write(short_timeout, "orders", 60)
         self.assertTrue(failed)
         self.wait_for("diskFull")
         # Setting the retention limit needs a write to the metadata log. Retention then frees space for all logs.

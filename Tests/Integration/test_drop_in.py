@@ -56,8 +56,8 @@ bin/kafka-run-class.sh kafka.tools.GetOffsetShell --broker-list localhost:{BASE}
 """
 
 
-class KafkasQuickstart(Page):
-    def test_it_works_with_its_own_file_and_scripts(self):
+class KafkaQuickstart(Page):
+    def test_kafka_quickstart_works_with_its_original_config_and_scripts(self):
         for name in "bin", "config":
             os.mkdir(os.path.join(self.directory, name))
         for script in run("reference", "names").stdout.split():
@@ -79,10 +79,10 @@ class KafkasQuickstart(Page):
         self.assertEqual(process.wait(LIMIT), 0)
 
 
-class KafkasFiles(unittest.TestCase):
+class KafkaConfigFiles(unittest.TestCase):
     """Tests config files that have no Martlet-specific settings and are still incomplete at format time."""
 
-    def test_nodes_beside_each_other_whose_logins_stand_in_a_file_of_javas(self):
+    def test_nodes_on_one_host_start_with_sasl_credentials_from_a_jaas_file(self):
         cluster = Cluster(2, inter_broker_listener_name="PLAINTEXT")
         self.addCleanup(cluster.stop)
         logins = os.path.join(cluster.directory, "jaas.conf")
@@ -117,7 +117,7 @@ class KafkasFiles(unittest.TestCase):
 
 
 class Background(unittest.TestCase):
-    def test_a_node_in_the_background(self):
+    def test_server_starts_as_a_daemon_and_stops_with_server_stop(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
@@ -162,7 +162,7 @@ class Background(unittest.TestCase):
 
 
 class Terminal(unittest.TestCase):
-    def test_a_node_of_a_piped_file_stops_in_order_when_its_terminal_goes(self):
+    def test_node_with_a_piped_config_shuts_down_gracefully_on_sighup(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         cluster.format()
@@ -205,7 +205,7 @@ class OnACluster(unittest.TestCase):
 
     # Configs
 
-    def test_levels_of_a_brokers_loggers(self):
+    def test_broker_logger_levels_can_be_described_and_altered(self):
         loggers = ["configs", "--broker-logger", "1"]
         self.assertIn("  network=INFO sensitive=false", self.tool(*loggers, "--describe").stdout)
         changed = self.tool(*loggers, "--alter", "--add-config", "network=DEBUG")
@@ -214,7 +214,7 @@ class OnACluster(unittest.TestCase):
         self.tool(*loggers, "--alter", "--delete-config", "network")
         self.assertIn("  network=INFO sensitive=false", self.tool(*loggers, "--describe").stdout)
 
-    def test_configs_of_all_there_is(self):
+    def test_configs_tool_describes_all_entities_of_a_type(self):
         topic = self.topic(retention_ms="77777")
         self.tool("configs", "--alter", "--group", topic, "--add-config", "consumer.heartbeat.interval.ms=6000")
         self.tool("configs", "--alter", "--client-metrics", topic, "--add-config", "interval.ms=60000")
@@ -228,7 +228,7 @@ class OnACluster(unittest.TestCase):
                     self.assertIn(f" {topic} are:\n", said)
                     self.assertIn(f"  {setting} sensitive=false", said)
 
-    def test_a_consumer_may_come_before_its_topic(self):
+    def test_console_consumer_waits_for_a_topic_that_does_not_exist_yet(self):
         for words in [], ["--group", "early"]:
             topic = "early" + "".join(words)
             process = subprocess.Popen(
@@ -248,7 +248,7 @@ class OnACluster(unittest.TestCase):
 
     # Coordinator records
 
-    def test_offsets_as_json_from_the_topic_and_from_its_files(self):
+    def test_offsets_topic_is_decoded_as_json_by_console_consumer_and_dump_log(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "3")
         self.tool("verifiable-consumer", "--topic", topic, "--group-id", topic, "--max-messages", "3")

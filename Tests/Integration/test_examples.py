@@ -84,13 +84,13 @@ class ExamplePage(Page):
 
 
 class Examples(ExamplePage):
-    def test_every_command_works(self):
+    def test_every_command_in_the_examples_readme_works(self):
         found = blocks("docs/examples/README.md")
         self.up(BASE)
         said = self.shell(self.commands(found, "Start", "Go", "Python"), timeout=LIMIT)
         # Each producer prints its three records once they are acknowledged. The consumers print 3, 6, 6 and 6 records.
         times = 4 + 1 + 2 + 2 + 2
-        if reason := java_client.lack():
+        if reason := java_client.missing_prerequisite():
             print(f"without Java: {reason}")
             del found["Java"]
         else:
@@ -103,7 +103,7 @@ class Examples(ExamplePage):
 
 
 class OrdersPage(ExamplePage):
-    def test_every_command_works(self):
+    def test_every_command_in_the_orders_example_readme_works(self):
         found = blocks("docs/examples/orders/README.md")
         self.up(BASE)
         make, start, ask = found.pop("Run it")
@@ -145,7 +145,7 @@ class Clients(unittest.TestCase):
             cls.clients[name] = tuple(
                 [sys.executable, os.path.join(EXAMPLES, name, f"{program}.py")]
                 for program in ("producer", "consumer"))
-        if not java_client.lack():
+        if not java_client.missing_prerequisite():
             cls.clients["java"] = tuple(
                 java_client.command(os.path.join(EXAMPLES, "java"), program)
                 for program in ("Producer", "Consumer"))
@@ -161,12 +161,12 @@ class Clients(unittest.TestCase):
         self.addCleanup(process.stdin.close)
         return process
 
-    def test_a_group_reads_all_that_was_written_while_a_broker_is_killed(self):
+    def test_example_consumers_read_every_produced_record_while_a_broker_is_killed(self):
         for number, (name, (producer, consumer)) in enumerate(self.clients.items()):
             with self.subTest(client=name):
-                self.play(name, producer, consumer, self.cluster.nodes[number % 3 + 1])
+                self.run_scenario(name, producer, consumer, self.cluster.nodes[number % 3 + 1])
 
-    def play(self, topic, producer, consumer, victim):
+    def run_scenario(self, topic, producer, consumer, victim):
         count, outputs = 600, [os.path.join(self.cluster.directory, f"{topic}-{n}") for n in range(3)]
         self.cluster.create_topic(topic, 6, 3)
         servers = self.cluster.bootstrap
@@ -312,7 +312,7 @@ class Orders(unittest.TestCase):
                    if number % divisor == 0]
         return ("refused" if refused else "confirmed", refused)
 
-    def strike(self):
+    def inject_fault(self):
         """Kills a partition leader and one member each of two groups. Restarts the members and returns the broker."""
         victim = self.cluster.nodes[self.cluster.leader("order-confirmations", 0)]
         victim.kill()
@@ -325,7 +325,7 @@ class Orders(unittest.TestCase):
             service.start()
         return victim
 
-    def test_every_order_is_decided_once(self):
+    def test_orders_example_processes_each_order_once_while_a_broker_and_services_are_killed(self):
         self.taken = []
         # The initial rebalances take a few seconds. The first order is decided once all three groups have assignments.
         self.put(0)
@@ -336,7 +336,7 @@ class Orders(unittest.TestCase):
         for customer in customers:
             customer.start()
         wait_until(lambda: len(self.taken) >= self.COUNT // 3, "orders taken")
-        victim = self.strike()
+        victim = self.inject_fault()
         for customer in customers:
             customer.join(LIMIT)
         self.assertEqual(sorted(self.taken), list(range(self.COUNT)))

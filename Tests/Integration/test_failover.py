@@ -12,7 +12,7 @@ from checker import Load, check
 from cluster import Cluster
 
 # Writes that have not resumed after this many seconds count as stuck.
-NEVER = 20
+WAIT_LIMIT = 20
 KEEP = bool(os.environ.get("MARTLET_TEST_KEEP"))
 
 
@@ -30,77 +30,77 @@ class Failover(unittest.TestCase):
 
     def finish(self, since):
         """Waits for writes to resume, stops the workload, and checks the log against the acknowledged records."""
-        self.load.wait_acknowledged(1000, NEVER)
-        self.load.wait_each_partition(NEVER)
+        self.load.wait_acknowledged(1000, WAIT_LIMIT)
+        self.load.wait_each_partition(WAIT_LIMIT)
         gap = self.load.longest_gap(since)
         self.load.stop()
         self.assertEqual(self.load.failed, [])
         counts = check(self.cluster.bootstrap, [self.load])
         print(f"\n{self.id().split('.')[-1]}: longest gap {gap:.3f} s, {dict(counts)}")
-        self.assertLess(gap, NEVER)
+        self.assertLess(gap, WAIT_LIMIT)
 
-    def strike(self, number, action):
+    def inject_fault(self, number, action):
         since = time.monotonic()
         action(self.cluster.nodes[number])
         return since
 
-    def test_kill_of_a_leader_that_is_no_controller(self):
+    def test_no_acknowledged_record_is_lost_when_a_partition_leader_is_killed(self):
         controller = self.cluster.controller()
         victim = next(n for n in self.cluster.nodes if n != controller)
-        since = self.strike(victim, lambda node: node.kill())
-        self.load.wait_acknowledged(1000, NEVER)
-        self.load.wait_each_partition(NEVER)
+        since = self.inject_fault(victim, lambda node: node.kill())
+        self.load.wait_acknowledged(1000, WAIT_LIMIT)
+        self.load.wait_each_partition(WAIT_LIMIT)
         self.cluster.nodes[victim].start()
         self.cluster.nodes[victim].wait_ready()
         self.finish(since)
 
-    def test_kill_of_the_active_controller(self):
+    def test_no_acknowledged_record_is_lost_when_the_active_controller_is_killed(self):
         victim = self.cluster.controller()
-        since = self.strike(victim, lambda node: node.kill())
-        self.load.wait_acknowledged(1000, NEVER)
-        self.load.wait_each_partition(NEVER)
+        since = self.inject_fault(victim, lambda node: node.kill())
+        self.load.wait_acknowledged(1000, WAIT_LIMIT)
+        self.load.wait_each_partition(WAIT_LIMIT)
         self.cluster.nodes[victim].start()
         self.cluster.nodes[victim].wait_ready()
         self.finish(since)
 
-    def test_pause_of_a_leader(self):
+    def test_no_acknowledged_record_is_lost_when_a_leader_is_paused(self):
         controller = self.cluster.controller()
         victim = next(n for n in self.cluster.nodes if n != controller)
-        since = self.strike(victim, lambda node: node.pause())
-        self.load.wait_acknowledged(1000, NEVER)
-        self.load.wait_each_partition(NEVER)
+        since = self.inject_fault(victim, lambda node: node.pause())
+        self.load.wait_acknowledged(1000, WAIT_LIMIT)
+        self.load.wait_each_partition(WAIT_LIMIT)
         self.cluster.nodes[victim].resume()
         self.finish(since)
 
-    def test_pause_of_the_active_controller(self):
+    def test_no_acknowledged_record_is_lost_when_the_active_controller_is_paused(self):
         victim = self.cluster.controller()
-        since = self.strike(victim, lambda node: node.pause())
-        self.load.wait_acknowledged(1000, NEVER)
-        self.load.wait_each_partition(NEVER)
+        since = self.inject_fault(victim, lambda node: node.pause())
+        self.load.wait_acknowledged(1000, WAIT_LIMIT)
+        self.load.wait_each_partition(WAIT_LIMIT)
         self.cluster.nodes[victim].resume()
         self.finish(since)
 
-    def test_kill_of_all_nodes_at_once(self):
+    def test_no_acknowledged_record_is_lost_when_all_nodes_are_killed_at_once(self):
         since = time.monotonic()
         self.cluster.kill_and_restart()
         self.finish(since)
 
-    def test_controlled_shutdown_and_restart_of_each_node(self):
+    def test_no_acknowledged_record_is_lost_during_a_rolling_restart(self):
         since = time.monotonic()
         for node in self.cluster.nodes.values():
             self.assertEqual(node.terminate(), 0)
-            self.load.wait_acknowledged(500, NEVER)
+            self.load.wait_acknowledged(500, WAIT_LIMIT)
             node.start()
             node.wait_ready()
-            self.load.wait_acknowledged(500, NEVER)
+            self.load.wait_acknowledged(500, WAIT_LIMIT)
         self.finish(since)
 
-    def test_kills_of_one_node_after_the_other(self):
+    def test_no_acknowledged_record_is_lost_when_nodes_are_killed_one_after_another(self):
         since = time.monotonic()
         for _ in range(2):
             for node in self.cluster.nodes.values():
                 node.kill()
-                self.load.wait_acknowledged(300, NEVER)
+                self.load.wait_acknowledged(300, WAIT_LIMIT)
                 node.start()
                 node.wait_ready()
         self.finish(since)

@@ -9,7 +9,7 @@ from cluster import BINARY, PORT_BASE, ROOT
 
 
 class Fuzzer(unittest.TestCase):
-    def test_requests_with_boundary_values_cause_no_finding(self):
+    def test_fuzzed_requests_with_boundary_values_cause_no_crash_or_hang(self):
         # Round 0 has one node with authentication, and round 1 three nodes without.
         options = "--seed 1 --round 0 1 --passes 1 --repeats-max 200".split()
         done = subprocess.run(

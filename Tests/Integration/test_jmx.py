@@ -36,7 +36,7 @@ class Jmx(unittest.TestCase):
             self.addCleanup(cleanup)
         return process
 
-    def test_figures_have_the_names_of_kafkas_beans(self):
+    def test_jmx_tool_reports_metrics_under_kafka_mbean_names(self):
         header, values = self.jmx(
             "--one-time", "--object-name", f"{REPLICAS}*", "--attributes", "Value").stdout.splitlines()
         told = dict(zip(header.strip('"').split('","'), values.split(",")))
@@ -48,7 +48,7 @@ class Jmx(unittest.TestCase):
         self.assertEqual(lines[1:], [
             f'kafka.log:type=Log,name=Size,topic=letters,partition={n}:Value,"0"' for n in range(3)])
 
-    def test_an_object_is_waited_for_and_its_rate_watched(self):
+    def test_jmx_tool_waits_for_an_mbean_and_reports_its_rate(self):
         process = self.started("--wait", "--object-name", f"{TOPICS},topic=late", "--attributes", "Count,OneMinuteRate",
                                "--reporting-interval", "100")
         self.cluster.create_topic("late")
@@ -63,7 +63,7 @@ class Jmx(unittest.TestCase):
                 break
         self.assertGreater(float(rate), 0)
 
-    def test_what_cannot_be_is_said_in_one_sentence(self):
+    def test_jmx_tool_reports_invalid_arguments_in_a_one_line_error(self):
         for words, said in (
                 (["--object-name", f"{REPLICAS}Nothing"],
                  f"No matched attributes for the queried objects [{REPLICAS}Nothing]."),
@@ -75,7 +75,7 @@ class Jmx(unittest.TestCase):
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1), done.stderr)
                 self.assertIn(said, done.stderr)
 
-    def test_a_node_that_is_not_there_is_told_in_one_sentence(self):
+    def test_jmx_tool_reports_an_unreachable_node_in_a_one_line_error(self):
         with socket.socket() as closed:
             # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
@@ -84,7 +84,7 @@ class Jmx(unittest.TestCase):
             self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1))
             self.assertIn(f"Could not connect to JMX url {url} after 10000 ms: ", done.stderr)
 
-    def test_programs_for_java_say_how_they_are_started(self):
+    def test_java_only_scripts_fail_and_name_the_kafka_script_to_run_instead(self):
         with tempfile.TemporaryDirectory() as directory:
             for name in ("connect-distributed.sh", "connect-standalone.sh", "connect-mirror-maker.sh",
                          "connect-plugin-path.sh", "trogdor.sh"):

@@ -54,7 +54,7 @@ class LogSettings(unittest.TestCase):
     def syncs(self):
         return self.metric("kafka_log_logflushstats_logflushrateandtimems_count")
 
-    def test_syncs_by_count_and_by_time(self):
+    def test_log_is_flushed_according_to_flush_messages_and_flush_ms(self):
         self.begin(log_flush_before_ack="false")
         self.cluster.create_topic("count", 1, 1, flush_messages=10)
         self.cluster.create_topic("age", 1, 1, flush_ms=300)
@@ -70,7 +70,7 @@ class LogSettings(unittest.TestCase):
         self.write("age", 1, producer=producer)
         self.wait_until("the log is synced after flush.ms", lambda: self.syncs() == before + 4)
 
-    def test_blocks_are_reserved_and_indexes_bounded(self):
+    def test_segments_are_preallocated_and_roll_when_the_index_is_full(self):
         self.begin()
         self.cluster.create_topic("reserved", 1, 1, preallocate="true", segment_bytes=8 * MIB)
         self.cluster.create_topic("plain", 1, 1, segment_bytes=8 * MIB)
@@ -90,7 +90,7 @@ class LogSettings(unittest.TestCase):
         for path in self.files("indexed", "index")[:2]:
             self.assertLessEqual(os.path.getsize(path), 800)
 
-    def test_descriptors_are_for_logs_in_use(self):
+    def test_idle_logs_release_their_file_descriptors(self):
         self.begin(log_flush_offset_checkpoint_interval_ms=1000)
         self.cluster.create_topic("many", 300, 1)
         producer = self.producer(**{"linger.ms": 5})
@@ -113,7 +113,7 @@ class LogSettings(unittest.TestCase):
 
         self.wait_until("the descriptors are closed", lambda: opened() == 0)
 
-    def test_idle_producers_are_forgotten_after_a_time_that_may_change(self):
+    def test_idle_producer_state_expires_after_a_dynamic_producer_id_expiration_ms(self):
         self.begin(producer_id_expiration_check_interval_ms=100)
         self.cluster.create_topic("orders", 1, 1)
         self.write("orders", 1, producer=self.producer(**{"enable.idempotence": True}))

@@ -61,13 +61,13 @@ class Operations(Page):
             said[block.heading] = said.get(block.heading, "") + answer
         return said
 
-    def test_index(self):
+    def test_commands_in_the_operations_overview_work(self):
         self.nodes()
         said = self.play("docs/operations/README.md")
         self.assertIn("0 errors", said["Troubleshooting"])
         self.assertRegex(said["Monitoring"], r"process_open_fds \d+")
 
-    def test_every_metric_of_the_index_exists(self):
+    def test_every_metric_named_in_the_operations_overview_exists(self):
         self.nodes()
         now = time.time()
         metrics = self.shell(on_our_ports("curl --fail --silent --show-error localhost:9644/metrics"))
@@ -90,57 +90,57 @@ class Operations(Page):
             with open(os.path.join(configs, name), "w") as file:
                 file.write(text)
 
-    def test_security(self):
+    def test_commands_in_the_security_guide_work(self):
         self.configs()
         said = self.play("docs/operations/security.md")
         self.assertIn("certificatesRenewed", said["Rotate a certificate"])
 
-    def test_deploy(self):
+    def test_commands_in_the_deployment_guide_work(self):
         self.configs()
         said = self.play("docs/operations/deploy.md")
         self.assertEqual(said["Start"].count("Leader: "), 6)
         self.assertIn("stopped node=1", said["Stop"])
 
-    def test_authentication(self):
+    def test_commands_in_the_authentication_guide_work(self):
         said = self.play("docs/operations/authentication.md")
         self.assertIn("User:ann", said["Clients"])
 
-    def test_reassign(self):
+    def test_commands_in_the_reassignment_guide_work(self):
         self.nodes(4)
         said = self.play("docs/operations/reassign.md")
         self.assertNotRegex(said["Execute the plan"], r"Replicas: \S*1")
         self.assertIn('"partitions":[]', said["Decommission a broker"])
 
-    def test_upgrade(self):
+    def test_commands_in_the_upgrade_guide_work(self):
         self.nodes()
         said = self.play("docs/operations/upgrade.md")
         self.assertRegex(said["Rolling restart"], r"(?m)^3$")
 
-    def test_backup(self):
+    def test_commands_in_the_backup_guide_work(self):
         self.nodes()
         said = self.play("docs/operations/backup.md")
         for heading in ("A topic", "The whole cluster"):
             counts = re.findall(r"(?m)^orders\S*:\d:(\d+)$", said[heading])
             self.assertEqual(sum(map(int, counts)), 3, said[heading])
 
-    def test_disks(self):
+    def test_commands_in_the_disk_guide_work(self):
         self.nodes()
         said = self.play("docs/operations/disks.md")
         self.assertIn("orders-0", said["Failed disk"])
 
-    def test_resize_quorum(self):
+    def test_commands_in_the_quorum_resize_guide_work(self):
         self.nodes()
         said = self.play("docs/operations/resize-quorum.md")
         voters = re.findall(r"CurrentVoters: .*", "".join(said.values()))
         self.assertEqual([line.count("directoryId") for line in voters], [3, 4, 3, 3])
 
-    def test_tuning(self):
+    def test_commands_in_the_tuning_guide_work(self):
         self.nodes()
         said = self.play("docs/operations/tuning.md")
         first = said["Tuning"] if "Tuning" in said else said[""]
         self.assertIn("50000 records sent", first)
 
-    def test_drills(self):
+    def test_commands_in_the_failure_drills_guide_work(self):
         self.nodes()
         self.play("docs/operations/drills.md")
 

@@ -10,7 +10,7 @@ import time
 import unittest
 
 from cluster import BINARY, PORT_BASE, Cluster, run
-from test_tools import ASKING
+from test_tools import CLUSTER_TOOLS
 
 LIMIT = 60
 NO_QUORUM = "The metadata quorum has no leader"
@@ -85,7 +85,7 @@ class Outages(unittest.TestCase):
         tools = {
             name: RunningTool(self, name, *[offsets if word == "OFFSETS" else word for word in words],
                               *self.server, "--command-config", os.devnull)
-            for name, words in ASKING.items()}
+            for name, words in CLUSTER_TOOLS.items()}
         for name, tool in tools.items():
             with self.subTest(tool=name):
                 is_report = name in ("doctor", "status")
@@ -127,7 +127,7 @@ class Outages(unittest.TestCase):
         # The broker may have been killed before it acknowledged the first record.
         self.assertRegex(producer.stderr, "[23] records were not acknowledged")
 
-    def test_a_frozen_node_and_its_partitions_are_reported_and_a_healthy_cluster_is_not(self):
+    def test_status_reports_a_frozen_node_and_its_partitions_but_no_problem_on_a_healthy_cluster(self):
         self.start(Cluster(3))
         create = ["topics", *self.server, "--create", "--topic"]
         run(*create, "single", "--replica-assignment", "3", "--config", "min.insync.replicas=1")

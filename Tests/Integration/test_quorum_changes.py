@@ -14,14 +14,14 @@ from checker import Load, check
 from cluster import Cluster, Node, run
 
 # The default timeout in seconds.
-NEVER = 30
+WAIT_LIMIT = 30
 # Error messages with which the leader rejects a voter change that may succeed on retry.
 LATER = "lagging behind|another change|not committed|be asked yet"
 # The error message for a change that was appended but not committed in time. It may still take effect.
-PERHAPS = "have not committed the change in time"
+COMMIT_TIMED_OUT = "have not committed the change in time"
 
 
-def waited(what, condition, limit=NEVER):
+def poll_until(what, condition, limit=WAIT_LIMIT):
     """Polls until `condition` returns a truthy value, and returns that value."""
     deadline = time.monotonic() + limit
     while True:
@@ -99,14 +99,14 @@ class Quorum(Cluster):
                 flags = ["--initial-controllers", voters]
             run("storage", "format", "-t", self.cluster_id, "-c", node.config, *flags)
 
-    def format_newcomer(self, number):
+    def format_new_voter(self, number):
         """Formats a controller's directory without an initial voter set."""
         run("storage", "format", "-t", self.cluster_id, "-c", self.nodes[number].config,
             "--no-initial-controllers")
 
-    def start_newcomer(self, number, **extra):
+    def start_new_voter(self, number, **extra):
         self.add_controller(number, **extra)
-        self.format_newcomer(number)
+        self.format_new_voter(number)
         self.nodes[number].start()
         self.nodes[number].wait_ready()
 
@@ -123,11 +123,11 @@ class Quorum(Cluster):
 
     def voters(self):
         """Maps each voter's node ID to its directory ID."""
-        status = waited("the quorum describes itself", self.status)
+        status = poll_until("the quorum describes itself", self.status)
         return {v["id"]: v["directoryId"] for v in json.loads(status["CurrentVoters"])}
 
     def leader(self):
-        return int(waited("the quorum describes itself", self.status)["LeaderId"])
+        return int(poll_until("the quorum describes itself", self.status)["LeaderId"])
 
     def add(self, number, check=True):
         """Adds a running controller as a voter, retrying until it has caught up."""
@@ -141,10 +141,10 @@ class Quorum(Cluster):
             ["remove-controller", "--controller-id", str(number),
              "--controller-directory-id", directory], "not among the voters", check, direct)
 
-    def change(self, arguments, is_so, check, direct=False):
+    def change(self, arguments, already_applied, check, direct=False):
         """Retries a voter change until it succeeds or fails with a non-retriable error.
 
-        After a timeout, a retry may fail with the message `is_so` because the change has already taken effect.
+        After a timeout, a retry may fail with the message `already_applied` because the change has taken effect.
         """
         is_in_doubt = False
 
@@ -153,10 +153,10 @@ class Quorum(Cluster):
             done = self.tool(*arguments, check=False, direct=direct)
             if done.returncode == 0 or not re.search(LATER, done.stderr):
                 return done
-            is_in_doubt = is_in_doubt or PERHAPS in done.stderr
+            is_in_doubt = is_in_doubt or COMMIT_TIMED_OUT in done.stderr
             return None
-        done = waited(f"{arguments[-1]}", attempt)
-        if check and done.returncode != 0 and not (is_in_doubt and is_so in done.stderr):
+        done = poll_until(f"{arguments[-1]}", attempt)
+        if check and done.returncode != 0 and not (is_in_doubt and already_applied in done.stderr):
             raise AssertionError(done.stdout + done.stderr)
         return done
 
@@ -176,103 +176,103 @@ class UnderLoad(unittest.TestCase):
     def finish(self):
         """Asserts that metadata can still be changed, writes continue, and no acknowledged record was lost."""
         self.cluster.create_topic("after", 1, 2)
-        self.load.wait_acknowledged(200, NEVER)
+        self.load.wait_acknowledged(200, WAIT_LIMIT)
         self.load.stop()
         self.assertEqual(self.load.failed, [])
         check(self.cluster.bootstrap, [self.load])
 
-    def assert_said(self, done, text):
+    def assert_output(self, done, text):
         # There is no success message if an earlier attempt timed out but took effect.
         if done.returncode == 0:
             self.assertEqual(done.stdout.strip(), text)
 
-    def refused(self, done, *words):
+    def assert_rejected(self, done, *words):
         self.assertEqual(done.returncode, 1, done.stdout)
         for word in words:
             self.assertIn(word, done.stderr)
 
 
-class Dynamic(UnderLoad):
+class DynamicQuorum(UnderLoad):
     def test_a_dead_voter_is_replaced_by_a_new_controller(self):
         cluster = self.cluster
-        cluster.start_newcomer(14)
+        cluster.start_new_voter(14)
         done = cluster.add(14)
         directory = cluster.voters()[14]
-        self.assert_said(
+        self.assert_output(
             done, f"Added controller 14 with directory id {directory} and endpoints: "
             f"CONTROLLER://127.0.0.1:{cluster.controller_port(14)}")
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13, 14])
-        self.refused(cluster.add(14, check=False), "already among the voters")
+        self.assert_rejected(cluster.add(14, check=False), "already among the voters")
         gone = next(n for n in (11, 12, 13) if n != cluster.leader())
         cluster.nodes[gone].kill()
         former = cluster.voters()[gone]
         done = cluster.remove(gone)
-        self.assert_said(
+        self.assert_output(
             done, f"Removed KRaft controller {gone} with directory id {former}")
-        self.refused(cluster.remove(gone, former, check=False), "not among the voters")
+        self.assert_rejected(cluster.remove(gone, former, check=False), "not among the voters")
         # The new voter counts toward the majority, so the quorum survives the loss of another original voter.
         killed = cluster.leader()
         cluster.nodes[killed].kill()
-        waited("another leader", lambda: cluster.leader() != killed)
+        poll_until("another leader", lambda: cluster.leader() != killed)
         self.assertEqual(len(cluster.voters()), 3)
         self.finish()
 
-    def test_a_wiped_controller_comes_back_as_another_replica(self):
+    def test_controller_with_a_wiped_disk_rejoins_with_a_new_directory_id(self):
         cluster = self.cluster
         wiped = next(n for n in (11, 12, 13) if n != cluster.leader())
         former = cluster.voters()[wiped]
         cluster.nodes[wiped].kill()
         shutil.rmtree(cluster.nodes[wiped].properties["log.dirs"])
-        cluster.format_newcomer(wiped)
+        cluster.format_new_voter(wiped)
         cluster.nodes[wiped].start()
         cluster.nodes[wiped].wait_ready()
         # The voter set still has the old directory ID, under which the node cannot vote. The node cannot be added with
         # its new directory ID while its node ID is in the set.
         self.assertEqual(cluster.voters()[wiped], former)
-        self.refused(cluster.add(wiped, check=False), "already among the voters")
+        self.assert_rejected(cluster.add(wiped, check=False), "already among the voters")
         cluster.remove(wiped, former)
         cluster.add(wiped)
         self.assertNotEqual(cluster.voters()[wiped], former)
         self.assertEqual(len(cluster.voters()), 3)
         self.finish()
 
-    def test_the_leader_is_removed_and_the_quorum_shrinks_to_one(self):
+    def test_quorum_shrinks_to_one_voter_when_leaders_are_removed(self):
         cluster = self.cluster
         first = cluster.leader()
         cluster.remove(first)
-        waited("another leader", lambda: cluster.leader() != first)
+        poll_until("another leader", lambda: cluster.leader() != first)
         self.assertNotIn(first, cluster.voters())
         # The removed voter is now an observer, and the quorum does not need it.
         second = cluster.leader()
         cluster.nodes[first].kill()
         cluster.remove(second, direct=True)
         last = next(n for n in (11, 12, 13) if n not in (first, second))
-        waited("the last voter is the leader", lambda: cluster.leader() == last)
+        poll_until("the last voter is the leader", lambda: cluster.leader() == last)
         self.assertEqual(list(cluster.voters()), [last])
-        self.refused(cluster.remove(last, check=False), "only voter")
+        self.assert_rejected(cluster.remove(last, check=False), "only voter")
         cluster.nodes[second].kill()
         self.finish()
 
-    def test_nonsense_changes_nothing(self):
+    def test_invalid_voter_changes_are_rejected_and_leave_the_quorum_unchanged(self):
         cluster = self.cluster
         before = cluster.voters()
         somewhere = run("storage", "random-uuid").stdout.strip()
-        self.refused(cluster.remove(99, somewhere, check=False), "not among the voters")
-        self.refused(cluster.remove(11, somewhere, check=False), "not among the voters")
-        self.refused(cluster.remove(11, "no-id", check=False), "controller-directory-id")
-        self.refused(
+        self.assert_rejected(cluster.remove(99, somewhere, check=False), "not among the voters")
+        self.assert_rejected(cluster.remove(11, somewhere, check=False), "not among the voters")
+        self.assert_rejected(cluster.remove(11, "no-id", check=False), "controller-directory-id")
+        self.assert_rejected(
             cluster.tool("remove-controller", "-i", "11", check=False), "controller-directory-id")
-        self.refused(cluster.tool("add-controller", check=False), "configuration file")
-        self.refused(
+        self.assert_rejected(cluster.tool("add-controller", check=False), "configuration file")
+        self.assert_rejected(
             cluster.tool("--command-config", cluster.nodes[1].config, "add-controller",
                          check=False), "process.roles")
         cluster.add_controller(14)
-        self.refused(
+        self.assert_rejected(
             cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
                          check=False), "formatted")
-        cluster.format_newcomer(14)
+        cluster.format_new_voter(14)
         # The controller is not running, so the leader cannot reach its endpoint.
-        self.refused(
+        self.assert_rejected(
             cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
                          check=False), "does not answer")
         shown = cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
@@ -284,25 +284,25 @@ class Dynamic(UnderLoad):
             f"DRY RUN of removing  KRaft controller 11 with directory id {before[11]}")
         nobody = run("metadata-quorum", "--bootstrap-server", "127.0.0.1:1", "remove-controller",
                      "-i", "11", "-d", before[11], check=False)
-        self.refused(nobody, "127.0.0.1:1")
+        self.assert_rejected(nobody, "127.0.0.1:1")
         self.assertEqual(cluster.voters(), before)
         self.finish()
 
 
-    def test_a_controller_joins_by_itself_and_again_after_its_disk_was_wiped(self):
+    def test_controller_auto_joins_the_quorum_and_rejoins_after_its_disk_is_wiped(self):
         cluster = self.cluster
-        cluster.start_newcomer(14, controller_quorum_auto_join_enable="true")
-        waited("node 14 is a voter", lambda: 14 in cluster.voters())
+        cluster.start_new_voter(14, controller_quorum_auto_join_enable="true")
+        poll_until("node 14 is a voter", lambda: 14 in cluster.voters())
         former = cluster.voters()[14]
         cluster.nodes[14].kill()
         shutil.rmtree(cluster.nodes[14].properties["log.dirs"])
-        cluster.format_newcomer(14)
+        cluster.format_new_voter(14)
         cluster.nodes[14].start()
-        waited("node 14 is a voter again", lambda: cluster.voters().get(14, former) != former)
+        poll_until("node 14 is a voter again", lambda: cluster.voters().get(14, former) != former)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13, 14])
         self.finish()
 
-    def test_a_controller_that_moves_tells_the_others(self):
+    def test_controller_with_a_new_address_updates_its_voter_endpoint(self):
         cluster = self.cluster
         moved = next(n for n in (11, 12, 13) if n != cluster.leader())
         node = cluster.nodes[moved]
@@ -311,7 +311,7 @@ class Dynamic(UnderLoad):
         node.write_config(listeners=f"CONTROLLER://127.0.0.1:{port}")
         node.start()
         node.wait_ready()
-        waited("the new address is known",
+        poll_until("the new address is known",
                lambda: f":{port}" in (cluster.status() or {}).get("CurrentVoters", ""))
         # After this kill, the quorum depends on reaching the moved voter at its new address.
         other = next(n for n in (11, 12, 13) if n not in (moved, cluster.leader()))
@@ -322,17 +322,17 @@ class Dynamic(UnderLoad):
 class StaticToDynamic(UnderLoad):
     static = True
 
-    def test_voters_of_the_settings_become_voters_of_the_log(self):
+    def test_static_quorum_upgrades_to_a_dynamic_quorum(self):
         cluster = self.cluster
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])
-        self.refused(cluster.add(11, check=False), "kraft.version is 0")
+        self.assert_rejected(cluster.add(11, check=False), "kraft.version is 0")
 
         def upgraded():
             done = run("features", "--bootstrap-server", cluster.bootstrap, "upgrade",
                        "--feature", "kraft.version=1", check=False)
             said = done.stdout + done.stderr
             return done if done.returncode == 0 or "have not told" not in said else None
-        done = waited("every voter has reported its directory ID", upgraded)
+        done = poll_until("every voter has reported its directory ID", upgraded)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])
         shown = run("features", "--bootstrap-server", cluster.bootstrap, "describe").stdout
@@ -342,7 +342,7 @@ class StaticToDynamic(UnderLoad):
         self.assertEqual(cluster.nodes[restarted].terminate(), 0)
         cluster.nodes[restarted].start()
         cluster.nodes[restarted].wait_ready()
-        cluster.start_newcomer(14)
+        cluster.start_new_voter(14)
         cluster.add(14)
         cluster.remove(restarted)
         self.assertEqual(len(cluster.voters()), 3)
@@ -351,7 +351,7 @@ class StaticToDynamic(UnderLoad):
 
 
 class FixedVoters(unittest.TestCase):
-    def test_change_needs_kraft_version_1(self):
+    def test_voter_changes_require_kraft_version_1(self):
         cluster = Quorum(brokers=1, controllers=1, static=True)
         self.addCleanup(cluster.stop)
         cluster.start()

@@ -15,7 +15,7 @@ from pages import BASE, LIMIT, Page, blocks, on_our_ports
 
 
 class Pages(unittest.TestCase):
-    def test_every_page_with_commands_is_run_by_some_test(self):
+    def test_every_documentation_page_with_commands_is_run_by_a_test(self):
         pages = ["README.md"] + [
             os.path.relpath(path, ROOT)
             for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)]
@@ -36,7 +36,7 @@ class Readme(Page):
             ["make", "--dry-run", target], cwd=ROOT, env=own, capture_output=True, text=True,
             check=True, timeout=LIMIT).stdout
 
-    def test_a_cluster_in_one_command(self):
+    def test_readme_commands_start_a_cluster_with_martlet_up(self):
         first, second = blocks("README.md")["A cluster in one command"]
         self.assertEqual(first, "make cluster")
         plan = self.plan(first.split()[1])
@@ -53,7 +53,7 @@ class Readme(Page):
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(LIMIT), 0)
 
-    def test_a_node_by_hand(self):
+    def test_readme_commands_start_a_single_node_manually(self):
         (block,) = blocks("README.md")["By hand"]
         self.assertTrue(block.splitlines()[-1].startswith("martlet server-start "))
         os.makedirs(os.path.join(self.directory, "cluster-configs"))
@@ -77,14 +77,14 @@ class Readme(Page):
         self.wait_for("readiness", process, output, lambda: answers("/ready") is not False)
         self.assertIn(b"# TYPE ", answers("/metrics"))
 
-    def test_every_target_of_make_exists(self):
+    def test_every_documented_make_target_exists(self):
         for page in ("README.md", "docs/testing.md", "docs/performance.md"):
             targets = re.findall(r"(?m)^make ([\w-]+)", "\n".join(sum(blocks(page).values(), [])))
             self.assertIn("bench", targets)
             for target in targets:
                 self.assertNotEqual(self.plan(target), "")
 
-    def test_every_file_and_test_that_the_pages_on_tests_name_exists(self):
+    def test_every_file_and_test_named_in_the_testing_docs_exists(self):
         commands = "\n".join(
             command for page in ("docs/testing.md", "docs/performance.md")
             for command in sum(blocks(page).values(), []))
@@ -101,7 +101,7 @@ class Readme(Page):
 
 
 class Quickstart(Page):
-    def test_every_command_works(self):
+    def test_every_command_in_the_quickstart_works(self):
         found = blocks("docs/quickstart.md")
         self.assertEqual(found.pop("Start"), ["martlet up"])
         self.up(BASE, directory="martlet-data")
@@ -118,7 +118,7 @@ class Quickstart(Page):
 
 
 class FromKafka(Page):
-    def test_every_command_works(self):
+    def test_every_command_in_the_kafka_migration_guide_works(self):
         found = blocks("docs/from-kafka.md")
         old, new = BASE, BASE + 20
         self.up(old, "--nodes", "1")

@@ -75,7 +75,7 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual([error for error in errors if error], [])
 
-    def test_moves_under_load_with_a_kill_in_the_middle(self):
+    def test_reassignment_under_load_completes_when_a_broker_is_killed(self):
         self.begin()
         old = [(1, 2, 3), (2, 3, 1), (3, 1, 2), (1, 3, 2)]
         new = [(4, 2, 3), (2, 4, 1), (3, 1, 4), (4, 3, 2)]
@@ -115,7 +115,7 @@ class Reassignment(unittest.TestCase):
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_an_empty_log_goes_on_where_it_ended(self):
+    def test_reassigned_empty_log_keeps_its_end_offset(self):
         self.begin(2)
         self.create("orders", [(1,)])
         self.fill("orders", 1)
@@ -131,7 +131,7 @@ class Reassignment(unittest.TestCase):
         shown = run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "orders")
         self.assertEqual(shown.stdout.split(), ["orders:0:10"])
 
-    def test_a_throttle_slows_a_move_and_goes_when_it_is_done(self):
+    def test_throttle_slows_a_reassignment_and_is_removed_on_completion(self):
         self.begin()
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 12)
@@ -161,7 +161,7 @@ class Reassignment(unittest.TestCase):
                         "--entity-type", kind, "--entity-name", name).stdout
             self.assertNotIn("throttled", shown)
 
-    def test_a_move_is_cancelled(self):
+    def test_reassignment_in_progress_can_be_cancelled(self):
         self.begin()
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 10)
@@ -180,7 +180,7 @@ class Reassignment(unittest.TestCase):
         shown = self.tool("--cancel", "--reassignment-json-file", path)
         self.assertEqual(shown[0], "None of the specified partition reassignments are active.")
 
-    def test_a_plan_leaves_the_limits_of_others(self):
+    def test_reassignment_tool_keeps_the_throttles_of_other_reassignments(self):
         self.begin()
         self.create("orders", [(1, 2), (1, 2)])
         self.create("gone", [(1,)])
@@ -211,7 +211,7 @@ class Reassignment(unittest.TestCase):
         self.tool("--cancel", "--reassignment-json-file", past)
         self.assertLess(time.monotonic() - began, 10)
 
-    def test_a_proposal_is_made_and_replicas_move_between_directories(self):
+    def test_reassignment_tool_generates_a_plan_and_moves_replicas_between_log_directories(self):
         self.begin(3)
         for node in self.cluster.nodes.values():
             node.terminate()
@@ -239,7 +239,7 @@ class Reassignment(unittest.TestCase):
         self.wait_until("the log is in the new directory", lambda: os.path.isdir(os.path.join(place, "orders-0")))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 10)
 
-    def test_wrong_files_are_refused(self):
+    def test_invalid_reassignment_json_files_are_rejected(self):
         self.begin(1)
         self.create("orders", [(1,)])
         for text, sentence in (
@@ -257,7 +257,7 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("can't be used with action", done.stderr)
 
-    def test_records_are_deleted_and_brokers_unregistered(self):
+    def test_tools_delete_records_and_unregister_a_broker(self):
         self.begin(3)
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 1)

@@ -20,7 +20,7 @@ LOGS = 24
 PAUSE = 0.1
 
 
-def tracing_is_possible():
+def tracing_skip_reason():
     """Returns the reason why strace cannot delay system calls on this machine, or None if it can."""
     if shutil.which("strace") is None:
         return "strace is not installed"
@@ -28,10 +28,10 @@ def tracing_is_possible():
     return None if tried.returncode == 0 else "strace may not trace here"
 
 
-REFUSED = tracing_is_possible()
+SKIP_REASON = tracing_skip_reason()
 
 
-def ask(node, path):
+def http_get(node, path):
     """Returns the status and body of an HTTP probe, or None if the node does not respond."""
     url = f"http://127.0.0.1:{node.cluster.http_port(node.number)}{path}"
     try:
@@ -70,7 +70,7 @@ class Recovery(unittest.TestCase):
             stdout=output, stderr=output, start_new_session=True)
         output.close()
 
-    def moment(self, event):
+    def event_time(self, event):
         lines = [line for line in self.node.tail(10_000).splitlines() if f" {event} " in line]
         return datetime.fromisoformat(lines[-1].split()[0].replace("Z", "+00:00")), lines[-1]
 
@@ -83,15 +83,16 @@ class Recovery(unittest.TestCase):
         deadline = time.monotonic() + 60
         while not answers or answers[-1][1] != (200, "ready\n"):
             self.assertLess(time.monotonic(), deadline, self.node.tail())
-            answers.append((ask(self.node, "/live"), ask(self.node, "/ready"), ask(self.node, "/metrics")))
+            answers.append(
+                (http_get(self.node, "/live"), http_get(self.node, "/ready"), http_get(self.node, "/metrics")))
             time.sleep(0.02)
-        began, _ = self.moment("logsFound")
-        ended, line = self.moment("logsRecovered")
+        began, _ = self.event_time("logsFound")
+        ended, line = self.event_time("logsRecovered")
         self.assertIn(f"checked={LOGS}", line)
         return (ended - began).total_seconds(), answers
 
-    @unittest.skipIf(REFUSED, REFUSED)
-    def test_threads_open_logs_side_by_side_and_probes_are_answered_meanwhile(self):
+    @unittest.skipIf(SKIP_REASON, SKIP_REASON)
+    def test_logs_are_recovered_in_parallel_while_health_probes_are_served(self):
         self.begin(LOGS, LOGS * 20_000)
         alone, answers = self.reopen(1)
         waiting = [ready for live, ready, _ in answers if live and ready and ready[0] == 503 and live[0] == 200]
@@ -110,7 +111,7 @@ class Recovery(unittest.TestCase):
         self.assertGreater(alone, LOGS * PAUSE)
         self.assertLess(together, alone / 2)
 
-    def test_a_log_of_an_old_format_stays_offline_alone(self):
+    def test_log_with_an_old_message_format_stays_offline_without_affecting_other_logs(self):
         self.begin(2, 20_000)
         self.node.terminate()
         # A message in format v1, which Kafka used before 0.11, with key `k` and value `v`.
@@ -133,7 +134,7 @@ class Recovery(unittest.TestCase):
             with open(path, "rb") as file:
                 self.assertEqual(file.read(), old)
 
-    def test_what_lies_below_the_recovery_point_is_not_read_again(self):
+    def test_recovery_does_not_reread_data_below_the_recovery_point(self):
         self.begin(4, 60_000_000, log_flush_offset_checkpoint_interval_ms=1000)
         point = f"{self.node.directory}/data/recovery-point-offset-checkpoint"
         deadline = time.monotonic() + 30

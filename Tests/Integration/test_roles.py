@@ -73,7 +73,7 @@ class Isolated(unittest.TestCase):
             re.search(r"//(.*)", node.properties["listeners"]).group(1)
             for node in self.cluster.nodes.values() if node.is_broker)
 
-    def test_controllers_and_brokers_are_processes_of_their_own(self):
+    def test_cluster_works_with_dedicated_controllers_and_brokers(self):
         run("topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", "orders",
             "--partitions", "3")
         self.assertEqual(produce(self.bootstrap, "orders", [b"a", b"b"]), [None, None])
@@ -97,7 +97,7 @@ class Isolated(unittest.TestCase):
                 node.wait_ready()
         self.assertEqual(produce(self.bootstrap, "orders", [b"e"]), [None])
 
-    def test_controllers_answer_tools_that_ask_them(self):
+    def test_controllers_serve_tools_that_use_bootstrap_controller(self):
         controllers = ",".join(
             re.search(r"//(.*)", node.properties["listeners"]).group(1)
             for node in self.cluster.nodes.values() if not node.is_broker)
@@ -107,7 +107,7 @@ class Isolated(unittest.TestCase):
         shown = run("features", "--bootstrap-controller", controllers, "describe").stdout
         self.assertRegex(shown, r"Feature: metadata.version +SupportedMinVersion: 3.3-IV3")
 
-    def test_controllers_are_administered_while_no_broker_is_up(self):
+    def test_controllers_serve_admin_requests_while_all_brokers_are_down(self):
         run("topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", "orders",
             "--partitions", "1", "--replication-factor", "3")
         for node in self.cluster.nodes.values():
@@ -181,7 +181,7 @@ class Listeners(unittest.TestCase):
         found = AdminClient({"bootstrap.servers": bootstrap}).list_topics(timeout=10).brokers
         return {number: (broker.host, broker.port) for number, broker in found.items()}
 
-    def test_clients_are_told_the_addresses_of_the_listener_they_came_by(self):
+    def test_metadata_returns_the_advertised_addresses_of_the_listener_that_the_client_used(self):
         self.assertEqual(
             self.addresses(f"127.0.0.1:{self.inner(1)}"),
             {number: ("127.0.0.1", self.inner(number)) for number in (1, 2, 3)})
@@ -206,7 +206,7 @@ class Tools(unittest.TestCase):
     def tool(self, name, *arguments, **more):
         return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, **more)
 
-    def test_features(self):
+    def test_features_tool_describes_upgrades_and_downgrades_features(self):
         def level():
             shown = self.tool("features", "describe").stdout
             line = next(l for l in shown.splitlines() if "eligible.leader" in l)
@@ -230,7 +230,7 @@ class Tools(unittest.TestCase):
         self.assertIn("only supports versions 7-30", failed.stdout)
         self.assertIn("1 out of 1 operation(s) failed.", failed.stderr)
 
-    def test_dump_log_reads_every_kind_of_file(self):
+    def test_dump_log_reads_segments_indexes_and_producer_snapshots(self):
         self.cluster.create_topic("dumped", 1, 3, segment_bytes=1_048_576, index_interval_bytes=100)
         errors = produce(
             self.cluster.bootstrap, "dumped", [b"value-%d" % n for n in range(100)],

@@ -57,7 +57,7 @@ class ShareTools(unittest.TestCase):
         return self.tool("console-share-consumer", "--topic", topic, "--group", topic, "--max-messages", str(count),
                          "--timeout-ms", "20000", *arguments, **more)
 
-    def stands(self, group):
+    def start_offsets(self, group):
         """Maps (topic, partition) to the group's start offset and lag."""
         lines = self.groups("--describe", "--group", group).stdout.splitlines()
         self.assertEqual((lines[0], lines[1].split()), ("", ["GROUP", "TOPIC", "PARTITION", "START-OFFSET", "LAG"]))
@@ -66,7 +66,7 @@ class ShareTools(unittest.TestCase):
 
     # Consuming
 
-    def test_records_are_accepted_released_and_rejected(self):
+    def test_console_share_consumer_accepts_releases_and_rejects_records(self):
         topic = self.topic(30)
         delivery = ["--formatter-property", "print.delivery=true"]
         first = self.read(topic, 10, "--release", *delivery)
@@ -76,9 +76,9 @@ class ShareTools(unittest.TestCase):
         self.assertEqual(again, [f"Delivery:2\t{n}" for n in range(10)])
         rest = self.read(topic, 20).stdout.splitlines()
         self.assertEqual([int(line) for line in rest], list(range(10, 30)))
-        self.assertEqual(self.stands(topic), {(topic, 0): ("30", "0")})
+        self.assertEqual(self.start_offsets(topic), {(topic, 0): ("30", "0")})
 
-    def test_members_share_a_partition(self):
+    def test_verifiable_share_consumers_split_the_records_of_one_partition(self):
         topic = self.topic()
         members = [
             self.started("verifiable-share-consumer", "--topic", topic, "--group-id", topic,
@@ -111,7 +111,7 @@ class ShareTools(unittest.TestCase):
         # Each record was delivered to exactly one member.
         self.assertEqual(sorted(seen, key=int), [str(n) for n in range(400)])
         self.assertEqual(acknowledged, 400)
-        self.assertEqual(self.stands(topic), {(topic, 0): ("400", "0")})
+        self.assertEqual(self.start_offsets(topic), {(topic, 0): ("400", "0")})
 
     def properties(self, topic):
         path = f"{self.cluster.directory}/{topic}.properties"
@@ -131,10 +131,10 @@ class ShareTools(unittest.TestCase):
 
     def wait_until_read(self, topic, end):
         deadline = time.monotonic() + LIMIT
-        while (stands := self.stands(topic)) != {(topic, 0): (str(end), "0")}:
-            self.assertLess(time.monotonic(), deadline, f"{stands} instead of {end}")
+        while (start_offsets := self.start_offsets(topic)) != {(topic, 0): (str(end), "0")}:
+            self.assertLess(time.monotonic(), deadline, f"{start_offsets} instead of {end}")
 
-    def test_nothing_is_missed_when_a_leader_dies(self):
+    def test_verifiable_share_consumer_loses_no_record_when_the_leader_is_killed(self):
         topic = self.topic()
         member = self.started("verifiable-share-consumer", "--topic", topic, "--group-id", topic,
                               "--acknowledgement-mode", "sync", "--verbose")
@@ -159,7 +159,7 @@ class ShareTools(unittest.TestCase):
         seen = {event["value"] for event in told if event["name"] == "record_data"}
         self.assertEqual(seen, {str(n) for n in range(600)})
 
-    def test_every_record_gets_what_the_pattern_says(self):
+    def test_verifiable_share_consumer_acknowledges_according_to_ack_pattern(self):
         topic = self.topic(40)
         told = events(self.tool(
             "verifiable-share-consumer", "--topic", topic, "--group-id", topic, "--acknowledgement-mode", "sync",
@@ -172,9 +172,9 @@ class ShareTools(unittest.TestCase):
                     counts[name] = counts.get(name, 0) + count
         # Renewed records are returned again, and are then rejected.
         self.assertEqual(counts, {"ACCEPT": 20, "REJECT": 20, "RENEW": 10})
-        self.assertEqual(self.stands(topic), {(topic, 0): ("40", "0")})
+        self.assertEqual(self.start_offsets(topic), {(topic, 0): ("40", "0")})
 
-    def test_how_fast_records_come(self):
+    def test_share_consumer_perf_test_reports_throughput(self):
         topic = self.topic(partitions=3)
         self.tool("producer-perf-test", "--topic", topic, "--num-records", "30000", "--record-size", "100",
                   "--throughput", "-1")
@@ -187,7 +187,7 @@ class ShareTools(unittest.TestCase):
                                   r"consumption metrics- ")
         self.assertEqual(said[-1].split(", ")[5], "30000")
 
-    def test_a_consumer_that_is_interrupted_leaves_its_records_to_others(self):
+    def test_interrupted_console_share_consumer_leaves_its_group(self):
         topic = self.topic(3)
         process = self.started("console-share-consumer", "--topic", topic, "--group", topic)
         self.assertEqual([process.stdout.readline() for _ in range(3)], ["0\n", "1\n", "2\n"])
@@ -199,7 +199,7 @@ class ShareTools(unittest.TestCase):
 
     # Groups
 
-    def test_groups_are_listed_set_and_deleted(self):
+    def test_share_groups_tool_lists_resets_and_deletes_groups(self):
         topic = self.topic(20)
         self.read(topic, 20)
         self.assertIn(topic, self.groups("--list").stdout.split())
@@ -212,9 +212,9 @@ class ShareTools(unittest.TestCase):
         table = (f"\n{'GROUP':{max(15, len(topic))}} {'TOPIC':{max(15, len(topic))}} PARTITION  NEW-OFFSET\n"
                  f"{topic:15} {topic:15} 0          %d\n")
         self.assertEqual(reset("--to-offset", "5", "--topic", topic, "--dry-run").stdout, table % 5)
-        self.assertEqual(self.stands(topic)[topic, 0][0], "20")
+        self.assertEqual(self.start_offsets(topic)[topic, 0][0], "20")
         self.assertEqual(reset("--to-offset", "5", "--topic", topic, "--execute").stdout, table % 5)
-        self.assertEqual(self.stands(topic)[topic, 0][0], "5")
+        self.assertEqual(self.start_offsets(topic)[topic, 0][0], "5")
         self.assertEqual(self.read(topic, 15).stdout.splitlines(), [str(n) for n in range(5, 20)])
         self.assertEqual(reset("--to-earliest", "--all-topics", "--execute", "--export").stdout, f"{topic},0,0\n")
         plan = f"{self.cluster.directory}/{topic}.csv"
@@ -226,12 +226,12 @@ class ShareTools(unittest.TestCase):
                          table % 0)
         deleted = self.groups("--delete-offsets", "--group", topic, "--topic", topic).stdout
         self.assertEqual(deleted.split(), ["TOPIC", "STATUS", topic, "Successful"])
-        self.assertEqual(self.stands(topic), {})
+        self.assertEqual(self.start_offsets(topic), {})
         done = self.groups("--delete", "--group", topic)
         self.assertEqual(done.stdout, f"Deletion of requested share groups ('{topic}') was successful.\n")
         self.assertNotIn(topic, self.groups("--list").stdout.split())
 
-    def test_what_cannot_be_is_said_in_one_sentence(self):
+    def test_share_groups_tool_reports_invalid_operations_with_a_clear_error(self):
         topic = self.topic(1)
         process = self.started("console-share-consumer", "--topic", topic, "--group", topic)
         self.assertEqual(process.stdout.readline(), "0\n")
@@ -251,7 +251,7 @@ class ShareTools(unittest.TestCase):
 
 
 class WithoutShareGroups(unittest.TestCase):
-    def test_nobody_answers(self):
+    def test_share_tools_report_an_unreachable_cluster_in_a_one_line_error(self):
         for tool, *words in (
                 ["share-groups", "--list", "--timeout", "500"],
                 ["console-share-consumer", "--topic", "t", "--command-property", "default.api.timeout.ms=500"],
@@ -261,7 +261,7 @@ class WithoutShareGroups(unittest.TestCase):
                 done = run(tool, *words, "--bootstrap-server", "127.0.0.1:1", check=False)
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1), done.stderr)
 
-    def test_the_cluster_has_none(self):
+    def test_share_tools_report_that_share_groups_are_disabled(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         cluster.start()

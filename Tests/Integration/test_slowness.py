@@ -200,11 +200,11 @@ class BlockedLog(unittest.TestCase):
         self.cluster.create_topic("orders")
         self.assertEqual(self.node.terminate(), 0)
 
-    def test_queued_lines_are_written_at_exit(self):
+    def test_queued_log_lines_are_written_at_exit(self):
         self.node.process.send_signal(signal.SIGTERM)
         self.assertRegex(self.pipe.read().decode(), r"(?s) started .* stopped ")
 
-    def test_queued_lines_are_written_at_a_crash(self):
+    def test_queued_log_lines_are_written_on_a_crash(self):
         self.node.process.send_signal(signal.SIGILL)
         self.assertIn(" started ", self.pipe.read().decode())
         self.assertEqual(self.node.process.wait(30), -signal.SIGILL)

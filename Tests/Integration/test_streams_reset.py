@@ -45,7 +45,7 @@ class StreamsReset(unittest.TestCase):
         lines = self.tool("get-offsets", "--topic", self.input).stdout.splitlines()
         return {int(line.split(":")[1]): int(line.split(":")[2]) for line in lines}
 
-    def told(self, offsets):
+    def offset_lines(self, offsets):
         return "".join(
             f"Topic: {self.input} Partition: {partition} Offset: {offset}\n"
             for partition, offset in sorted(offsets.items()))
@@ -53,9 +53,9 @@ class StreamsReset(unittest.TestCase):
     def expected(self, offsets, deleted="[]", note=""):
         return (f"Reset-offsets for input topics [{self.input}]\n"
                 f"Following input topics offsets will be reset to (for consumer group {self.application})\n"
-                f"{note}{self.told(offsets)}Done.\nDeleting inferred internal topics {deleted}\nDone.\n")
+                f"{note}{self.offset_lines(offsets)}Done.\nDeleting inferred internal topics {deleted}\nDone.\n")
 
-    def test_the_input_is_read_anew_and_internal_topics_go(self):
+    def test_streams_reset_rewinds_input_topics_and_deletes_internal_topics(self):
         made = [f"{self.application}-counts-changelog", f"{self.application}-KSTREAM-1-repartition"]
         for topic in (*made, f"{self.application}-output"):
             self.cluster.create_topic(topic)
@@ -72,7 +72,7 @@ class StreamsReset(unittest.TestCase):
         self.assertIn(f"{self.application}-output", left)
         self.assertEqual([topic for topic in made if topic in left], [])
 
-    def test_every_way_to_say_where(self):
+    def test_streams_reset_supports_every_reset_option(self):
         ends = self.ends()
         plan = os.path.join(self.cluster.directory, "plan.csv")
         with open(plan, "w") as file:
@@ -93,13 +93,13 @@ class StreamsReset(unittest.TestCase):
                 self.assertEqual(self.reset(*words).stdout, self.expected(offsets, note=note))
                 self.assertEqual(self.offsets(), offsets)
 
-    def test_intermediate_topics_are_passed_over(self):
+    def test_streams_reset_seeks_intermediate_topics_to_the_end(self):
         said = self.tool("streams-application-reset", "--application-id", self.application,
                          "--intermediate-topics", self.input).stdout
         self.assertIn(f"Seek-to-end for intermediate topics [{self.input}]\n", said)
         self.assertEqual(self.offsets(), self.ends())
 
-    def test_members_are_in_the_way_unless_forced(self):
+    def test_streams_reset_fails_with_active_members_unless_forced(self):
         process = subprocess.Popen(
             [BINARY, "verifiable-consumer", "--topic", self.input, "--group-id", self.application,
              "--bootstrap-server", self.cluster.bootstrap], text=True, stdout=subprocess.PIPE)
@@ -118,7 +118,7 @@ class StreamsReset(unittest.TestCase):
             f"Force deleting all active members in the group: {self.application}\n"), forced)
         self.assertEqual(self.offsets(), {0: 0, 1: 0})
 
-    def test_what_cannot_be_is_said_in_one_sentence(self):
+    def test_streams_reset_reports_missing_topics_and_conflicting_options(self):
         missing = self.reset(topics="nowhere", check=False)
         self.assertEqual(missing.returncode, 1)
         self.assertIn("Following input topics are not found, skipping them\nTopic: nowhere\n", missing.stdout)

@@ -11,10 +11,10 @@ from certificates import Certificates, encrypt
 from checker import Load, check
 from cluster import BINARY, Cluster, run
 
-NEVER = 20
+WAIT_LIMIT = 20
 
 
-class Encrypted(unittest.TestCase):
+class TlsCase(unittest.TestCase):
     """A base class with three nodes that use mutual TLS, and an admin client certificate."""
 
     settings = {}
@@ -43,7 +43,7 @@ class Encrypted(unittest.TestCase):
         return load
 
     def finish(self, load):
-        load.wait_acknowledged(500, NEVER)
+        load.wait_acknowledged(500, WAIT_LIMIT)
         load.stop()
         self.assertEqual(load.failed, [])
         return check(self.cluster.bootstrap, [load], **self.certificates.librdkafka("admin"))
@@ -53,14 +53,14 @@ class Encrypted(unittest.TestCase):
             return file.read()
 
     def wait_for(self, condition, what):
-        deadline = time.monotonic() + NEVER
+        deadline = time.monotonic() + WAIT_LIMIT
         while not condition():
             self.assertLess(time.monotonic(), deadline, what)
             time.sleep(0.02)
 
 
-class Nodes(Encrypted):
-    def test_tools_write_and_read(self):
+class Nodes(TlsCase):
+    def test_console_tools_produce_and_consume_over_tls(self):
         topic = self.topic()
         lines = [f"{number} {'x' * 100_000}" for number in range(40)]
         self.tool("console-producer", "--topic", topic, input="\n".join(lines))
@@ -72,20 +72,20 @@ class Nodes(Encrypted):
         self.assertIn(old.stdout.strip(), lines)
         self.assertIn("0 errors", self.tool("doctor").stdout)
 
-    def test_a_leader_killed_under_load_loses_nothing(self):
+    def test_tls_cluster_loses_no_record_when_a_leader_is_killed_under_load(self):
         topic = self.topic()
         load = self.load(topic)
         since = time.monotonic()
         for number in (2, 3):
             node = self.cluster.nodes[number]
             node.kill()
-            load.wait_acknowledged(500, NEVER)
+            load.wait_acknowledged(500, WAIT_LIMIT)
             node.start()
             node.wait_ready()
-            load.wait_acknowledged(500, NEVER)
+            load.wait_acknowledged(500, WAIT_LIMIT)
         gap = load.longest_gap(since)
         print(f"\nkill -9 with TLS everywhere: longest gap {gap:.3f} s, {dict(self.finish(load))}")
-        self.assertLess(gap, NEVER)
+        self.assertLess(gap, WAIT_LIMIT)
 
     def shown(self, number):
         """Returns the SHA-256 fingerprint of the certificate that a node presents to a new connection."""
@@ -95,7 +95,7 @@ class Nodes(Encrypted):
             with context.wrap_socket(plain, server_hostname="localhost") as stream:
                 return hashlib.sha256(stream.getpeercert(binary_form=True)).hexdigest()
 
-    def test_a_certificate_is_renewed_under_load(self):
+    def test_certificate_is_rotated_under_load_without_a_restart(self):
         load = self.load(self.topic())
         name = "listener.name.ssl.ssl.keystore.location"
         alter = ["--alter", "--entity-type", "brokers", "--entity-name", "1", "--add-config",
@@ -120,7 +120,7 @@ class Nodes(Encrypted):
         self.certificates.make("node-1")
         self.finish(load)
 
-    def test_who_cannot_be_believed_is_refused_with_a_reason(self):
+    def test_untrusted_certificates_are_rejected_with_a_clear_error(self):
         def refused(*words, servers=None, **more):
             done = run("topics", "--bootstrap-server", servers or self.cluster.bootstrap, "--list", "--command-config",
                        self.certificates.properties(**more), check=False)
@@ -137,7 +137,7 @@ class Nodes(Encrypted):
                 ssl_keystore_type="PKCS12")
         self.assertIn("notEncrypted", self.log() + self.log(2) + self.log(3))
 
-    def test_plaintext_is_told_what_to_do(self):
+    def test_plaintext_client_on_a_tls_listener_gets_an_error_naming_security_protocol(self):
         for tool, *more in (["topics", "--list"], ["doctor"]):
             done = run(tool, "--bootstrap-server", f"127.0.0.1:{self.cluster.port(1)}", *more, check=False)
             self.assertNotEqual(done.returncode, 0)
@@ -149,7 +149,7 @@ class Nodes(Encrypted):
         lines = [line for node in self.cluster.nodes.values() for line in node.metrics().splitlines()]
         return sum(float(line.split()[-1]) for line in lines if line.startswith(name))
 
-    def test_what_a_gigabyte_costs(self):
+    def test_tls_cpu_cost_per_gigabyte_is_measured(self):
         topic = self.id().split(".")[-1]
         self.tool("topics", "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "1")
         count, size = 200_000, 1000
@@ -163,7 +163,7 @@ class Nodes(Encrypted):
             spent = (self.metric("process_cpu_seconds_total") - before) * 1e9 / (count * size)
             print(f"\na GB {what} over TLS: {spent:.2f} s of CPU of the nodes")
 
-    def test_a_thousand_idle_connections(self):
+    def test_broker_stays_responsive_with_a_thousand_idle_tls_connections(self):
         def memory():
             return self.metric("process_resident_memory_bytes")
 
@@ -179,7 +179,7 @@ class Nodes(Encrypted):
         self.tool("topics", "--list")
 
 
-class Principals(Encrypted):
+class Principals(TlsCase):
     """Tests ACLs for principals that are derived from client certificates."""
 
     settings = {
@@ -188,7 +188,7 @@ class Principals(Encrypted):
         "super.users": "User:node-1;User:node-2;User:node-3;User:admin",
     }
 
-    def test_have_rights_by_their_certificates(self):
+    def test_acls_apply_to_the_principal_of_the_client_certificate(self):
         topic = self.topic(1)
         self.certificates.make("ann")
         ann = self.certificates.properties("ann")
@@ -197,14 +197,14 @@ class Principals(Encrypted):
         for operation in ("delete", "describe"):
             self.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", operation, "--topic", topic)
 
-        def may():
+        def can_delete():
             return self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False).returncode == 0
 
-        self.wait_for(may, "the Delete ACL")
+        self.wait_for(can_delete, "the Delete ACL")
 
 
 class Migration(unittest.TestCase):
-    def test_a_cluster_goes_from_plaintext_to_tls_without_a_stop(self):
+    def test_cluster_migrates_from_plaintext_to_tls_without_downtime(self):
         cluster = Cluster(3)
         self.addCleanup(cluster.stop)
         cluster.start()
@@ -239,7 +239,7 @@ class Migration(unittest.TestCase):
         old.stop()
         roll(lambda number: {
             "listeners": f"{secure(number)},CONTROLLER://127.0.0.1:{cluster.controller_port(number)}"})
-        new.wait_acknowledged(500, NEVER)
+        new.wait_acknowledged(500, WAIT_LIMIT)
         new.stop()
         self.assertEqual(old.failed + new.failed, [])
         print(f"\n{dict(check(servers, [old, new], **certificates.librdkafka()))}")
@@ -259,7 +259,7 @@ class OneNode(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         return done.stderr
 
-    def test_a_node_without_usable_keys_does_not_start(self):
+    def test_node_does_not_start_with_an_unusable_keystore(self):
         cluster, certificates = self.node()
         with open(certificates.path("old.jks"), "wb") as file:
             file.write(bytes.fromhex("feedfeed00000002"))
@@ -270,7 +270,7 @@ class OneNode(unittest.TestCase):
         findings = run("doctor", "--config", node.config, check=False).stdout
         self.assertIn("keytool -importkeystore", findings)
 
-    def test_a_host_that_the_certificate_does_not_name_is_refused(self):
+    def test_hostname_verification_rejects_a_certificate_for_another_host(self):
         cluster, certificates = self.node(ssl_client_auth="none")
         certificates.make("node-1", names="IP:127.0.0.1")
         cluster.start()
@@ -280,7 +280,7 @@ class OneNode(unittest.TestCase):
         self.assertIn("hostname mismatch", refused.stderr)
         run(*server, certificates.properties(ssl_endpoint_identification_algorithm=""))
 
-    def test_stores_of_java_and_listeners_of_their_own(self):
+    def test_java_keystores_and_per_listener_tls_configs_are_supported(self):
         cluster, certificates = self.node()
         keys, trusted = certificates.stores("node-1")
         node = cluster.nodes[1]

@@ -60,21 +60,21 @@ class OnACluster(unittest.TestCase):
 
     # Quotas
 
-    def written_in(self, topic, client):
+    def produce_seconds(self, topic, client):
         began = time.monotonic()
         self.tool("producer-perf-test", "--topic", topic, "--num-records", "600", "--record-size", "1000",
                   "--throughput", "-1", "--command-property", f"client.id={client}", check=True)
         return time.monotonic() - began
 
-    def test_a_quota_slows_down_whom_it_names(self):
+    def test_client_quota_throttles_only_the_matching_client_id(self):
         topic = self.topic()
         limits = "producer_byte_rate=200000,consumer_byte_rate=200000"
         self.tool("configs", "--alter", "--client", "slow", "--add-config", limits, check=True)
         self.assertEqual(
             self.tool("configs", "--describe", "--entity-type", "clients", check=True).stdout,
             "Quota configs for client-id 'slow' are consumer_byte_rate=200000.0, producer_byte_rate=200000.0\n")
-        self.assertGreater(self.written_in(topic, "slow"), 1.8)
-        self.assertLess(self.written_in(topic, "fast"), 1.8)
+        self.assertGreater(self.produce_seconds(topic, "slow"), 1.8)
+        self.assertLess(self.produce_seconds(topic, "fast"), 1.8)
         began = time.monotonic()
         self.tool("consumer-perf-test", "--topic", topic, "--num-records", "1200", "--fetch-size", "100000",
                   "--command-property", "client.id=slow", check=True)
@@ -82,9 +82,9 @@ class OnACluster(unittest.TestCase):
         self.tool("configs", "--alter", "--client", "slow", "--delete-config",
                   "producer_byte_rate,consumer_byte_rate", check=True)
         self.assertEqual(self.tool("configs", "--describe", "--client", "slow", check=True).stdout, "")
-        self.assertLess(self.written_in(topic, "slow"), 1.8)
+        self.assertLess(self.produce_seconds(topic, "slow"), 1.8)
 
-    def test_users_have_passwords_beside_their_quotas(self):
+    def test_configs_tool_manages_scram_credentials_and_quotas_of_a_user(self):
         def alter(*words, check=True):
             return self.tool("configs", "--alter", *words, check=check)
 
@@ -114,7 +114,7 @@ class OnACluster(unittest.TestCase):
             self.tool("configs", "--describe", "--entity-type", "users", check=True).stdout,
             "SCRAM credential configs for user-principal 'ann' are SCRAM-SHA-256=iterations=8192\n")
 
-    def test_addresses_may_connect_so_often(self):
+    def test_connection_creation_rate_quota_limits_connections_per_ip(self):
         self.tool("configs", "--alter", "--ip", "127.0.0.2", "--add-config", "connection_creation_rate=3", check=True)
         counts = {"127.0.0.2": 0, "127.0.0.3": 0}
         for address in counts:
@@ -129,7 +129,7 @@ class OnACluster(unittest.TestCase):
         self.assertLess(counts["127.0.0.2"], 8)
         self.assertGreater(counts["127.0.0.2"], 2)
 
-    def test_records_are_written_in_transactions(self):
+    def test_producer_perf_test_writes_records_in_transactions(self):
         topic = self.topic(2)
         said = self.tool("producer-perf-test", "--topic", topic, "--num-records", "900", "--record-size", "10",
                          "--throughput", "600", "--transactional-id", topic, "--transaction-duration-ms", "300",
@@ -149,7 +149,7 @@ class OnACluster(unittest.TestCase):
 
     # Verifiable clients
 
-    def test_a_verifiable_producer_tells_of_every_record(self):
+    def test_verifiable_producer_reports_every_acknowledged_record(self):
         topic = self.topic(2)
         told = events(self.tool(
             "verifiable-producer", "--topic", topic, "--max-messages", "300", "--value-prefix", "7",
@@ -165,7 +165,7 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(
             (total["sent"], total["acked"], total["target_throughput"]), (300, 300, -1))
 
-    def test_a_verifiable_producer_ends_well_when_interrupted(self):
+    def test_verifiable_producer_flushes_and_exits_cleanly_on_sigterm(self):
         process = self.started(
             "verifiable-producer", "--topic", self.topic(), "--throughput", "200")
         for _ in range(5):
@@ -176,7 +176,7 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(total["sent"], total["acked"])
         self.assertEqual(total["target_throughput"], 200)
 
-    def test_a_verifiable_consumer_tells_what_happens_to_it(self):
+    def test_verifiable_consumer_reports_assignments_records_and_commits(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "100")
         for protocol in "classic", "consumer":
@@ -203,7 +203,7 @@ class OnACluster(unittest.TestCase):
         said = self.tool("consumer-groups", "--describe", "--group", group, "--members", check=False)
         return "has no active members" in said.stdout + said.stderr
 
-    def test_a_verifiable_consumer_leaves_when_interrupted(self):
+    def test_verifiable_consumer_leaves_its_group_on_sigterm(self):
         topic = self.topic()
         for turn in range(5):
             group = f"{topic}-{turn}"
@@ -214,7 +214,7 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.wait(LIMIT), 0)
             self.assertTrue(self.left(group))
 
-    def test_a_console_consumer_leaves_when_interrupted(self):
+    def test_console_consumer_leaves_its_group_on_sigint(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "1")
         for turn in range(5):
@@ -226,7 +226,7 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.wait(LIMIT), 130)
             self.assertTrue(self.left(group))
 
-    def test_a_group_reads_on_behind_what_was_printed(self):
+    def test_console_consumer_commits_only_the_records_it_printed(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "12")
         printed = [
@@ -242,7 +242,7 @@ class OnACluster(unittest.TestCase):
                 [event["value"] for event in told if event["name"] == "record_data"],
                 [str(first + index) for index in range(3)])
 
-    def test_a_console_consumer_without_a_group_reads_what_is_made_later(self):
+    def test_console_consumer_with_a_pattern_reads_topics_created_later(self):
         name = self.id().split(".")[-1]
         process = self.started(
             "console-consumer", "--include", f"{name}.*", "--from-beginning", "--timeout-ms", "-1",
@@ -253,7 +253,7 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.stdout.readline(), f"{topic}\n")
         self.assertEqual(process.wait(LIMIT), 0)
 
-    def test_lines_before_a_refused_one_are_written(self):
+    def test_console_producer_sends_the_lines_before_an_invalid_line(self):
         topic = self.topic()
         done = self.tool(
             "console-producer", "--topic", topic, "--reader-property", "parse.key=true", check=False,
@@ -262,7 +262,7 @@ class OnACluster(unittest.TestCase):
         self.assertIn("line number 3", done.stderr)
         self.assertEqual(self.tool("get-offsets", "--topic", topic).stdout, f"{topic}:0:2\n")
 
-    def test_what_was_typed_is_written_though_the_producer_is_interrupted(self):
+    def test_console_producer_flushes_buffered_records_on_sigint(self):
         topic = self.topic()
         intake, typing = os.pipe()
         process = subprocess.Popen(
@@ -282,7 +282,7 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(process.wait(LIMIT), 130)
         self.assertEqual(self.tool("get-offsets", "--topic", topic).stdout, f"{topic}:0:2\n")
 
-    def test_a_console_consumer_ends_with_its_reader(self):
+    def test_console_consumer_exits_when_its_output_pipe_closes(self):
         topic = self.topic()
         self.tool("console-producer", "--topic", topic, input="1\n2\n3\n4\n", check=True)
         command = f"{BINARY} console-consumer --bootstrap-server {self.cluster.bootstrap} --topic {topic} --from-beginning"
@@ -290,7 +290,7 @@ class OnACluster(unittest.TestCase):
             ["bash", "-c", f"{command} | head -n 2"], capture_output=True, text=True, timeout=LIMIT)
         self.assertEqual(done.stdout, "1\n2\n")
 
-    def test_the_latency_of_single_records(self):
+    def test_e2e_latency_tool_reports_latency(self):
         topic = self.topic(2)
         for name in "e2e-latency", "end-to-end-latency":
             said = self.tool(
@@ -306,7 +306,7 @@ class OnACluster(unittest.TestCase):
 
     # Verify
 
-    def test_replicas_that_agree(self):
+    def test_verify_tool_reports_that_identical_replicas_match(self):
         topic = self.topic(3)
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "500")
         compacted = topic + "-compacted"
@@ -320,7 +320,7 @@ class OnACluster(unittest.TestCase):
         self.assertIn("agree on offsets 0 to 199", done.stdout)
         self.assertIn("The replicas of all 4 partitions agree.", done.stdout)
 
-    def test_verify_needs_a_topic_that_is_there(self):
+    def test_verify_tool_fails_for_an_unknown_topic(self):
         done = self.tool("verify", "--topic", "nowhere", check=False)
         self.assertEqual((done.returncode, done.stdout), (1, ""))
         self.assertIn("'nowhere'", done.stderr)
@@ -332,12 +332,12 @@ class OnACluster(unittest.TestCase):
         self.assertNotEqual(done.returncode, 1, done.stderr)
         return json.loads(done.stdout)["findings"], done.returncode
 
-    def test_the_doctor_looks_at_a_node_that_runs(self):
+    def test_doctor_tool_finds_no_problem_on_a_healthy_node(self):
         node = self.cluster.nodes[1]
         found, _ = self.findings("--config", node.config)
         self.assertEqual([f for f in found if f["check"] != "file-limit"], [])
 
-    def test_the_doctor_finds_another_cluster_and_taken_ports(self):
+    def test_doctor_tool_detects_a_cluster_id_mismatch_and_ports_in_use(self):
         with tempfile.TemporaryDirectory(prefix="martlet-doctor-") as directory:
             node = self.cluster.nodes[1]
             properties = dict(node.properties)
@@ -360,7 +360,7 @@ class OnACluster(unittest.TestCase):
             self.assertIn("none", found[0]["evidence"])
 
 
-class LosingProxy(threading.Thread):
+class DroppingProxy(threading.Thread):
     """A proxy for one node that drops the first response for one API key and closes that connection."""
 
     def __init__(self, port, behind, api):
@@ -400,11 +400,11 @@ class LosingProxy(threading.Thread):
                 client.sendall(answer)
 
 
-class WithALostAnswer(unittest.TestCase):
+class LostResponse(unittest.TestCase):
     def begin(self, api):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
-        proxy = LosingProxy(PORT_BASE + 50, cluster.port(1), api)
+        proxy = DroppingProxy(PORT_BASE + 50, cluster.port(1), api)
         proxy.start()
         self.addCleanup(proxy.end)
         cluster.nodes[1].write_config(advertised_listeners=f"PLAINTEXT://127.0.0.1:{PORT_BASE + 50}")
@@ -412,7 +412,7 @@ class WithALostAnswer(unittest.TestCase):
         self.topics = ("topics", "--bootstrap-server", cluster.bootstrap)
         return proxy
 
-    def test_a_topic_is_deleted_though_the_first_attempt_is_not_answered(self):
+    def test_topic_deletion_succeeds_when_the_first_response_is_lost(self):
         proxy = self.begin(api=20)
         run(*self.topics, "--create", "--topic", "gone")
         run(*self.topics, "--delete", "--topic", "gone")
@@ -420,7 +420,7 @@ class WithALostAnswer(unittest.TestCase):
         again = run(*self.topics, "--delete", "--topic", "gone", check=False)
         self.assertEqual(again.returncode, 1)
 
-    def test_a_topic_is_made_though_the_first_attempt_is_not_answered(self):
+    def test_topic_creation_succeeds_when_the_first_response_is_lost(self):
         proxy = self.begin(api=19)
         create = (*self.topics, "--create", "--topic", "made", "--partitions", "3")
         self.assertEqual(run(*create).stdout, "Created topic made.\n")
@@ -433,8 +433,8 @@ class WithALostAnswer(unittest.TestCase):
         self.assertEqual((other.returncode, proxy.lost), (1, 1))
 
 
-class WithANodeAway(unittest.TestCase):
-    def test_the_doctor_and_verify_say_what_is_missing_and_why(self):
+class NodeDown(unittest.TestCase):
+    def test_doctor_and_verify_tools_report_a_node_that_is_down(self):
         cluster = Cluster(3)
         self.addCleanup(cluster.stop)
         cluster.start()
@@ -493,7 +493,7 @@ class WithANodeAway(unittest.TestCase):
 
 
 # The tools that connect to a cluster, each with its minimal arguments.
-ASKING = {
+CLUSTER_TOOLS = {
     "topics": ["--list"],
     "configs": ["--describe", "--topic", "t"],
     "console-producer": ["--topic", "t"],
@@ -531,7 +531,7 @@ ASKING = {
     "status": [],
 }
 # The tools that need no cluster connection, and the commands that start a server.
-ALONE = {
+OFFLINE_TOOLS = {
     "dump-log", "jmx", "metadata-shell", "server-stop", "storage", "up", "container-start", "reference", "server-start",
     "version", "help"}
 # Contradictory or invalid arguments for each tool.
@@ -582,7 +582,7 @@ WRONG = {
 
 
 class ServerStop(unittest.TestCase):
-    def test_it_stops_the_nodes_that_are_meant(self):
+    def test_server_stop_stops_only_the_selected_nodes(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
@@ -614,7 +614,7 @@ class Installed(unittest.TestCase):
     def path(self, *names):
         return os.path.join(self.prefix, *names)
 
-    def test_kafkas_names_are_tools(self):
+    def test_install_provides_the_tools_under_kafka_script_names(self):
         names = set(os.listdir(self.path("bin")))
         self.assertLessEqual(
             {"martlet", "kafka-topics.sh", "kafka-e2e-latency.sh", "kafka-server-start.sh"}, names)
@@ -635,7 +635,7 @@ class Installed(unittest.TestCase):
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout.split()
 
-    def test_bash_completes(self):
+    def test_bash_completion_completes_tools_options_and_files(self):
         self.assertEqual(self.completed("martlet", "consumer-g"), ["consumer-groups"])
         self.assertEqual(self.completed("martlet", "topics", "--unav"), ["--unavailable-partitions"])
         self.assertEqual(self.completed("/x/kafka-cluster.sh", "unreg"), ["unregister"])
@@ -651,7 +651,7 @@ class Installed(unittest.TestCase):
             self.assertIn("\\-\\-bootstrap\\-server", file.read())
 
 
-class Shell(unittest.TestCase):
+class MetadataShell(unittest.TestCase):
     """Tests the metadata shell on the bootstrap snapshot, with piped input and on a terminal."""
 
     @classmethod
@@ -668,7 +668,7 @@ class Shell(unittest.TestCase):
         run("storage", "format", "-t", run("storage", "random-uuid").stdout.strip(), "-c", config)
         cls.snapshot = os.path.join(data, "bootstrap.checkpoint")
 
-    def test_commands_in_a_pipe(self):
+    def test_metadata_shell_runs_commands_from_standard_input(self):
         done = run(
             "metadata-shell", "--snapshot", self.snapshot,
             input="cd /image/features\nls\ncat metadata.version\nexit\nls /\n")
@@ -676,14 +676,14 @@ class Shell(unittest.TestCase):
         self.assertIn("30 (4.3-IV0)\n", done.stdout)
         self.assertNotIn("local", done.stdout)
 
-    def test_a_command_as_arguments(self):
+    def test_metadata_shell_runs_a_command_given_as_arguments(self):
         found = run("metadata-shell", "--snapshot", self.snapshot, "ls", "/")
         self.assertEqual(found.stdout, "image\nlocal\n")
         lost = run("metadata-shell", "-s", self.snapshot, "cat", "/nowhere", check=False)
         self.assertEqual((lost.returncode, lost.stdout), (1, ""))
         self.assertEqual(lost.stderr, "cat: /nowhere: no such file or directory.\n")
 
-    def test_a_file_that_is_no_snapshot(self):
+    def test_metadata_shell_rejects_a_file_that_is_not_a_snapshot(self):
         for content in b"", b"hello, " * 100:
             with tempfile.NamedTemporaryFile(suffix=".checkpoint") as file:
                 file.write(content)
@@ -692,7 +692,7 @@ class Shell(unittest.TestCase):
                 self.assertEqual((done.returncode, done.stdout), (1, ""))
                 self.assertIn("snapshot", done.stderr)
 
-    def test_tab_completes_at_a_terminal(self):
+    def test_metadata_shell_completes_paths_with_tab_in_a_terminal(self):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         process = subprocess.Popen(
@@ -727,15 +727,15 @@ class WithoutACluster(unittest.TestCase):
         self.offsets = os.path.join(scratch.name, "offsets.json")
         with open(self.offsets, "w") as file:
             file.write('{"partitions":[{"topic":"t","partition":0,"offset":1}],"version":1}')
-        self.patience = os.path.join(scratch.name, "client.properties")
-        with open(self.patience, "w") as file:
+        self.timeout_config = os.path.join(scratch.name, "client.properties")
+        with open(self.timeout_config, "w") as file:
             file.write("default.api.timeout.ms=700\nrequest.timeout.ms=500\n")
 
-    def test_the_tables_name_every_tool(self):
+    def test_every_tool_listed_by_help_has_test_cases(self):
         said = run("help").stdout
         names = set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", said, re.MULTILINE))
-        self.assertEqual(names, set(ASKING) | ALONE)
-        self.assertEqual(set(WRONG), (set(ASKING) | ALONE) - {
+        self.assertEqual(names, set(CLUSTER_TOOLS) | OFFLINE_TOOLS)
+        self.assertEqual(set(WRONG), (set(CLUSTER_TOOLS) | OFFLINE_TOOLS) - {
             "container-start", "version", "help"})
 
     def all(self, table, server):
@@ -752,9 +752,9 @@ class WithoutACluster(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             return list(pool.map(one, table.items()))
 
-    def check_sentences(self, server, sentence):
+    def check_errors(self, server, sentence):
         for name, done, seconds in self.all(
-                ASKING, ["--bootstrap-server", server, "--command-config", self.patience]):
+                CLUSTER_TOOLS, ["--bootstrap-server", server, "--command-config", self.timeout_config]):
             with self.subTest(tool=name):
                 self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
                 self.assertEqual(done.stdout, "")
@@ -765,24 +765,24 @@ class WithoutACluster(unittest.TestCase):
                 self.assertIn("To fix this", error)
                 self.assertLess(seconds, 20)
 
-    def test_a_cluster_that_is_not_there_is_told_in_a_sentence(self):
+    def test_tools_report_an_unreachable_cluster_in_a_one_line_error(self):
         with socket.socket() as closed:
             # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
-            self.check_sentences(f"127.0.0.1:{PORT_BASE + 290}", "could be reached within")
+            self.check_errors(f"127.0.0.1:{PORT_BASE + 290}", "could be reached within")
 
-    def test_a_cluster_that_says_nothing_is_told_in_a_sentence(self):
-        with socket.socket() as deaf:
-            deaf.bind(("127.0.0.1", PORT_BASE + 291))
-            deaf.listen(200)
-            self.check_sentences(f"127.0.0.1:{PORT_BASE + 291}", "and had no answer within")
+    def test_tools_report_an_unresponsive_cluster_in_a_one_line_error(self):
+        with socket.socket() as unresponsive:
+            unresponsive.bind(("127.0.0.1", PORT_BASE + 291))
+            unresponsive.listen(200)
+            self.check_errors(f"127.0.0.1:{PORT_BASE + 291}", "and had no answer within")
 
-    def test_wrong_command_lines_are_refused_before_anything_is_asked(self):
+    def test_invalid_command_lines_are_rejected_before_connecting(self):
         nobody = ["--bootstrap-server", f"127.0.0.1:{PORT_BASE + 292}"]
-        asking = {name: words for name, words in WRONG.items() if name in ASKING}
-        alone = {name: words for name, words in WRONG.items() if name not in ASKING}
+        cluster_tools = {name: words for name, words in WRONG.items() if name in CLUSTER_TOOLS}
+        offline_tools = {name: words for name, words in WRONG.items() if name not in CLUSTER_TOOLS}
         unknown = {name: ["--no-such-flag"] for name in WRONG}
-        for table, server in (asking, nobody), (alone, []), (unknown, []):
+        for table, server in (cluster_tools, nobody), (offline_tools, []), (unknown, []):
             for name, done, seconds in self.all(table, server):
                 with self.subTest(tool=name, words=table[name]):
                     self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
@@ -790,7 +790,7 @@ class WithoutACluster(unittest.TestCase):
                     self.assertNotIn("could be reached", done.stderr)
                     self.assertNotEqual(done.stderr.strip(), "")
 
-    def test_a_metadata_directory_of_its_own_is_formatted_too(self):
+    def test_storage_format_also_formats_a_separate_metadata_log_directory(self):
         directory = os.path.dirname(self.offsets)
         config = os.path.join(directory, "server.properties")
         with open(config, "w") as file:
@@ -804,7 +804,7 @@ class WithoutACluster(unittest.TestCase):
         shown = run("storage", "info", "-c", config).stdout
         self.assertIn(f"Found log directories:\n  {directory}/data\n  {directory}/metadata\n", shown)
 
-    def test_help_and_version_of_every_tool(self):
+    def test_every_tool_supports_help_and_version_flags(self):
         for words in ["--help"], ["--version"]:
             table = {name: words for name in WRONG}
             for name, done, _ in self.all(table, []):

@@ -64,7 +64,7 @@ class Playground(Page):
         self.assertIn(f"with: kill {node}\n", failed.stderr)
         self.assertIn(f"martlet up --dir {directory} {layout}\n", failed.stderr)
 
-    def test_kill_fails_for_a_node_that_was_started_manually(self):
+    def test_up_kill_option_fails_for_a_node_that_was_started_manually(self):
         self.up(BASE, "--nodes", "1", directory="data")
         directory = os.path.join(self.directory, "data")
         run("up", "--dir", directory, "--kill", "1")
@@ -78,7 +78,7 @@ class Playground(Page):
         self.assertEqual((failed.returncode, failed.stdout), (1, ""))
         self.assertIn("Node 1 is still running", failed.stderr)
 
-    def test_keys_kill_and_restart_a_node_and_a_moved_directory_keeps_its_data(self):
+    def test_up_keyboard_shortcuts_restart_a_node_and_a_moved_directory_keeps_its_data(self):
         terminal, follower = pty.openpty()
         for descriptor in terminal, follower:
             self.addCleanup(os.close, descriptor)

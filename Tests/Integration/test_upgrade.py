@@ -44,7 +44,7 @@ class Upgrade(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, f"not within {limit} s: {what}")
             time.sleep(0.1)
 
-    def is_whole(self):
+    def is_in_sync(self):
         return self.tool("topics", "--describe", "--under-replicated-partitions").strip() == ""
 
     def consumer(self):
@@ -73,12 +73,12 @@ class Upgrade(unittest.TestCase):
             node.binary = binary
             node.start()
             node.wait_ready()
-            self.wait_until(f"the full ISR with node {node.number}", self.is_whole)
+            self.wait_until(f"the full ISR with node {node.number}", self.is_in_sync)
         load.wait_acknowledged(500)
         self.assertEqual(self.committed(), offset)
         print(f"longest gap between acknowledged writes: {load.longest_gap(began):.3f} s", flush=True)
 
-    def test_forward_back_and_forward_under_load(self):
+    def test_rolling_upgrade_and_rollback_under_load_lose_no_records(self):
         load = Load(self.cluster.bootstrap, "load", PARTITIONS).start()
         self.addCleanup(lambda: load.thread.is_alive() and load.abandon())
         load.wait_acknowledged(1000)

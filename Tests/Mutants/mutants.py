@@ -33,7 +33,7 @@ WORK = TOP / ".build" / "mutants"
 TREE = WORK / "tree"
 FOUND = WORK / "found.json"
 # The interval at which a mutant's progress is printed and saved.
-TELLING_SECONDS = 20
+REPORT_SECONDS = 20
 # A mutant changes only one or two files. Compile incrementally instead of rebuilding their module and its dependents.
 FILE_BY_FILE = ["-Xswiftc", "-no-whole-module-optimization", "-Xswiftc", "-incremental"]
 
@@ -42,7 +42,7 @@ class Failure(Exception):
     """The mutant could not be applied, built or run."""
 
 
-class OutOfTime(Exception):
+class TimeLimitReached(Exception):
     """The time limit was reached. The next run resumes from the saved progress."""
 
 
@@ -110,7 +110,7 @@ def build(mutant, prefix):
     shutil.copy2(WORK / "build" / "release" / "simulate", mutant.binary)
 
 
-class Notes:
+class ResultCache:
     """A persistent cache of each mutant's results, keyed by a hash of the sources and the patch."""
 
     def __init__(self, is_fresh):
@@ -128,7 +128,7 @@ class Notes:
         patch = mutant.patch.read_bytes() if mutant.patch else " ".join(mutant.kind).encode()
         return hashlib.sha256(self.sources.encode() + patch).hexdigest()
 
-    def recall(self, mutant):
+    def restore(self, mutant):
         note = self.known.get(self.key(mutant), {})
         mutant.seed, mutant.rule = note.get("seed"), note.get("rule", "")
         mutant.passed, mutant.seconds = note.get("passed", 0), note.get("seconds", 0.0)
@@ -161,9 +161,9 @@ class Clock:
         return f"{self.done} of {self.count} in {elapsed / 60:.1f} min{rest}"
 
 
-def hunt(mutant, last, prefix, notes, clock):
+def run_seeds(mutant, last, prefix, notes, clock):
     """Runs seeds in one process until one fails, starting after the last seed that is known to pass."""
-    began = told = time.monotonic()
+    began = reported_at = time.monotonic()
     environment = dict(os.environ, SWIFT_BACKTRACE="enable=yes,color=no,interactive=no,limit=16,threads=crashed")
     command = [*prefix, str(mutant.binary), "--until-failure", *mutant.kind, f"{mutant.passed + 1}-{last}"]
     with open(WORK / f"{mutant.binary.name}.err", "w+") as errors:
@@ -178,12 +178,12 @@ def hunt(mutant, last, prefix, notes, clock):
                     if head[2] == "ok":
                         mutant.passed = seed
                 lines.append(line.strip())
-                if time.monotonic() - told > TELLING_SECONDS:
-                    told = time.monotonic()
-                    say(f"  {mutant.name}: seed {mutant.passed} passed; {clock.progress()}")
+                if time.monotonic() - reported_at > REPORT_SECONDS:
+                    reported_at = time.monotonic()
+                    log(f"  {mutant.name}: seed {mutant.passed} passed; {clock.progress()}")
                     notes.keep(mutant)
                 if clock.is_over:
-                    raise OutOfTime
+                    raise TimeLimitReached
             process.wait()
         finally:
             if process.poll() is None:
@@ -197,11 +197,11 @@ def hunt(mutant, last, prefix, notes, clock):
                     raise Failure(f"no result for seed {mutant.passed + 1}: {report[:300]}")
                 mutant.seed = seed
                 ends = "the seed does not end" if process.returncode == -signal.SIGALRM else None
-                mutant.rule = rule_of(lines) or ends or trap(report) or f"exit code {process.returncode}"
+                mutant.rule = violated_rule(lines) or ends or trap(report) or f"exit code {process.returncode}"
             notes.keep(mutant)
 
 
-def rule_of(lines):
+def violated_rule(lines):
     for index, line in enumerate(lines):
         if "FAILED" in line:
             return lines[index + 1] if index + 1 < len(lines) else line
@@ -220,43 +220,43 @@ def trap(report):
     return "trap: " + found.group(2) if found else None
 
 
-def say(text):
+def log(text):
     print(text, flush=True)
 
 
-def tell(mutant, last):
+def print_result(mutant, last):
     if mutant.failure:
-        say(f"{mutant.name}: {mutant.failure}")
+        log(f"{mutant.name}: {mutant.failure}")
     elif mutant.seed is not None:
-        say(f"{mutant.name}: seed {mutant.seed}, {mutant.seconds:.0f} s: {mutant.rule}")
+        log(f"{mutant.name}: seed {mutant.seed}, {mutant.seconds:.0f} s: {mutant.rule}")
     elif mutant.passed < last:
-        say(f"{mutant.name}: not done, {mutant.passed} of {last} seeds passed")
+        log(f"{mutant.name}: not done, {mutant.passed} of {last} seeds passed")
     elif mutant.patch:
-        say(f"{mutant.name}: SURVIVES ({mutant.seconds:.0f} s)")
+        log(f"{mutant.name}: SURVIVES ({mutant.seconds:.0f} s)")
     else:
-        say(f"{mutant.name}: passes 1-{last} ({mutant.seconds:.0f} s)")
+        log(f"{mutant.name}: passes 1-{last} ({mutant.seconds:.0f} s)")
 
 
-def hunt_all(mutants, last, order, prefix, notes, clock):
+def run_all(mutants, last, order, prefix, notes, clock):
     """Builds and runs all mutants. With two jobs, the next mutant is built while the previous one runs."""
     built = queue.Queue(maxsize=2)
 
-    def player():
+    def run_worker():
         while (mutant := built.get()) is not None:
             try:
                 if not mutant.failure and not clock.is_over:
-                    hunt(mutant, last, prefix, notes, clock)
+                    run_seeds(mutant, last, prefix, notes, clock)
                     clock.done += 1
-            except OutOfTime:
+            except TimeLimitReached:
                 pass
             except Failure as failure:
                 mutant.failure = str(failure)
             finally:
                 mutant.binary.unlink(missing_ok=True)
-            tell(mutant, last)
+            print_result(mutant, last)
             built.task_done()
 
-    thread = threading.Thread(target=player)
+    thread = threading.Thread(target=run_worker)
     thread.start()
     try:
         for mutant in mutants:
@@ -287,16 +287,16 @@ def check_tree_with(mutants, last, prefix, notes, clock):
     tree = Mutant(None)
     tree.kind = mutants[0].kind
     tree.name = " ".join([tree.name, *tree.kind])
-    notes.recall(tree)
+    notes.restore(tree)
     try:
         if not tree.is_done(needed):
             build(tree, prefix)
-            hunt(tree, needed, prefix, notes, clock)
+            run_seeds(tree, needed, prefix, notes, clock)
     except Failure as failure:
         tree.failure = str(failure)
-    except OutOfTime:
+    except TimeLimitReached:
         pass
-    tell(tree, needed)
+    print_result(tree, needed)
     return tree.failure is None and tree.seed is None and tree.passed >= needed
 
 
@@ -329,33 +329,33 @@ def main():
     if order.mutants:
         patches = [p for p in patches if any(part in p.stem for part in order.mutants)]
     if not patches:
-        say("no such mutant")
+        log("no such mutant")
         return 1
     mutants = [Mutant(patch) for patch in patches]
     if order.list:
         for mutant in mutants:
-            say(f"{mutant.name}\n{mutant.patch.read_text().split('--- ')[0]}")
+            log(f"{mutant.name}\n{mutant.patch.read_text().split('--- ')[0]}")
         return 0
     prefix = shlex.split(order.prefix)
     TREE.mkdir(parents=True, exist_ok=True)
     copy_tree()
-    notes = Notes(order.again)
+    notes = ResultCache(order.again)
     for mutant in mutants:
-        notes.recall(mutant)
+        notes.restore(mutant)
     missing = [mutant for mutant in mutants if not mutant.is_done(order.seeds)]
     if len(missing) < len(mutants):
-        say(f"{len(mutants) - len(missing)} of {len(mutants)} are known from earlier runs")
+        log(f"{len(mutants) - len(missing)} of {len(mutants)} are known from earlier runs")
     clock = Clock(order.minutes, len(missing))
-    hunt_all(missing, order.seeds, order, prefix, notes, clock)
+    run_all(missing, order.seeds, order, prefix, notes, clock)
     is_good = all(mutant.seed is not None for mutant in mutants)
     if not order.without_tree and not clock.is_over:
         is_good = check_tree(mutants, order.seeds, prefix, notes, clock) and is_good
-    say("")
-    say(table(mutants))
-    say("")
-    say(f"{len(mutants) - sum(m.seed is None for m in mutants)} of {len(mutants)} mutants are caught")
+    log("")
+    log(table(mutants))
+    log("")
+    log(f"{len(mutants) - sum(m.seed is None for m in mutants)} of {len(mutants)} mutants are caught")
     if clock.is_over:
-        say("the time limit was reached; the next run resumes from here")
+        log("the time limit was reached; the next run resumes from here")
     return 0 if is_good and not clock.is_over else 1
 
 

@@ -20,6 +20,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from cluster import Cluster  # noqa: E402
 
+decode_binary = struct.unpack
+
 FRAME_MAX = 400
 
 
@@ -46,8 +48,8 @@ class Recorder:
             while piece := source.recv(1 << 16):
                 sink.sendall(piece)
                 data += piece if keep else b""
-                while len(data) >= 4 and len(data) >= 4 + struct.unpack(">i", data[:4])[0]:
-                    size = 4 + struct.unpack(">i", data[:4])[0]
+                while len(data) >= 4 and len(data) >= 4 + decode_binary(">i", data[:4])[0]:
+                    size = 4 + decode_binary(">i", data[:4])[0]
                     keep(data[4:size])
                     data = data[size:]
         except OSError:
@@ -56,7 +58,7 @@ class Recorder:
             side.close()
 
     def keep(self, frame):
-        key, version = struct.unpack(">hh", frame[:4])
+        key, version = decode_binary(">hh", frame[:4])
         name = (self.client, key, version)
         if len(self.frames.get(name, b"")) < len(frame) <= FRAME_MAX:
             self.frames[name] = frame

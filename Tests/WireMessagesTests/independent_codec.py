@@ -18,6 +18,8 @@ import re
 import struct
 import sys
 
+decode_binary = struct.unpack
+
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Sources")
 NUMBERS = {"int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "uint32": ">I",
            "int64": ">q", "float64": ">d"}
@@ -131,10 +133,10 @@ def link(message):
     message["members"] = defined
 
 
-def load(rooms=("Wire", "WireMessages", "InternalRecords")):
+def load(modules=("Wire", "WireMessages", "InternalRecords")):
     messages = {}
-    for room in rooms:
-        pattern = os.path.join(ROOT, room, "Definitions", "**", "*.schema")
+    for module in modules:
+        pattern = os.path.join(ROOT, module, "Definitions", "**", "*.schema")
         for path in sorted(glob.glob(pattern, recursive=True)):
             with open(path) as file:
                 messages.update(parse(file.read()))
@@ -259,7 +261,7 @@ class Reader:
         return self.data[self.place - count:self.place]
 
     def number(self, form):
-        return struct.unpack(form, self.take(struct.calcsize(form)))[0]
+        return decode_binary(form, self.take(struct.calcsize(form)))[0]
 
     def varint(self):
         value, shift = 0, 0

@@ -14,7 +14,7 @@ from confluent_kafka import Consumer, TopicPartition
 
 import service
 
-ASKED, ANSWERED = "order-events", "inventory-status"
+REQUESTS, RESULTS = "order-events", "inventory-status"
 LARGEST = 10
 
 
@@ -28,7 +28,7 @@ def reserve(order):
 class Inventory:
     def __init__(self, bootstrap):
         self.bootstrap = bootstrap
-        self.answered = {}  # partition -> keys of orders that have a result
+        self.processed = {}  # partition -> keys of orders that have a result
         self.next = {}  # partition -> offset to commit
         self.writer = service.Writer(bootstrap)
         self.consumer = Consumer({
@@ -37,7 +37,7 @@ class Inventory:
 
     def assigned(self, consumer, partitions):
         for each in partitions:
-            self.answered[each.partition] = service.keys(self.bootstrap, ANSWERED, each.partition)
+            self.processed[each.partition] = service.keys(self.bootstrap, RESULTS, each.partition)
 
     def revoked(self, consumer, partitions):
         # The results must be written before the next owner loads them.
@@ -46,29 +46,29 @@ class Inventory:
 
     def lost(self, consumer, partitions):
         for each in partitions:
-            self.answered.pop(each.partition, None)
+            self.processed.pop(each.partition, None)
             self.next.pop(each.partition, None)
 
     def take(self, record):
         partition = record.partition()
-        if partition not in self.answered:
+        if partition not in self.processed:
             return  # the partition has been reassigned
-        if record.key() not in self.answered[partition]:
+        if record.key() not in self.processed[partition]:
             answer = json.dumps(reserve(json.loads(record.value())))
             # Uses the order's partition number, so that the result topics are co-partitioned for the join.
-            self.writer.write(ANSWERED, partition, record.key(), answer)
-            self.answered[partition].add(record.key())
+            self.writer.write(RESULTS, partition, record.key(), answer)
+            self.processed[partition].add(record.key())
         self.next[partition] = record.offset() + 1
 
     def finish(self):
         self.writer.finish()
         service.commit(
-            self.consumer, [TopicPartition(ASKED, p, offset) for p, offset in self.next.items()])
+            self.consumer, [TopicPartition(REQUESTS, p, offset) for p, offset in self.next.items()])
         self.next.clear()
 
     def run(self):
         self.consumer.subscribe(
-            [ASKED], on_assign=self.assigned, on_revoke=self.revoked, on_lost=self.lost)
+            [REQUESTS], on_assign=self.assigned, on_revoke=self.revoked, on_lost=self.lost)
         service.run(self.consumer, self.take, self.finish)
 
 

@@ -7,7 +7,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 
 
 # Retriable errors that occur during a leader election.
-PASSING = (
+RETRIABLE_ERRORS = (
     KafkaError.OFFSET_NOT_AVAILABLE, KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE,
     KafkaError._TRANSPORT, KafkaError._TIMED_OUT)
 
@@ -40,7 +40,7 @@ def bounds(reader, place):
         try:
             return reader.get_watermark_offsets(place, timeout=5)
         except KafkaException as error:
-            if error.args[0].code() not in PASSING:
+            if error.args[0].code() not in RETRIABLE_ERRORS:
                 raise
             # Refreshes the metadata. Otherwise librdkafka keeps using the old leader.
             reader.list_topics(place.topic, timeout=30)

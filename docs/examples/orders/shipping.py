@@ -15,7 +15,7 @@ import sys
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.errors import KafkaError
 
-ASKED, ANSWERED = "order-events", "shipping-status"
+REQUESTS, RESULTS = "order-events", "shipping-status"
 COUNTRIES = {"CH", "DE", "FR", "IT"}
 
 
@@ -29,7 +29,7 @@ def send(order):
 class Shipping(ConsumerRebalanceListener):
     def __init__(self, bootstrap):
         self.servers = bootstrap.split(",")
-        self.answered = {}  # partition -> keys of orders that have a result
+        self.processed = {}  # partition -> keys of orders that have a result
         self.producer = KafkaProducer(bootstrap_servers=self.servers, enable_idempotence=True)
         self.consumer = KafkaConsumer(
             bootstrap_servers=self.servers, group_id="shipping", auto_offset_reset="earliest",
@@ -37,16 +37,16 @@ class Shipping(ConsumerRebalanceListener):
 
     def on_partitions_assigned(self, assigned):
         for each in assigned:
-            self.answered[each.partition] = self.past(each.partition)
+            self.processed[each.partition] = self.past(each.partition)
 
     def on_partitions_revoked(self, revoked):
         # All consumed records are processed and committed before the next poll.
         for each in revoked:
-            self.answered.pop(each.partition, None)
+            self.processed.pop(each.partition, None)
 
     def past(self, partition):
         """Returns the keys of all results in a partition."""
-        answers = TopicPartition(ANSWERED, partition)
+        answers = TopicPartition(RESULTS, partition)
         reader = KafkaConsumer(bootstrap_servers=self.servers, group_id=None)
         try:
             reader.assign([answers])
@@ -64,13 +64,13 @@ class Shipping(ConsumerRebalanceListener):
         """Processes the orders, and returns once their results are acknowledged."""
         written = []
         for record in records:
-            done = self.answered[record.partition]
+            done = self.processed[record.partition]
             if record.key in done:
                 continue
             answer = json.dumps(send(json.loads(record.value))).encode()
             # Uses the order's partition number, so that the result topics are co-partitioned for the join.
             written.append(self.producer.send(
-                ANSWERED, key=record.key, value=answer, partition=record.partition))
+                RESULTS, key=record.key, value=answer, partition=record.partition))
             done.add(record.key)
         for answer in written:
             answer.get(timeout=120)  # raises on failure, so that no offset is committed
@@ -79,7 +79,7 @@ class Shipping(ConsumerRebalanceListener):
         told = []
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, lambda *_: told.append(True))
-        self.consumer.subscribe([ASKED], listener=self)
+        self.consumer.subscribe([REQUESTS], listener=self)
         while not told:
             try:
                 batches = self.consumer.poll(timeout_ms=200)

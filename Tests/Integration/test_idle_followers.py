@@ -14,7 +14,7 @@ from cluster import Cluster, run
 PARTITIONS = 240
 
 
-class Idle(unittest.TestCase):
+class IdleFollowers(unittest.TestCase):
     def setUp(self):
         # The leader rereads idle partitions every sixth of replica.lag.time.max.ms, which is 20 s here.
         self.cluster = Cluster(3, replica_lag_time_max_ms=120_000)
@@ -36,7 +36,7 @@ class Idle(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, what)
             time.sleep(0.05)
 
-    def test_an_idle_follower_has_no_partition_looked_at(self):
+    def test_leader_does_not_scan_partitions_for_fetches_of_an_idle_follower(self):
         self.cluster.create_topic("many", PARTITIONS, 3)
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
 
@@ -47,7 +47,7 @@ class Idle(unittest.TestCase):
         self.wait_for(is_in_sync, "not all replicas are in sync")
         # Each partition belongs to two fetch sessions. If sessions did not skip idle partitions, every fetch would read
         # all of its partitions.
-        self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "fetches still scan partitions")
+        self.wait_for(lambda: self.partitions_read_per_fetch(60) < 1, "fetches still scan partitions")
         # A write to an idle partition is still replicated promptly.
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0})
         for number in range(3):
@@ -66,9 +66,9 @@ class Idle(unittest.TestCase):
                      "--offset-json-file", path)
         self.assertIn("low_watermark: 2", answer.stdout)
         self.assertLess(time.monotonic() - began, 10)
-        self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "fetches do not become idle again")
+        self.wait_for(lambda: self.partitions_read_per_fetch(60) < 1, "fetches do not become idle again")
 
-    def looks_for_each_fetch(self, fetches):
+    def partitions_read_per_fetch(self, fetches):
         """Returns the mean number of partitions read per fetch request, over the next `fetches` requests."""
         looks, begun = self.counts()
         self.wait_for(lambda: self.counts()[1] >= begun + fetches, "no follower is fetching")

@@ -5,11 +5,11 @@ from cluster import run
 from wire import Connection
 
 NONE, LOADING, NOT_AVAILABLE, NOT_COORDINATOR, UNSUPPORTED_VERSION = 0, 14, 15, 16, 35
-TOPIC_REFUSED, GROUP_REFUSED, NOT_FOUND = 29, 30, 69
-NOBODY = "User:ANONYMOUS"
+TOPIC_DENIED, GROUP_DENIED, NOT_FOUND = 29, 30, 69
+ANONYMOUS = "User:ANONYMOUS"
 
 
-class HandCase(GroupCase):
+class RawRequestCase(GroupCase):
     PROPERTIES = GroupCase.PROPERTIES | {
         "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow_everyone_if_no_acl_found": "true"}
@@ -26,7 +26,7 @@ class HandCase(GroupCase):
         """Sends a request to the group's coordinator and returns the response. Retries while the coordinator moves."""
         found = {}
 
-        def is_answered():
+        def is_successful():
             try:
                 place = self.place or self.coordinator(self.name)
                 connection = Connection(f"127.0.0.1:{self.cluster.port(place)}")
@@ -41,10 +41,10 @@ class HandCase(GroupCase):
             answer = found["answer"]
             told = answer["Groups"][0] if "Groups" in answer else answer
             return told["ErrorCode"] not in (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
-        self.until(is_answered, f"{api} succeeds")
+        self.until(is_successful, f"{api} succeeds")
         return found["answer"]
 
     def deny(self, operation, *resource):
-        rule = ["--deny-principal", NOBODY, "--operation", operation, *resource]
+        rule = ["--deny-principal", ANONYMOUS, "--operation", operation, *resource]
         self.tool("acls", "--add", *rule)
         self.addCleanup(self.tool, "acls", "--remove", "--force", *rule)

@@ -11,10 +11,10 @@ from cluster import run  # noqa: E402
 from wire import Connection  # noqa: E402
 
 # The principal of clients on a plaintext listener.
-NOBODY = "User:ANONYMOUS"
+ANONYMOUS = "User:ANONYMOUS"
 
 
-class AccessRules(GroupCase):
+class Acls(GroupCase):
     PROPERTIES = GroupCase.PROPERTIES | {
         "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow_everyone_if_no_acl_found": "true"}
@@ -28,16 +28,16 @@ class AccessRules(GroupCase):
         self.addCleanup(self.tool, "--remove", "--force", *words)
 
     def deny(self, operation, *resource):
-        self.rule("--deny-principal", NOBODY, "--operation", operation, *resource)
+        self.rule("--deny-principal", ANONYMOUS, "--operation", operation, *resource)
 
-    def soon(self, check, seconds=20):
+    def eventually(self, check, seconds=20):
         """Polls `check` until it is true. Brokers receive ACLs shortly after the controller has accepted them."""
         deadline = time.monotonic() + seconds
         while not check():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.05)
 
-    def test_librdkafka_sets_finds_and_removes_rules(self):
+    def test_librdkafka_creates_describes_and_deletes_acls(self):
         from confluent_kafka.admin import (
             AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient,
             ResourcePatternType, ResourceType)
@@ -56,10 +56,10 @@ class AccessRules(GroupCase):
         matching = AclBindingFilter(
             ResourceType.TOPIC, "rd-exact", ResourcePatternType.MATCH, None, None, AclOperation.ANY,
             AclPermissionType.ANY)
-        self.soon(lambda: set(admin.describe_acls(matching).result(10)) == set(rules[:2]))
+        self.eventually(lambda: set(admin.describe_acls(matching).result(10)) == set(rules[:2]))
         (removed,) = admin.delete_acls([matching]).values()
         self.assertEqual(set(removed.result(10)), set(rules[:2]))
-        self.soon(lambda: admin.describe_acls(matching).result(10) == [])
+        self.eventually(lambda: admin.describe_acls(matching).result(10) == [])
         for future in admin.delete_acls([AclBindingFilter(
                 ResourceType.TOPIC, "other", ResourcePatternType.LITERAL, None, None, AclOperation.ANY,
                 AclPermissionType.ANY)]).values():
@@ -72,7 +72,7 @@ class AccessRules(GroupCase):
             for future in admin.create_acls([wrong]).values():
                 future.result(10)
 
-    def test_kafka_python_sets_finds_and_removes_rules(self):
+    def test_kafka_python_creates_describes_and_deletes_acls(self):
         from kafka.admin import (
             ACL, ACLFilter, ACLOperation, ACLPermissionType, KafkaAdminClient, ResourcePattern,
             ResourcePatternFilter, ResourceType, ACLResourcePatternType)
@@ -84,11 +84,11 @@ class AccessRules(GroupCase):
         self.assertEqual(len(admin.create_acls([rule])["succeeded"]), 1)
         matching = ACLFilter(None, None, ACLOperation.ANY, ACLPermissionType.ANY, ResourcePatternFilter(
             ResourceType.GROUP, "py-group", ACLResourcePatternType.ANY))
-        self.soon(lambda: [str(each) for each in admin.describe_acls(matching)[0]] == [str(rule)])
+        self.eventually(lambda: [str(each) for each in admin.describe_acls(matching)[0]] == [str(rule)])
         self.assertEqual(len(admin.delete_acls([matching])[0][1]), 1)
-        self.soon(lambda: admin.describe_acls(matching)[0] == [])
+        self.eventually(lambda: admin.describe_acls(matching)[0] == [])
 
-    def test_kafka_python_keeps_passwords_of_users(self):
+    def test_kafka_python_alters_and_describes_scram_credentials(self):
         from kafka.admin import (
             KafkaAdminClient, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion)
 
@@ -105,21 +105,21 @@ class AccessRules(GroupCase):
         password = UserScramCredentialUpsertion("ann", ScramMechanism.SCRAM_SHA_256, "secret", iterations=8192)
         removal = UserScramCredentialDeletion("ann", ScramMechanism.SCRAM_SHA_256)
         self.assertEqual(alter(password), {"ann": None})
-        self.soon(lambda: iterations() == {"ann": [8192]})
+        self.eventually(lambda: iterations() == {"ann": [8192]})
         self.assertIn("altered twice", alter(password, removal)["ann"])
         self.assertEqual(alter(removal), {"ann": None})
         self.assertIn("does not exist", alter(removal)["ann"])
-        self.soon(lambda: iterations() == {})
+        self.eventually(lambda: iterations() == {})
         self.assertIn("does not exist", admin.describe_user_scram_credentials(["ann"])["ann"]["error"])
         many = [UserScramCredentialDeletion(f"user-{n}", ScramMechanism.SCRAM_SHA_256) for n in range(1001)]
         self.assertIn("1000 credentials at most", alter(*many)["user-7"])
 
-    def test_who_may_not_write_is_told_so(self):
+    def test_producer_without_write_acl_gets_an_authorization_error(self):
         from confluent_kafka import KafkaError, Producer
 
-        topic = self.filled()
+        topic = self.filled_topic()
         # Once a topic has an ACL, every access that no ACL allows is denied.
-        self.rule("--allow-principal", NOBODY, "--topic", topic)
+        self.rule("--allow-principal", ANONYMOUS, "--topic", topic)
         self.deny("Write", "--topic", topic)
 
         def outcome():
@@ -128,13 +128,13 @@ class AccessRules(GroupCase):
             producer.produce(topic, b"v", on_delivery=lambda error, _: told.append(error and error.code()))
             self.assertEqual(producer.flush(20), 0)
             return told
-        self.soon(lambda: outcome() == [KafkaError.TOPIC_AUTHORIZATION_FAILED])
+        self.eventually(lambda: outcome() == [KafkaError.TOPIC_AUTHORIZATION_FAILED])
         # The client can still read the topic.
         reader = self.librdkafka(topic, topic)
         self.addCleanup(reader.close)
         self.assertGreaterEqual(len(self.read([reader], RECORDS)), RECORDS)
 
-    def test_who_may_not_create_topics_is_told_so_by_the_controller(self):
+    def test_create_topics_without_create_acl_gets_an_authorization_error(self):
         from confluent_kafka import KafkaError
         from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -147,23 +147,23 @@ class AccessRules(GroupCase):
             return error and error.args[0].code()
         # Denying Create on the topic is not enough, because the client still has Create on the cluster.
         self.assertIsNone(outcome(validate_only=True))
-        self.rule("--allow-principal", NOBODY, "--cluster")
+        self.rule("--allow-principal", ANONYMOUS, "--cluster")
         self.deny("Create", "--cluster")
-        self.soon(lambda: outcome(validate_only=True) == KafkaError.TOPIC_AUTHORIZATION_FAILED)
+        self.eventually(lambda: outcome(validate_only=True) == KafkaError.TOPIC_AUTHORIZATION_FAILED)
 
-    def test_a_member_subscribed_to_what_it_may_not_see_leaves_the_group_unharmed(self):
+    def test_member_subscribed_to_an_unauthorized_topic_does_not_disrupt_its_group(self):
         from confluent_kafka import KafkaError
 
         for protocol in ("classic", "consumer"):
             with self.subTest(protocol):
-                self.unharmed(protocol, KafkaError.TOPIC_AUTHORIZATION_FAILED)
+                self.assert_group_unaffected(protocol, KafkaError.TOPIC_AUTHORIZATION_FAILED)
 
-    def unharmed(self, protocol, refusal):
+    def assert_group_unaffected(self, protocol, refusal):
         seen, hidden = f"seen-{protocol}", f"hidden-{protocol}"
         self.fill(seen)
         self.cluster.create_topic(hidden, 2, 3)
         self.deny("Describe", "--topic", hidden)
-        self.soon(lambda: hidden not in run(
+        self.eventually(lambda: hidden not in run(
             "topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split())
         more = {"group.protocol": protocol}
         if protocol == "consumer":
@@ -187,11 +187,11 @@ class AccessRules(GroupCase):
         got += self.read([good], RECORDS - len(got))
         self.assertEqual({value for _, _, value in got}, {f"v{n}".encode() for n in range(RECORDS)})
 
-    def test_a_pattern_does_not_find_what_its_member_may_not_see(self):
+    def test_regex_subscription_excludes_topics_without_describe_permission(self):
         self.fill("find-a")
         self.cluster.create_topic("find-b", 2, 3)
         self.deny("Describe", "--topic", "find-b")
-        self.soon(lambda: "find-b" not in run(
+        self.eventually(lambda: "find-b" not in run(
             "topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split())
         reader = self.librdkafka("finders", "^find-.*", **{
             "group.protocol": "consumer", "session.timeout.ms": None, "heartbeat.interval.ms": None})
@@ -204,10 +204,10 @@ class AccessRules(GroupCase):
             return {each.topic for each in reader.assignment()} == {"find-a", "find-b"}
 
         # Removing the ACL changes no topic metadata, but the pattern must still be evaluated again.
-        self.tool("--remove", "--force", "--deny-principal", NOBODY, "--operation", "Describe", "--topic", "find-b")
-        self.soon(finds_both)
+        self.tool("--remove", "--force", "--deny-principal", ANONYMOUS, "--operation", "Describe", "--topic", "find-b")
+        self.eventually(finds_both)
 
-    def test_the_tool_prints_what_it_set(self):
+    def test_acls_tool_prints_the_acls_it_adds(self):
         added = self.tool(
             "--add", "--allow-principal", "User:ann", "--producer", "--topic", "printed",
             "--resource-pattern-type", "prefixed").stdout
@@ -215,19 +215,20 @@ class AccessRules(GroupCase):
         self.assertIn(f"Adding ACLs for resource `{resource}`: ", added)
         line = "(principal=User:ann, host=*, operation=WRITE, permissionType=ALLOW)"
         self.assertIn(line, added)
-        self.soon(lambda: line in self.tool("--list", "--topic", "printed-a", "--resource-pattern-type",
+        self.eventually(lambda: line in self.tool("--list", "--topic", "printed-a", "--resource-pattern-type",
                                             "match").stdout)
         self.assertNotIn(line, self.tool("--list", "--topic", "printed-a").stdout)
         self.tool("--remove", "--force", "--topic", "printed", "--resource-pattern-type", "prefixed")
-        self.soon(lambda: line not in self.tool("--list").stdout)
+        self.eventually(lambda: line not in self.tool("--list").stdout)
         refused = self.tool("--add", "--allow-principal", "ann", "--topic", "t", check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertIn("User:ann", refused.stderr)
 
-    def test_only_nodes_ask_for_the_state_of_share_groups(self):
+    def test_share_group_state_requests_require_cluster_authorization(self):
         # The nodes connect from 127.0.0.1 and must keep their access.
-        self.rule("--allow-principal", NOBODY, "--allow-host", "127.0.0.1", "--operation", "All", "--cluster")
-        self.rule("--deny-principal", NOBODY, "--deny-host", "127.0.0.2", "--operation", "ClusterAction", "--cluster")
+        self.rule("--allow-principal", ANONYMOUS, "--allow-host", "127.0.0.1", "--operation", "All", "--cluster")
+        self.rule(
+            "--deny-principal", ANONYMOUS, "--deny-host", "127.0.0.2", "--operation", "ClusterAction", "--cluster")
         connection = Connection(f"127.0.0.1:{self.cluster.port(1)}", "127.0.0.2")
         self.addCleanup(connection.close)
 
@@ -237,7 +238,7 @@ class AccessRules(GroupCase):
             return [part["ErrorCode"] for topic in answer["Results"] for part in topic["Partitions"]]
 
         refused = [31, 31]
-        self.soon(lambda: errors("InitializeShareGroupState") == refused)
+        self.eventually(lambda: errors("InitializeShareGroupState") == refused)
         for api in ("Read", "Write", "Delete"):
             self.assertEqual(errors(f"{api}ShareGroupState"), refused)
         self.assertEqual(errors("ReadShareGroupStateSummary"), refused)
@@ -246,7 +247,7 @@ class AccessRules(GroupCase):
 
 
 class NoAuthorizer(GroupCase):
-    def test_says_that_there_is_none(self):
+    def test_acls_tool_fails_when_no_authorizer_is_configured(self):
         told = run("acls", "--bootstrap-server", self.cluster.bootstrap, "--list", check=False)
         self.assertNotEqual(told.returncode, 0)
         self.assertIn("No Authorizer is configured", told.stdout + told.stderr)

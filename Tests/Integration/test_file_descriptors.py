@@ -13,7 +13,7 @@ import unittest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from checker import read_all
-from cluster import Cluster, batch, many_descriptors, run
+from cluster import Cluster, batch, decode_binary_at, many_descriptors, run
 
 PARTITIONS = 300
 # One file descriptor per log, plus some spare.
@@ -22,7 +22,7 @@ TOO_FEW = 250
 DAY = 86_400_000
 
 
-class Descriptors(unittest.TestCase):
+class FileDescriptors(unittest.TestCase):
     def start(self, descriptors, nodes=1, **properties):
         self.cluster = Cluster(nodes, **properties)
         self.addCleanup(self.cluster.stop)
@@ -90,28 +90,28 @@ class Descriptors(unittest.TestCase):
         self.node.start()
         self.node.wait_ready(90)
 
-    def comes_back_from_a_kill_and_a_stop(self):
+    def assert_recovers_from_kill_and_stop(self):
         for value, end in ((b"first", self.node.kill), (b"second", self.node.terminate)):
             self.write(value)
             end()
             self.start_again()
         self.assert_each_has(b"first", b"second")
 
-    def test_one_for_each_log_is_enough(self):
+    def test_one_file_descriptor_per_log_is_sufficient(self):
         self.start(ENOUGH, log_flush_before_ack="false", log_flush_offset_checkpoint_interval_ms=1000)
         self.write(b"first")
         self.wait_for(lambda: self.has_checkpoint(1))
         self.assertEqual(self.lines("descriptorsSpent"), [])
 
-    def test_it_has_more_logs_than_descriptors(self):
+    def test_broker_with_more_logs_than_file_descriptors_recovers_after_a_restart(self):
         self.start(TOO_FEW)
-        self.comes_back_from_a_kill_and_a_stop()
+        self.assert_recovers_from_kill_and_stop()
 
-    def test_it_has_more_logs_that_wait_for_a_sync(self):
+    def test_broker_with_more_unflushed_logs_than_file_descriptors_recovers_after_a_restart(self):
         self.start(TOO_FEW, log_flush_before_ack="false")
-        self.comes_back_from_a_kill_and_a_stop()
+        self.assert_recovers_from_kill_and_stop()
 
-    def test_followers_have_more_logs_than_descriptors(self):
+    def test_followers_replicate_more_logs_than_they_have_file_descriptors(self):
         self.start(TOO_FEW, nodes=3)
         self.write(b"first")
         self.write(b"second")
@@ -126,7 +126,7 @@ class Descriptors(unittest.TestCase):
         self.send({"value": value, "partition": 0, "timestamp": 8 * DAY * (int(value) + 1)} for value in values)
         return values
 
-    def test_a_log_of_many_segments_moves(self):
+    def test_log_with_many_segments_moves_between_directories_under_a_low_open_file_limit(self):
         with tempfile.TemporaryDirectory() as top:
             directories = [os.path.join(top, name) for name in "ab"]
             self.start(TOO_FEW, log_dirs=",".join(directories))
@@ -143,7 +143,7 @@ class Descriptors(unittest.TestCase):
             self.assert_no_errors()
             self.node.kill()
 
-    def test_a_producer_has_a_segment_made_for_each_record(self):
+    def test_rolling_a_segment_per_record_does_not_exhaust_file_descriptors(self):
         self.start(TOO_FEW)
         values = self.write_segments()
         names = os.listdir(os.path.join(self.node.properties["log.dirs"], "many-0"))
@@ -154,13 +154,13 @@ class Descriptors(unittest.TestCase):
         self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 0)], values)
         self.assert_no_errors()
 
-    def test_all_logs_expire_at_once(self):
+    def test_simultaneous_retention_on_all_logs_does_not_exhaust_file_descriptors(self):
         self.start(ENOUGH, log_retention_check_interval_ms=2000)
         self.send({"value": b"old", "partition": partition, "timestamp": DAY} for partition in range(PARTITIONS))
         self.wait_for(lambda: len(self.lines("segmentsDeleted")) == PARTITIONS)
         self.write(b"new")
 
-    def test_who_is_put_off_is_told_so_by_a_code_that_its_version_knows(self):
+    def test_produce_without_free_file_descriptors_gets_a_retriable_error_valid_for_its_version(self):
         self.start(ENOUGH)
         self.send([{"value": b"first", "partition": 0}])
         address, pid = ("127.0.0.1", self.node.port), self.node.process.pid
@@ -172,7 +172,7 @@ class Descriptors(unittest.TestCase):
             request = struct.pack(">hhih", 0, version, 1, -1) + struct.pack(">hhi", -1, 1, 30_000)
             request += struct.pack(">ih4siii", 1, 4, b"many", 1, 0, len(records)) + records
             connection.sendall(struct.pack(">i", len(request)) + request)
-            return struct.unpack_from(">h", answers.read(int.from_bytes(answers.read(4))), 22)[0]
+            return decode_binary_at(">h", answers.read(int.from_bytes(answers.read(4))), 22)[0]
 
         self.assertEqual(error_of_produce(3), 0)
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{pid}/fd")) + 8, ENOUGH))
@@ -185,7 +185,7 @@ class Descriptors(unittest.TestCase):
         self.assertEqual(error_of_produce(3), 0)
         self.assertRegex(self.node.metrics(), r"\nmartlet_descriptor_refusals_total [1-9]")
 
-    def test_a_flood_of_connections_harms_no_log_and_no_client_that_is_there(self):
+    def test_connection_flood_does_not_affect_logs_or_connected_clients(self):
         self.start(ENOUGH, log_flush_offset_checkpoint_interval_ms=1000)
         self.write(b"first")
         with many_descriptors(), contextlib.ExitStack() as flood:

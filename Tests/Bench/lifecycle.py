@@ -76,14 +76,14 @@ def partitions(table, runs):
             created.append(time.monotonic() - began)
             first.append(write_everywhere(cluster, ["many"], 1000, linger=0))
             cluster.nodes[1].kill()
-            again.append(come_back(cluster.nodes[1]))
+            again.append(restart_node(cluster.nodes[1]))
     table.row("three nodes cold to serving", cold, "s", "< 2")
     table.row("create 1,000 partitions x 3, all in sync", created, "s", "< 0.1", digits=3)
     table.row("first acks=all record on each of them", first, "s", "< 1")
     table.row("killed node with 1,000 partitions serves", again, "s", "<= 1")
 
 
-def come_back(node):
+def restart_node(node):
     """Restarts a killed node, and returns the seconds until it is ready."""
     began = time.monotonic()
     node.start()

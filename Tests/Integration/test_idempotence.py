@@ -10,7 +10,7 @@ from checker import read_all
 from cluster import Cluster, run
 
 
-class Once(unittest.TestCase):
+class Idempotence(unittest.TestCase):
     def setUp(self):
         # The long session timeout keeps a paused node from being fenced. Nodes 1 to 3 are voters, and node 4 is only a
         # broker.
@@ -40,7 +40,7 @@ class Once(unittest.TestCase):
         name = f'kafka_server_brokertopicmetrics_failedproducerequests_total{{topic="{topic}"}}'
         return sum(float(line.split()[-1]) for line in node.metrics().splitlines() if line.startswith(name))
 
-    def is_taken(self, node, topic):
+    def accepts_record(self, node, topic):
         """Returns whether the node accepts a record from a non-idempotent producer."""
         # Store a Boolean. Comparing this client's error object with None by `==` leaves a pending exception.
         outcome = []
@@ -51,7 +51,7 @@ class Once(unittest.TestCase):
         producer.flush(5)
         return outcome == [True]
 
-    def test_a_batch_that_is_refused_for_a_moment_doubles_none_of_another_partition(self):
+    def test_retriable_error_on_one_partition_causes_no_duplicate_on_another(self):
         """A retriable error on one partition must not cause a duplicate on another.
 
         Node `leader` rejects one batch and receives the next before the client gets either response. Meanwhile, a batch
@@ -83,7 +83,7 @@ class Once(unittest.TestCase):
         self.assertEqual(producer.flush(20), 0)
 
         away.kill()
-        self.eventually(lambda: not self.is_taken(leader, "refused"))
+        self.eventually(lambda: not self.accepts_record(leader, "refused"))
         # A request that needs the paused node blocks, and so do all later responses on the same connection.
         sleeping.pause()
         for topic in ("bystander", "waiting"):
@@ -94,7 +94,7 @@ class Once(unittest.TestCase):
         send("refused", b"1")
         self.eventually(lambda: self.refusals(leader, "refused") > before)
         away.start()
-        self.eventually(lambda: self.is_taken(leader, "refused"))
+        self.eventually(lambda: self.accepts_record(leader, "refused"))
         before = self.refusals(leader, "refused")
         send("refused", b"2")
         self.eventually(lambda: self.refusals(leader, "refused") > before)

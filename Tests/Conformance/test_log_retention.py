@@ -11,7 +11,7 @@ import zlib
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster, batch, run  # noqa: E402
+from cluster import Cluster, batch, decode_binary, decode_binary_at, run  # noqa: E402
 
 MIB = 1 << 20
 
@@ -43,11 +43,11 @@ def produce_raw(port, topic, batch):
     with socket.create_connection(("127.0.0.1", port), 60) as connection:
         connection.sendall(struct.pack(">i", len(body)) + body)
         with connection.makefile("rb") as answers:
-            answer = answers.read(struct.unpack(">i", answers.read(4))[0])
-    return struct.unpack_from(">h", answer, 4 + 4 + 2 + len(name) + 4 + 4)[0]
+            answer = answers.read(decode_binary(">i", answers.read(4))[0])
+    return decode_binary_at(">h", answer, 4 + 4 + 2 + len(name) + 4 + 4)[0]
 
 
-class LogLife(unittest.TestCase):
+class LogRetention(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(
@@ -118,7 +118,7 @@ class LogLife(unittest.TestCase):
 
     # DeleteRecords
 
-    def test_delete_records_moves_the_start_on_every_replica(self):
+    def test_delete_records_advances_the_log_start_offset_on_every_replica(self):
         from confluent_kafka import KafkaError, TopicPartition
         from confluent_kafka.admin import AdminClient
 
@@ -164,7 +164,7 @@ class LogLife(unittest.TestCase):
             admin.close()
         self.assertEqual(self.offsets(topic), (7, 10))
 
-    def test_records_of_a_compacted_topic_are_not_deleted(self):
+    def test_delete_records_on_a_compacted_topic_fails_with_policy_violation(self):
         from confluent_kafka import KafkaError, TopicPartition
         from confluent_kafka.admin import AdminClient
 
@@ -176,14 +176,14 @@ class LogLife(unittest.TestCase):
 
     # Retention
 
-    def test_retention_by_time(self):
+    def test_records_older_than_retention_ms_are_deleted(self):
         topic = self.topic(retention_ms=1000, file_delete_delay_ms=100)
         self.write(topic, [b"old"] * 10)
         self.wait_for(lambda: self.offsets(topic) == (10, 10))
         self.write(topic, [b"new"])
         self.assertEqual([value for _, _, value in self.read(topic, 10)], [b"new"])
 
-    def test_retention_by_size_changed_while_it_runs(self):
+    def test_setting_retention_bytes_at_runtime_deletes_old_segments(self):
         topic = self.topic(segment_bytes=MIB, file_delete_delay_ms=100)
         self.write(topic, [os.urandom(50_000) for _ in range(120)])
         self.assertEqual(self.offsets(topic), (0, 120))
@@ -200,7 +200,7 @@ class LogLife(unittest.TestCase):
             self.wait_for(lambda: not os.path.exists(first))
             self.wait_for(lambda: not os.path.exists(first + ".deleted"))
 
-    def test_no_policy_keeps_for_ever(self):
+    def test_empty_cleanup_policy_disables_retention(self):
         topic = self.topic(retention_ms=500)
         self.alter(topic, "cleanup.policy=")
         self.write(topic, [b"kept"] * 10)
@@ -212,7 +212,7 @@ class LogLife(unittest.TestCase):
 
     # Compaction
 
-    def test_compaction_in_every_codec(self):
+    def test_compaction_keeps_the_latest_value_per_key_with_every_compression_codec(self):
         topic = self.topic(
             cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01,
             file_delete_delay_ms=100)
@@ -247,7 +247,7 @@ class LogLife(unittest.TestCase):
         self.cluster.nodes[leader].start()
         self.cluster.nodes[leader].wait_ready()
 
-    def test_tombstones_go_after_their_time(self):
+    def test_tombstones_are_removed_after_delete_retention_ms(self):
         topic = self.topic(
             cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01,
             delete_retention_ms=200, file_delete_delay_ms=100)
@@ -266,7 +266,7 @@ class LogLife(unittest.TestCase):
 
         self.wait_for(is_gone, 60)
 
-    def test_compact_and_delete_together(self):
+    def test_retention_applies_when_cleanup_policy_is_compact_and_delete(self):
         topic = self.topic(
             cleanup_policy="compact,delete", segment_ms=50, min_cleanable_dirty_ratio=0.01,
             retention_ms=3000, file_delete_delay_ms=100)
@@ -277,7 +277,7 @@ class LogLife(unittest.TestCase):
 
     # Codecs
 
-    def test_a_topic_s_codec_is_that_of_its_files(self):
+    def test_segments_are_stored_with_the_topic_compression_type(self):
         codecs = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4, "uncompressed": 0}
         for name, number in codecs.items():
             topic = f"stored-as-{name}"
@@ -292,7 +292,7 @@ class LogLife(unittest.TestCase):
                     header = file.read(61)
                 self.assertEqual(header[22] & 7, number, f"{name} on node {node}")
 
-    def test_a_topic_s_level_is_that_of_its_files(self):
+    def test_higher_topic_compression_level_produces_smaller_segments(self):
         chance = random.Random(1)
         words = [bytes(chance.choices(b"abcdefghijklmnop", k=chance.randint(2, 9))) for _ in range(500)]
         values = [b" ".join(chance.choices(words, k=60)) for _ in range(1000)]
@@ -310,7 +310,7 @@ class LogLife(unittest.TestCase):
                 sizes.append(os.path.getsize(log))
             self.assertLess(sizes[1], sizes[0] * 0.95, f"{codec}: {sizes}")
 
-    def test_bombs_are_refused_within_bounds(self):
+    def test_decompression_bombs_are_rejected_with_bounded_memory(self):
         """A small batch that decompresses to 900 MiB is rejected, and the broker's memory use stays bounded."""
         topics = {
             "bomb": self.topic(), "bomb-repacked": "bomb-repacked", "bomb-compacted": "bomb-compacted"}

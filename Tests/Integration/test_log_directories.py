@@ -14,9 +14,9 @@ import unittest
 from confluent_kafka import Producer
 
 from checker import Load, check, read_all
-from cluster import Cluster, run
+from cluster import Cluster, decode_binary, decode_binary_at, run
 from compacted import KeyedLoad, newest_on_disk
-from test_disk import REFUSED, SmallDisk
+from test_disk import SKIP_REASON, SmallDisk
 
 # ext4's FS_IOC_SHUTDOWN ioctl. All later reads and writes fail, as if the disk had been removed.
 SHUTDOWN = 0x8004587D
@@ -33,7 +33,7 @@ class Connection:
         """Sends a request with header version 1, and returns the response bytes after the correlation ID."""
         header = struct.pack(">hhi", api, version, 1) + text("test")
         self.socket.sendall(struct.pack(">i", len(header) + len(body)) + header + body)
-        size = struct.unpack(">i", self.read(4))[0]
+        size = decode_binary(">i", self.read(4))[0]
         return self.read(size)[4:]
 
     def read(self, count):
@@ -144,7 +144,7 @@ class Directories(unittest.TestCase):
         start = 4 + 4 + 2 + len(topic) + 4
         found = {}
         for index in range(len(partitions)):
-            number, error = struct.unpack_from(">ih", answer, start + 6 * index)
+            number, error = decode_binary_at(">ih", answer, start + 6 * index)
             found[number] = error
         return found
 
@@ -157,7 +157,7 @@ class Directories(unittest.TestCase):
 
 
 class Placement(Directories):
-    def test_replicas_spread_over_the_directories(self):
+    def test_replicas_are_spread_evenly_across_log_directories(self):
         self.begin(1, ["a", "b", "c"])
         self.cluster.create_topic("orders", 7, 1)
         load = self.load("orders", 7)
@@ -168,11 +168,11 @@ class Placement(Directories):
         counts = [len(replicas) for error, replicas in found.values() if error is None]
         self.assertEqual(sorted(counts), [2, 2, 3])
         for (_, name), (_, replicas) in found.items():
-            for replica, facts in replicas.items():
+            for replica, details in replicas.items():
                 path = os.path.join(self.node.directory, name, replica)
                 size = os.path.getsize(os.path.join(path, f"{0:020}.log"))
-                self.assertGreater(facts["size"], 0)
-                self.assertLessEqual(facts["size"], size)
+                self.assertGreater(details["size"], 0)
+                self.assertLessEqual(details["size"], size)
         # After a restart, the node finds every replica. New partitions go to the directories with the fewest replicas.
         self.node.kill()
         self.node.start()
@@ -182,7 +182,7 @@ class Placement(Directories):
         counts = [len(replicas) for _, replicas in self.log_dirs(1).values()]
         self.assertLessEqual(max(counts) - min(counts), 1, counts)
 
-    def test_the_tool_filters_and_refuses(self):
+    def test_log_dirs_tool_filters_by_topic_and_rejects_unknown_brokers(self):
         self.begin(1, ["a", "b"])
         self.cluster.create_topic("orders", 2, 1)
         self.cluster.create_topic("others", 2, 1)
@@ -205,13 +205,13 @@ class Moves(Directories):
         """Maps each partition to the directories of its current replica (key False) and future replica (key True)."""
         found = {}
         for (_, name), (_, replicas) in self.log_dirs(1).items():
-            for replica, facts in replicas.items():
+            for replica, details in replicas.items():
                 if replica.startswith(topic + "-"):
                     number = int(replica.rsplit("-", 1)[1])
-                    found.setdefault(number, {})[bool(facts["isFuture"])] = name
+                    found.setdefault(number, {})[bool(details["isFuture"])] = name
         return found
 
-    def test_replicas_move_under_load(self):
+    def test_replicas_move_between_log_directories_under_load(self):
         self.begin(3, ["a", "b"])
         self.cluster.create_topic("orders", 6, 3, segment_bytes=1 << 20)
         load = self.load("orders", 6)
@@ -236,7 +236,7 @@ class Moves(Directories):
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_a_move_goes_on_after_a_kill_in_the_middle(self):
+    def test_log_directory_move_resumes_after_the_broker_is_killed(self):
         self.begin(1, ["a", "b"], replica_alter_log_dirs_io_max_bytes_per_second=2_000_000)
         self.cluster.create_topic("orders", 1, 1, segment_bytes=1 << 20, max_message_bytes=2_000_000)
         producer = Producer({
@@ -275,7 +275,7 @@ class Moves(Directories):
         self.assertIn("copyTakenForLog", self.node.tail(200))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 121)
 
-    def test_a_compacted_log_moves_to_and_fro(self):
+    def test_compacted_log_moves_to_another_directory_and_back(self):
         self.begin(3, ["a", "b"], log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100)
         self.cluster.create_topic(
             "states", 1, 3, cleanup_policy="compact", segment_bytes=1 << 20,
@@ -310,7 +310,7 @@ class Moves(Directories):
         load.check(found)
         self.assertLess(count, load.count)
 
-    def test_what_cannot_be_moved_is_refused(self):
+    def test_alter_replica_log_dirs_rejects_unknown_directories_and_partitions(self):
         self.begin(1, ["a", "b"])
         self.cluster.create_topic("orders", 1, 1)
         here = os.path.join(self.node.directory, "a")
@@ -323,8 +323,8 @@ class Moves(Directories):
             self.wait_until("the replica is in place", lambda: self.places("orders")[0] == {False: name}, 5)
 
 
-@unittest.skipIf(REFUSED, REFUSED)
-class Failure(Directories):
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class DirectoryFailure(Directories):
     def begin_with_leaders_on_the_disk(self, disks=("b",)):
         """Starts three nodes with two log directories each, where node 1 leads partitions in both of its directories.
 
@@ -338,29 +338,29 @@ class Failure(Directories):
         load = self.load("orders", 12)
         load.wait_acknowledged(240)
 
-        def there():
+        def on_failed_disk():
             replicas = self.log_dirs(1)[(1, "b")][1]
-            return {int(name.rsplit("-", 1)[1]) for name, facts in replicas.items() if not facts["isFuture"]}
+            return {int(name.rsplit("-", 1)[1]) for name, details in replicas.items() if not details["isFuture"]}
 
         led = {p for p, (leader, _, _) in self.describe("orders").items() if leader == "1"}
         # Placement may have put all partitions that node 1 leads into the same directory.
-        if not there() & led or not led - there():
-            name = "a" if there() & led else "b"
+        if not on_failed_disk() & led or not led - on_failed_disk():
+            name = "a" if on_failed_disk() & led else "b"
             self.assertEqual(self.alter(os.path.join(self.node.directory, name), "orders", min(led)), {min(led): 0})
-            self.wait_until("one replica has moved", lambda: there() & led and led - there())
-        there = there()
-        return load, there, led
+            self.wait_until("one replica has moved", lambda: on_failed_disk() & led and led - on_failed_disk())
+        on_failed_disk = on_failed_disk()
+        return load, on_failed_disk, led
 
-    def expect_only_that_directory_is_gone(self, load, there, led, began):
+    def assert_only_that_directory_is_offline(self, load, on_failed_disk, led, began):
         self.wait_until(
             "leaders have moved", lambda: all(
                 leader != "1" and "1" not in isr
-                for p, (leader, _, isr) in self.describe("orders").items() if p in there))
+                for p, (leader, _, isr) in self.describe("orders").items() if p in on_failed_disk))
         load.wait_acknowledged(600)
         described = self.describe("orders")
-        for partition in led - there:
+        for partition in led - on_failed_disk:
             self.assertEqual(described[partition][0], "1", "a leader in a healthy directory moved")
-        for partition in set(range(12)) - there:
+        for partition in set(range(12)) - on_failed_disk:
             self.assertIn("1", described[partition][2], "a replica in a healthy directory left the ISR")
         found = self.log_dirs(1)
         self.assertEqual(found[(1, "b")], ("org.apache.kafka.common.errors.KafkaStorageException", {}))
@@ -370,27 +370,27 @@ class Failure(Directories):
             in self.node.metrics())
         print(f"longest gap {load.longest_gap(began):.3f} s", flush=True)
 
-    def test_a_disk_that_fails_takes_only_its_replicas(self):
-        load, there, led = self.begin_with_leaders_on_the_disk()
+    def test_disk_failure_takes_only_the_replicas_on_that_disk_offline(self):
+        load, on_failed_disk, led = self.begin_with_leaders_on_the_disk()
         began = time.monotonic()
         self.disks["b"].fail()
-        self.expect_only_that_directory_is_gone(load, there, led, began)
+        self.assert_only_that_directory_is_offline(load, on_failed_disk, led, began)
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_a_node_starts_without_its_failed_disk_and_has_it_back_once_repaired(self):
-        load, there, led = self.begin_with_leaders_on_the_disk()
+    def test_broker_starts_with_a_failed_disk_and_uses_it_again_after_repair(self):
+        load, on_failed_disk, led = self.begin_with_leaders_on_the_disk()
         self.node.kill()
         self.disks["b"].fail()
         self.node.start()
         self.node.wait_ready()
         self.assertIn("logDirectoryFailed", self.node.tail(200))
-        whole = set(range(12)) - there
+        whole = set(range(12)) - on_failed_disk
         self.wait_until("the healthy directory is in sync", lambda: all(
             "1" in self.describe("orders")[p][2] for p in whole))
         load.wait_acknowledged(600)
         described = self.describe("orders")
-        for partition in there:
+        for partition in on_failed_disk:
             self.assertNotIn("1", described[partition][2], "in sync without its disk")
         found = self.log_dirs(1)
         self.assertEqual(found[(1, "b")], ("org.apache.kafka.common.errors.KafkaStorageException", {}))
@@ -405,28 +405,28 @@ class Failure(Directories):
             "1" in isr for _, _, isr in self.describe("orders").values()))
         numbers = {int(name.rsplit("-", 1)[1]) for name in self.log_dirs(1)[(1, "b")][1]
                    if name.startswith("orders")}
-        self.assertEqual(numbers, there)
+        self.assertEqual(numbers, on_failed_disk)
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_a_file_system_that_turns_read_only(self):
-        load, there, led = self.begin_with_leaders_on_the_disk()
+    def test_log_directory_goes_offline_when_its_file_system_becomes_read_only(self):
+        load, on_failed_disk, led = self.begin_with_leaders_on_the_disk()
         began = time.monotonic()
         self.disks["b"].turn_read_only()
-        self.expect_only_that_directory_is_gone(load, there, led, began)
+        self.assert_only_that_directory_is_offline(load, on_failed_disk, led, began)
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_a_disk_that_is_unmounted_under_its_open_files(self):
-        load, there, led = self.begin_with_leaders_on_the_disk()
+    def test_log_directory_goes_offline_when_its_disk_is_unmounted(self):
+        load, on_failed_disk, led = self.begin_with_leaders_on_the_disk()
         began = time.monotonic()
         subprocess.run(["umount", "-l", self.disks["b"].directory], check=True)
-        self.expect_only_that_directory_is_gone(load, there, led, began)
+        self.assert_only_that_directory_is_offline(load, on_failed_disk, led, began)
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_a_directory_that_is_removed(self):
-        load, there, led = self.begin_with_leaders_on_the_disk(disks=())
+    def test_log_directory_goes_offline_when_it_is_deleted(self):
+        load, on_failed_disk, led = self.begin_with_leaders_on_the_disk(disks=())
         # This topic's logs have no files yet. Their first records must not recreate the removed directory.
         self.cluster.create_topic("late", 12, 3)
         began = time.monotonic()
@@ -435,7 +435,7 @@ class Failure(Directories):
         os.rename(place, place + ".gone")
         shutil.rmtree(place + ".gone")
         late = self.load("late", 12)
-        self.expect_only_that_directory_is_gone(load, there, led, began)
+        self.assert_only_that_directory_is_offline(load, on_failed_disk, led, began)
         late.wait_acknowledged(240)
         late.stop()
         self.assertFalse(os.path.exists(place))

@@ -15,7 +15,7 @@ LIMIT = 60
 SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 
-class NearReplica(unittest.TestCase):
+class FollowerFetching(unittest.TestCase):
     def setUp(self):
         # Follower fetches wait up to 20 s, so a follower is current sooner only if the leader responds early.
         self.cluster = Cluster(
@@ -51,7 +51,7 @@ class NearReplica(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, f"not within {limit} s: {what}")
             time.sleep(0.01)
 
-    def test_librdkafka_reads_from_its_rack_and_goes_on_at_the_leader(self):
+    def test_librdkafka_fetches_from_the_follower_in_its_rack_and_falls_back_to_the_leader(self):
         consumer = Consumer({
             "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
             "client.rack": f"rack-{self.near}", "auto.offset.reset": "earliest"})
@@ -80,7 +80,7 @@ class NearReplica(unittest.TestCase):
         self.write(1000, 500)
         reads(1500)
 
-    def test_the_own_consumer_hears_at_once_what_is_committed(self):
+    def test_swift_consumer_fetching_from_a_follower_receives_committed_records_without_delay(self):
         properties = tempfile.NamedTemporaryFile("w", suffix=".properties")
         self.addCleanup(properties.close)
         properties.write(f"client.rack=rack-{self.near}\nfetch.max.wait.ms=10000\n")

@@ -17,7 +17,7 @@ PROGRAMS = os.path.join(HERE, "Programs", "java")
 SIZE, COUNT = 300_000, 40
 
 
-class Encrypted(unittest.TestCase):
+class TlsClients(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(1)
@@ -32,7 +32,7 @@ class Encrypted(unittest.TestCase):
             self.certificates.properties("admin"), "--create", "--topic", name)
         return name
 
-    def test_librdkafka(self):
+    def test_librdkafka_produces_and_consumes_over_mutual_tls(self):
         from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
         topic = self.topic()
@@ -64,7 +64,7 @@ class Encrypted(unittest.TestCase):
                 break
         self.assertIn(errors[0].code(), (KafkaError._SSL, KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN))
 
-    def test_kafka_python(self):
+    def test_kafka_python_produces_and_consumes_over_mutual_tls(self):
         from kafka import KafkaConsumer, KafkaProducer
 
         topic = self.topic()
@@ -81,12 +81,12 @@ class Encrypted(unittest.TestCase):
         read = [message.value for _, message in zip(range(COUNT), consumer)]
         self.assertEqual(read, [bytes([number]) * SIZE for number in range(COUNT)])
 
-    def test_kafkas_own(self):
-        reason = java_client.lack()
+    def test_java_client_produces_and_consumes_over_mutual_tls(self):
+        reason = java_client.missing_prerequisite()
         if reason:
             self.skipTest(reason)
 
-        def play(properties, topic):
+        def run_java(properties, topic):
             done = subprocess.run(
                 [*java_client.command(PROGRAMS, "Encrypted"), properties, self.cluster.bootstrap, topic],
                 capture_output=True, text=True, timeout=120)
@@ -100,11 +100,11 @@ class Encrypted(unittest.TestCase):
         ann = self.certificates.properties(
             "ann", ssl_keystore_type="PKCS12", ssl_keystore_location=keys, ssl_keystore_password="secret",
             ssl_key_password="secret", **stores)
-        self.assertEqual(play(ann, self.topic("-stores")).strip(), f"read {COUNT}")
+        self.assertEqual(run_java(ann, self.topic("-stores")).strip(), f"read {COUNT}")
         for versions in ("TLSv1.2", "TLSv1.3"):
             pem = self.certificates.properties("ann", ssl_enabled_protocols=versions, ssl_protocol=versions)
-            self.assertEqual(play(pem, self.topic(f"-{versions}")).strip(), f"read {COUNT}")
-        self.assertTrue(play(self.certificates.properties(**stores), self.topic("-nobody")).startswith("refused"))
+            self.assertEqual(run_java(pem, self.topic(f"-{versions}")).strip(), f"read {COUNT}")
+        self.assertTrue(run_java(self.certificates.properties(**stores), self.topic("-nobody")).startswith("refused"))
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from cluster import Cluster, run
 LONG = "x" * 250
 # Each entry is (tool, arguments, expected message). Arguments such as NO-TOPIC and BEYOND stand for JSON files that
 # `setUpClass` creates.
-REFUSED = [
+INVALID_COMMANDS = [
     ("topics", ["--describe", "--topic", "nope"], "Topic 'nope' does not exist"),
     ("topics", ["--delete", "--topic", "nope"], "Topic 'nope' does not exist"),
     ("topics", ["--alter", "--topic", "nope", "--partitions", "3"], "Topic 'nope' does not exist"),
@@ -88,7 +88,7 @@ PLANS = {"NO-TOPIC": ("nope", [1]), "TWICE": ("t", [1, 1]), "NO-BROKER": ("t", [
 LIMIT = 30
 
 
-class Refusals(unittest.TestCase):
+class ToolErrors(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(1, auto_create_topics_enable="false")
@@ -124,9 +124,9 @@ class Refusals(unittest.TestCase):
             ("configs", ["--describe", "--broker", "1"]), ("features", ["describe"]),
             ("get-offsets", []), ("consumer-groups", ["--list"]), ("cluster", ["list-endpoints"]))]
 
-    def test_what_is_not_there_or_cannot_be_is_said_and_changes_nothing(self):
+    def test_tools_reject_unknown_names_and_invalid_values_without_changing_the_cluster(self):
         before = self.state()
-        for name, words, sentence in REFUSED:
+        for name, words, sentence in INVALID_COMMANDS:
             with self.subTest(tool=name, words=words):
                 began = time.monotonic()
                 done = self.tool(name, words)

@@ -13,7 +13,7 @@ from confluent_kafka import KafkaException, Producer
 from checker import Load, check
 from cluster import Cluster
 from compacted import KeyedLoad, newest_on_disk, wait_for_name
-from test_disk import REFUSED, SmallDisk
+from test_disk import SKIP_REASON, SmallDisk
 
 # The EXT4_IOC_SHUTDOWN ioctl, and its flag that skips flushing the journal.
 SHUTDOWN = 0x8004587D
@@ -35,7 +35,7 @@ class Power(SmallDisk):
         subprocess.run(["mount", "-o", "loop", self.image, self.directory], check=True)
 
 
-@unittest.skipIf(REFUSED, REFUSED)
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class PowerLoss(unittest.TestCase):
     def begin(self, **settings):
         self.cluster = Cluster(
@@ -76,7 +76,7 @@ class PowerLoss(unittest.TestCase):
         """Picks one, two or all three nodes, cycling with `turn`."""
         return sorted(chance.sample([1, 2, 3], 1 + turn % 3))
 
-    def test_acknowledged_records_survive(self):
+    def test_acknowledged_records_survive_power_loss(self):
         chance = random.Random(17)
         self.begin(log_segment_bytes=1 << 20)
         self.cluster.create_topic("orders", 1, 3)
@@ -114,7 +114,7 @@ class PowerLoss(unittest.TestCase):
         while newest() == before:
             self.assertLess(time.monotonic(), deadline, "no segment is rolled")
 
-    def test_truncation(self):
+    def test_power_loss_after_log_truncation_loses_no_acknowledged_record(self):
         """A former leader restarts, truncates its unreplicated records, and loses power right after the truncation."""
         self.begin()
         self.cluster.create_topic("orders", 1, 3)
@@ -187,7 +187,7 @@ class PowerLoss(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, cause)
             time.sleep(0.05)
 
-    def test_compaction(self):
+    def test_power_loss_during_compaction_loses_no_acknowledged_record(self):
         chance = random.Random(3)
         self.begin()
         self.cluster.create_topic(
@@ -201,7 +201,7 @@ class PowerLoss(unittest.TestCase):
             self.lose_power(victims)
         load.stop()
         self.assertEqual(load.failed, [])
-        self.cluster_is_whole("states")
+        self.cluster_is_in_sync("states")
         for node in self.cluster.nodes.values():
             self.assertEqual(node.terminate(), 0)
         for number in self.cluster.nodes:
@@ -209,7 +209,7 @@ class PowerLoss(unittest.TestCase):
             load.check(found)
         print(f"{load.count} records acknowledged over 9 losses ... ", end="", flush=True)
 
-    def cluster_is_whole(self, topic):
+    def cluster_is_in_sync(self, topic):
         from confluent_kafka.admin import AdminClient
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})

@@ -36,7 +36,7 @@ class Tokens(unittest.TestCase):
         cls.cluster.tool(
             "acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--topic", "open", user="bob")
 
-    def soon(self, check, seconds=20):
+    def eventually(self, check, seconds=20):
         """Polls `check` until it is true. Brokers receive tokens shortly after the controller has issued them."""
         deadline = time.monotonic() + seconds
         while not check():
@@ -46,7 +46,7 @@ class Tokens(unittest.TestCase):
     # Kafka's Java client
 
     def java(self, program, *words, module=None):
-        reason = java_client.lack()
+        reason = java_client.missing_prerequisite()
         if reason:
             self.skipTest(reason)
         done = subprocess.run(
@@ -64,9 +64,9 @@ class Tokens(unittest.TestCase):
         return self.java(
             "Login", self.cluster.bootstrap, "open", module=scram(token, hmac, 'tokenauth="true"'))
 
-    def test_java_acts_for_the_owner_of_a_token(self):
+    def test_java_client_authenticates_with_a_delegation_token_until_it_expires(self):
         token, hmac = self.admin("issue").split()
-        self.soon(lambda: "User:ann User:ann" in self.admin("look"))
+        self.eventually(lambda: "User:ann User:ann" in self.admin("look"))
         self.assertEqual(self.login(token, hmac), "done")
         self.assertRegex(self.login(token, hmac[:-4] + "AA=="), "^SaslAuthenticationException")
         self.assertRegex(self.java(
@@ -80,22 +80,22 @@ class Tokens(unittest.TestCase):
         self.assertEqual(self.admin("renew", hmac, user="bob"), "DelegationTokenOwnerMismatchException")
         self.assertEqual(self.admin("renew", "AAAA"), "DelegationTokenNotFoundException")
         self.assertEqual(self.admin("expire", hmac), "done")
-        self.soon(lambda: self.login(token, hmac).startswith("SaslAuthenticationException"))
+        self.eventually(lambda: self.login(token, hmac).startswith("SaslAuthenticationException"))
 
-    def test_java_asks_for_others_with_a_right_to(self):
+    def test_creating_a_delegation_token_for_another_user_requires_the_create_tokens_acl(self):
         self.assertEqual(self.admin("issue", "User:carl"), "DelegationTokenAuthorizationException")
         self.cluster.tool(
             "acls", "--add", "--allow-principal", "User:ann", "--operation", "CreateTokens", "--user-principal",
             "User:carl", user="bob")
-        self.soon(lambda: " " in self.admin("issue", "User:carl"))
-        self.soon(lambda: "User:carl User:ann" in self.admin("look"))
+        self.eventually(lambda: " " in self.admin("issue", "User:carl"))
+        self.eventually(lambda: "User:carl User:ann" in self.admin("look"))
 
     # The `delegation-tokens` tool
 
     def tool(self, *words, user="ann", **more):
         return self.cluster.tool("delegation-tokens", *words, user=user, **more)
 
-    def test_the_tool_issues_shows_and_ends_tokens(self):
+    def test_delegation_tokens_tool_creates_describes_and_expires_tokens(self):
         said = self.tool(
             "--create", "--max-life-time-period", "-1", "--renewer-principal", "User:bob").stdout.splitlines()
         self.assertEqual(
@@ -105,7 +105,7 @@ class Tokens(unittest.TestCase):
             "TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"])
         row = said[5].split()
         self.assertEqual([row[0], *row[2:5]], [token, "User:ann", "User:ann", "[User:bob]"])
-        self.soon(lambda: token in self.tool("--describe").stdout)
+        self.eventually(lambda: token in self.tool("--describe").stdout)
         self.assertNotIn(token, self.tool("--describe", "--owner-principal", "User:carl").stdout)
         # A renewer can describe the token. As a super user, bob could do so anyway.
         self.assertIn(token, self.tool("--describe", "--owner-principal", "User:ann", user="bob").stdout)
@@ -120,7 +120,7 @@ class Tokens(unittest.TestCase):
         self.assertRegex(renewed, r"Completed renew operation. New expiry date : \d{4}-\d\d-\d\dT\d\d:\d\d\n$")
         # The check for expired tokens runs every 500 ms.
         self.tool("--expire", "--hmac", row[1], "--expiry-time-period", "10")
-        self.soon(lambda: token not in self.tool("--describe").stdout)
+        self.eventually(lambda: token not in self.tool("--describe").stdout)
         gone = self.tool("--expire", "--hmac", row[1], "--expiry-time-period", "-1", check=False)
         self.assertEqual(gone.returncode, 1)
         self.assertIn("DELEGATION_TOKEN_", gone.stderr)

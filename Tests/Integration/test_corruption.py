@@ -14,7 +14,7 @@ import unittest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 from checker import read_all
-from cluster import Cluster, crc32c, run
+from cluster import Cluster, crc32c, decode_binary, run
 
 MIB = 1 << 20
 
@@ -36,14 +36,14 @@ def forge(path):
     """Changes the last byte of a file's first batch, and recomputes the checksum so that the batch looks valid."""
     with open(path, "r+b") as file:
         head = file.read(12)
-        batch = bytearray(head + file.read(struct.unpack(">i", head[8:])[0]))
+        batch = bytearray(head + file.read(decode_binary(">i", head[8:])[0]))
         batch[-1] ^= 1
         batch[17:21] = struct.pack(">I", crc32c(batch[21:]))
         file.seek(0)
         file.write(batch)
 
 
-class Damage(unittest.TestCase):
+class Corruption(unittest.TestCase):
     def begin(self, nodes=3, **settings):
         self.cluster = Cluster(
             nodes, log_flush_offset_checkpoint_interval_ms=200, file_delete_delay_ms=100,
@@ -89,7 +89,7 @@ class Damage(unittest.TestCase):
                 return float(line.split()[-1])
         self.fail(f"no metric {name}")
 
-    def test_leader_and_followers_repair_from_each_other(self):
+    def test_corrupt_segments_on_leader_and_followers_are_repaired_from_other_replicas(self):
         self.begin(log_scrub_interval_ms=500, log_scrub_io_max_bytes_per_second=100 * MIB)
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB)
         self.write("orders")
@@ -121,7 +121,7 @@ class Damage(unittest.TestCase):
         self.wait_for_another_leader(leader)
         self.assertEqual(self.numbers("orders"), list(range(70)))
 
-    def test_readers_of_a_leader_with_a_hole_go_elsewhere(self):
+    def test_consumers_read_all_records_when_the_leader_has_a_corrupt_range(self):
         self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB)
         self.cluster.create_topic("orders", 1, 3, segment_bytes=32 * MIB)
         self.write("orders", 300)
@@ -157,7 +157,7 @@ class Damage(unittest.TestCase):
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         return leader, whole
 
-    def test_damage_is_found_by_who_reads_what_is_not_in_memory(self):
+    def test_corruption_is_detected_when_a_fetch_reads_from_disk(self):
         # Fetch one megabyte at a time, and then one batch at a time. In the second case, kernel readahead loads the
         # corrupt batch into the page cache before it is fetched.
         for settings in ({}, {"max.partition.fetch.bytes": 1_000}):
@@ -172,7 +172,7 @@ class Damage(unittest.TestCase):
                 self.wait_for_another_leader(leader)
                 self.cluster.stop()
 
-    def test_what_only_one_replica_has_compacted_is_no_difference(self):
+    def test_scrubber_reports_no_divergence_when_only_one_replica_is_compacted(self):
         self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB,
                    log_cleaner_backoff_ms=20)
         # Only the leader compacts.
@@ -195,7 +195,7 @@ class Damage(unittest.TestCase):
             self.assertNotIn("replicasDiffer", self.cluster.nodes[number].tail(100_000))
             self.assertEqual(self.metric(number, "martlet_log_differing_segments"), 0)
 
-    def test_replicas_that_differ_are_told_once(self):
+    def test_replica_divergence_is_logged_once(self):
         self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB)
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB)
         self.write("orders", 30)
@@ -221,7 +221,7 @@ class Damage(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, "the scrubber makes no progress")
             time.sleep(0.1)
 
-    def test_what_cannot_be_repaired_is_told_once(self):
+    def test_unrepairable_corruption_is_logged_once(self):
         self.begin(
             1, log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB,
             share_coordinator_state_topic_replication_factor=1, share_coordinator_state_topic_min_isr=1)
@@ -268,7 +268,7 @@ class Damage(unittest.TestCase):
         consumer.assign([TopicPartition("alone", 0, offset)])
         return consumer
 
-    def test_small_files_are_mended_or_refused_plainly(self):
+    def test_corrupt_checkpoint_files_are_rebuilt_or_rejected_with_a_clear_error(self):
         self.begin(log_cleaner_backoff_ms=20)
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB, cleanup_policy="delete")
         self.write("orders", 30)
@@ -321,7 +321,7 @@ class Damage(unittest.TestCase):
             node.start()
             node.wait_ready()
 
-    def test_a_damaged_snapshot_of_the_metadata_is_refused_and_copied_anew(self):
+    def test_corrupt_metadata_snapshot_is_rejected_and_fetched_again(self):
         self.begin(metadata_log_max_snapshot_interval_ms=200)
         self.cluster.create_topic("orders", 1, 3)
         self.write("orders", 5)
@@ -359,7 +359,7 @@ class Damage(unittest.TestCase):
         self.write("orders", 5, first=5)
         self.assertEqual(self.numbers("orders"), list(range(10)))
 
-    def test_the_only_controller_does_not_start_with_a_hole_in_its_metadata(self):
+    def test_single_controller_does_not_start_with_a_corrupt_metadata_log(self):
         self.begin(1)
         for name in ("orders", "states"):
             self.cluster.create_topic(name, 1, 1)
@@ -406,7 +406,7 @@ class Damage(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, "a replica does not catch up")
             time.sleep(0.05)
 
-    def test_what_was_compacted_comes_whole_from_the_leader(self):
+    def test_follower_with_a_corrupt_compacted_log_copies_the_whole_log_from_the_leader(self):
         """A follower with a corrupt compacted log replaces the whole log with a copy of the leader's.
 
         The follower cannot know which records the corrupt range held. Copying only that range from the leader would
@@ -471,7 +471,7 @@ class Damage(unittest.TestCase):
         # Overwrite the start of the second batch, including its length field.
         path = self.file(2, "states", "log")
         with open(path, "r+b") as file:
-            size = struct.unpack(">i", file.read(12)[8:])[0]
+            size = decode_binary(">i", file.read(12)[8:])[0]
             file.seek(12 + size)
             file.write(bytes(40))
             file.flush()

@@ -110,7 +110,7 @@ class Requests:
         return ""
 
 
-class HiddenNames(unittest.TestCase):
+class ResourceVisibility(unittest.TestCase):
     def setUp(self):
         users = 'org.apache.kafka.common.security.plain.PlainLoginModule required ' \
                 'user_outsider="secret" user_member="secret";'
@@ -223,7 +223,7 @@ class HiddenNames(unittest.TestCase):
                 self.assertEqual(
                     absent.replace(b"hidden.topic.A", TOPICS[0].encode()), response, f"{api} v{version} for {user}")
 
-    def test_no_api_reveals_a_hidden_name(self):
+    def test_no_api_leaks_resource_names_to_an_unauthorized_principal(self):
         served = self.advertised(self.broker_port, "outsider") | self.advertised(self.controller_port, "outsider")
         self.assertEqual(set(served), set(LISTING + READING + CHANGING), "review the authorization of a new API")
         topics = [*TOPICS, *VALUES, "hidden-missing"]

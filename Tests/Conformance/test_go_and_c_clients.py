@@ -38,7 +38,7 @@ class Programs:
 
     @classmethod
     def setUpClass(cls):
-        reason = cls.lack()
+        reason = cls.missing_prerequisite()
         if reason:
             raise unittest.SkipTest(reason)
         cls.directory = tempfile.mkdtemp(prefix="martlet-programs-")
@@ -89,12 +89,12 @@ class Programs:
         self.assertEqual(values, collections.Counter(f"value-{n}" for n in range(count)))
         self.assertEqual(sorted(read), sorted(written))
 
-    def test_reads_what_it_wrote(self):
+    def test_client_consumes_the_records_it_produced(self):
         topic = self.topic(3)
         written = self.ended(self.start("produce", topic, 1000))
         self.compare(written, self.ended(self.start("consume", topic, 1000)), 1000)
 
-    def test_goes_on_when_the_leader_is_killed(self):
+    def test_client_keeps_producing_when_the_partition_leader_is_killed(self):
         topic, count = self.topic(1), 8000
         node = self.cluster.nodes[self.cluster.leader(topic, 0)]
         writing = self.start("produce", topic, count)
@@ -114,17 +114,17 @@ class Sarama(Programs, unittest.TestCase):
     environment = {"SARAMA_VERSION": "2.2.0"}
 
     @classmethod
-    def lack(cls):
+    def missing_prerequisite(cls):
         return has_go("github.com/Shopify/sarama")
 
     @classmethod
     def build(cls):
         cls.build_go("sarama")
 
-    def test_makes_alters_and_deletes_topics(self):
+    def test_sarama_creates_alters_and_deletes_topics(self):
         self.ended(self.start("admin", "made-by-sarama"))
 
-    def test_speaks_as_to_older_brokers(self):
+    def test_sarama_produces_and_consumes_when_configured_for_older_kafka_versions(self):
         for version in SARAMA_VERSIONS:
             with self.subTest(version=version):
                 topic = self.topic(2, f"-{version}")
@@ -135,20 +135,20 @@ class Sarama(Programs, unittest.TestCase):
 
 class ConfluentGo(Programs, unittest.TestCase):
     @classmethod
-    def lack(cls):
+    def missing_prerequisite(cls):
         return has_go("github.com/confluentinc/confluent-kafka-go")
 
     @classmethod
     def build(cls):
         cls.build_go("confluent")
 
-    def test_makes_alters_and_deletes_topics(self):
+    def test_confluent_kafka_go_creates_alters_and_deletes_topics(self):
         self.ended(self.start("admin", "made-by-confluent"))
 
 
 class Librdkafka(Programs, unittest.TestCase):
     @classmethod
-    def lack(cls):
+    def missing_prerequisite(cls):
         if shutil.which("cc") is None:
             return "no C compiler is installed"
         if not os.path.exists("/usr/include/librdkafka/rdkafka.h"):
