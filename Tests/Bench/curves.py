@@ -62,8 +62,8 @@ def _measure(table, node, connections, held, of, runs):
             before = cpu(node.process.pid)
             _drive(connections, requests, REQUESTS)
             figures.append((cpu(node.process.pid) - before) / REQUESTS * 1e6)
-        asked = "" if held == STEPS[0] else f"as with {STEPS[0]}"
-        table.row(f"{what}, {held:,} {of} held", figures, "us/request", asked, digits=1, held=(what, held, of))
+        requested = "" if held == STEPS[0] else f"as with {STEPS[0]}"
+        table.row(f"{what}, {held:,} {of} held", figures, "us/request", requested, digits=1, held=(what, held, of))
 
 
 def _drive(connections, requests, count):

@@ -76,8 +76,8 @@ class Request(NamedTuple):
     # The byte position of the error code in the response, or None if the response has several error codes.
     error_at: int | None
 
-    def check(self, answer):
-        error = 0 if self.error_at is None else decode_binary_at(">h", answer, self.error_at)[0]
+    def check(self, response):
+        error = 0 if self.error_at is None else decode_binary_at(">h", response, self.error_at)[0]
         if error != 0:
             raise ErrorResponse(f"the broker returned error {error}")
 
@@ -148,9 +148,9 @@ class Connection:
 
     def ask(self, request):
         self.send(request.frame)
-        answer = self.answer()
-        request.check(answer)
-        return answer
+        response = self.answer()
+        request.check(response)
+        return response
 
     def retry(self, request, seconds=30):
         """Retries the request until it succeeds, for example while a new leader or coordinator is still loading."""

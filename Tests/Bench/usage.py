@@ -83,23 +83,23 @@ def system_calls(pids):
     if not shutil.which("perf"):
         yield counted
         return
-    ask, asked = os.pipe()
-    answer, answered = os.pipe()
+    control, requested = os.pipe()
+    response, answered = os.pipe()
     perf = subprocess.Popen(
         ["perf", "stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "--delay=-1",
-         "--control", f"fd:{ask},{answered}", "-p", ",".join(map(str, pids))],
-        pass_fds=(ask, answered), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-    os.close(ask)
+         "--control", f"fd:{control},{answered}", "-p", ",".join(map(str, pids))],
+        pass_fds=(control, answered), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    os.close(control)
     os.close(answered)
     try:
         with contextlib.suppress(BrokenPipeError):
-            os.write(asked, b"enable\n")
-        os.read(answer, 16)
+            os.write(requested, b"enable\n")
+        os.read(response, 16)
         yield counted
     finally:
         with contextlib.suppress(ProcessLookupError):
             perf.send_signal(signal.SIGINT)
-        told = perf.communicate(timeout=30)[1]
-        os.close(asked)
-        os.close(answer)
-    counted += [int(line.split(",")[0]) for line in told.splitlines() if line.split(",")[0].isdigit()]
+        reported = perf.communicate(timeout=30)[1]
+        os.close(requested)
+        os.close(response)
+    counted += [int(line.split(",")[0]) for line in reported.splitlines() if line.split(",")[0].isdigit()]

@@ -76,8 +76,8 @@ class GroupCase(unittest.TestCase):
         body = struct.pack(">hhih4s", 10, 0, 1, 4, b"test") + self.string(group)
         with socket.create_connection(("127.0.0.1", self.live_port()), 10) as connection:
             connection.sendall(struct.pack(">i", len(body)) + body)
-            answer = connection.recv(4096)
-        error, node = decode_binary(">hi", answer[8:14])
+            response = connection.recv(4096)
+        error, node = decode_binary(">hi", response[8:14])
         self.assertEqual(error, 0)
         return node
 

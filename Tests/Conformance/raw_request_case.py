@@ -38,9 +38,9 @@ class RawRequestCase(GroupCase):
                 return False
             finally:
                 connection.close()
-            answer = found["answer"]
-            told = answer["Groups"][0] if "Groups" in answer else answer
-            return told["ErrorCode"] not in (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
+            response = found["answer"]
+            reported = response["Groups"][0] if "Groups" in response else response
+            return reported["ErrorCode"] not in (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
         self.until(is_successful, f"{api} succeeds")
         return found["answer"]
 

@@ -123,11 +123,11 @@ class Acls(GroupCase):
         self.deny("Write", "--topic", topic)
 
         def outcome():
-            told = []
+            reported = []
             producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all"})
-            producer.produce(topic, b"v", on_delivery=lambda error, _: told.append(error and error.code()))
+            producer.produce(topic, b"v", on_delivery=lambda error, _: reported.append(error and error.code()))
             self.assertEqual(producer.flush(20), 0)
-            return told
+            return reported
         self.eventually(lambda: outcome() == [KafkaError.TOPIC_AUTHORIZATION_FAILED])
         # The client can still read the topic.
         reader = self.librdkafka(topic, topic)
@@ -158,7 +158,7 @@ class Acls(GroupCase):
             with self.subTest(protocol):
                 self.assert_group_unaffected(protocol, KafkaError.TOPIC_AUTHORIZATION_FAILED)
 
-    def assert_group_unaffected(self, protocol, refusal):
+    def assert_group_unaffected(self, protocol, rejection):
         seen, hidden = f"seen-{protocol}", f"hidden-{protocol}"
         self.fill(seen)
         self.cluster.create_topic(hidden, 2, 3)
@@ -173,13 +173,13 @@ class Acls(GroupCase):
         got = self.read([good], RECORDS // 2)
         wrong = self.librdkafka(f"g-{protocol}", hidden, **more)
         self.addCleanup(wrong.close)
-        told = set()
+        reported = set()
         deadline = time.monotonic() + 30
-        while refusal not in told:
-            self.assertLess(time.monotonic(), deadline, f"received {told}")
+        while rejection not in reported:
+            self.assertLess(time.monotonic(), deadline, f"received {reported}")
             message = wrong.poll(0.05)
             if message is not None:
-                told.add(message.error().code())
+                reported.add(message.error().code())
             message = good.poll(0.05)
             if message is not None:
                 self.assertIsNone(message.error())
@@ -220,9 +220,9 @@ class Acls(GroupCase):
         self.assertNotIn(line, self.tool("--list", "--topic", "printed-a").stdout)
         self.tool("--remove", "--force", "--topic", "printed", "--resource-pattern-type", "prefixed")
         self.eventually(lambda: line not in self.tool("--list").stdout)
-        refused = self.tool("--add", "--allow-principal", "ann", "--topic", "t", check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("User:ann", refused.stderr)
+        rejected = self.tool("--add", "--allow-principal", "ann", "--topic", "t", check=False)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("User:ann", rejected.stderr)
 
     def test_share_group_state_requests_require_cluster_authorization(self):
         # The nodes connect from 127.0.0.1 and must keep their access.
@@ -234,20 +234,20 @@ class Acls(GroupCase):
 
         def errors(api):
             topics = [{"TopicId": bytes(15) + b"t", "Partitions": [{"Partition": 0}, {"Partition": 3}]}]
-            answer = connection.ask(api, 0, GroupId="g", Topics=topics)
-            return [part["ErrorCode"] for topic in answer["Results"] for part in topic["Partitions"]]
+            response = connection.ask(api, 0, GroupId="g", Topics=topics)
+            return [part["ErrorCode"] for topic in response["Results"] for part in topic["Partitions"]]
 
-        refused = [31, 31]
-        self.eventually(lambda: errors("InitializeShareGroupState") == refused)
+        rejected = [31, 31]
+        self.eventually(lambda: errors("InitializeShareGroupState") == rejected)
         for api in ("Read", "Write", "Delete"):
-            self.assertEqual(errors(f"{api}ShareGroupState"), refused)
-        self.assertEqual(errors("ReadShareGroupStateSummary"), refused)
+            self.assertEqual(errors(f"{api}ShareGroupState"), rejected)
+        self.assertEqual(errors("ReadShareGroupStateSummary"), rejected)
         found = connection.ask("FindCoordinator", 6, KeyType=2, CoordinatorKeys=["a", "b"])["Coordinators"]
-        self.assertEqual([one["ErrorCode"] for one in found], refused)
+        self.assertEqual([one["ErrorCode"] for one in found], rejected)
 
 
 class NoAuthorizer(GroupCase):
     def test_acls_tool_fails_when_no_authorizer_is_configured(self):
-        told = run("acls", "--bootstrap-server", self.cluster.bootstrap, "--list", check=False)
-        self.assertNotEqual(told.returncode, 0)
-        self.assertIn("No Authorizer is configured", told.stdout + told.stderr)
+        reported = run("acls", "--bootstrap-server", self.cluster.bootstrap, "--list", check=False)
+        self.assertNotEqual(reported.returncode, 0)
+        self.assertIn("No Authorizer is configured", reported.stdout + reported.stderr)

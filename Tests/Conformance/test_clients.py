@@ -97,10 +97,10 @@ class Clients(unittest.TestCase):
              NewTopic("not-made", 1, 3, config={"no.such.setting": "1"})], operation_timeout=0)
         # With an operation timeout of 0, librdkafka hides REQUEST_TIMED_OUT, because the creation is in progress.
         made["not-waited-for"].result(15)
-        with self.assertRaises(KafkaException) as refused:
+        with self.assertRaises(KafkaException) as rejected:
             made["not-made"].result(15)
-        self.assertEqual(refused.exception.args[0].name(), "INVALID_CONFIG")
-        self.assertIn("Unknown topic config name", refused.exception.args[0].str())
+        self.assertEqual(rejected.exception.args[0].name(), "INVALID_CONFIG")
+        self.assertIn("Unknown topic config name", rejected.exception.args[0].str())
         self.eventually(
             lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic exists")
 
@@ -258,9 +258,9 @@ class Clients(unittest.TestCase):
         sent = [producer.send(topic, b"v", key=key, partition=0) for key in [b"k", None, b"k"]]
         kinds = []
         for future in sent:
-            with self.assertRaises(KafkaError) as refused:
+            with self.assertRaises(KafkaError) as rejected:
                 future.get(10)
-            kinds.append(isinstance(refused.exception, InvalidRecordError))
+            kinds.append(isinstance(rejected.exception, InvalidRecordError))
         producer.close()
         self.assertEqual(kinds, [False, True, False])
 
@@ -276,9 +276,9 @@ class Clients(unittest.TestCase):
             consumer.assign([TopicPartition(topic, 0, 1000)])
             message = consumer.poll(15)
             error = message.error()
-            told = (error.name(), None) if error else (None, message.offset())
+            reported = (error.name(), None) if error else (None, message.offset())
             consumer.close()
-            self.assertEqual(told, expected)
+            self.assertEqual(reported, expected)
 
     # Every version of a request
 
@@ -290,12 +290,12 @@ class Clients(unittest.TestCase):
         connection = Connection(self.cluster.bootstrap.split(",")[0])
         self.addCleanup(connection.close)
         versions = connection.versions()
-        for question in request_specs(topic):
-            served = versions[question.request.API_KEY]
+        for request in request_specs(topic):
+            served = versions[request.request.API_KEY]
             for version in served:
-                with self.subTest(request=question.request.__name__, version=version):
-                    answer = connection.call(question, version)
-                    self.assertTrue(question.is_successful(answer, version), answer)
+                with self.subTest(request=request.request.__name__, version=version):
+                    response = connection.call(request, version)
+                    self.assertTrue(request.is_successful(response, version), response)
 
 
 if __name__ == "__main__":

@@ -125,9 +125,9 @@ class ConsumerProtocol(GroupCase):
         self.shared(members, 4)
 
         def rows(*options):
-            told = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
+            reported = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
                        "--group", topic, "--verbose", *options).stdout
-            header, *lines = [line.split() for line in told.splitlines() if line.strip()]
+            header, *lines = [line.split() for line in reported.splitlines() if line.strip()]
             return [dict(zip(header, line)) for line in lines]
 
         def has_settled():
@@ -161,9 +161,9 @@ class ConsumerProtocol(GroupCase):
         second.close()
 
     def members(self, group):
-        told = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
+        reported = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
                    "--members", "--group", group, check=False).stdout
-        return sum(line.startswith(group) for line in told.splitlines())
+        return sum(line.startswith(group) for line in reported.splitlines())
 
     def test_regex_subscription_is_resolved_by_the_broker(self):
         topic = self.filled_topic()
@@ -177,13 +177,13 @@ class ConsumerProtocol(GroupCase):
         wrong = self.consumer(topic + "-wrong", "^a{1001}")
         errors = []
 
-        def refused():
+        def rejected():
             message = wrong.poll(0.1)
             if message is not None and message.error():
                 errors.append(message.error().str())
             return errors
 
-        self.until(refused, "the pattern is rejected")
+        self.until(rejected, "the pattern is rejected")
         # librdkafka treats the error as fatal and identifies it only in the message text.
         self.assertIn("regular expression is not valid", errors[0])
         wrong.close()
@@ -211,26 +211,26 @@ class ConsumerProtocol(GroupCase):
         self.shared([another], 4)
         self.assertEqual(self.type_of(topic), "consumer")
         another.close()
-        told = run(
+        reported = run(
             "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
             "--history", "--group", topic).stdout
-        self.assertIn("the group changed its protocol", told)
-        self.assertIn("a member left", told)
+        self.assertIn("the group changed its protocol", reported)
+        self.assertIn("a member left", reported)
 
     def test_group_configs_can_be_set_described_and_deleted(self):
         tool = ["configs", "--bootstrap-server", self.cluster.bootstrap, "--entity-type", "groups",
                 "--entity-name", "tuned"]
         run(*tool, "--alter", "--add-config",
             "consumer.session.timeout.ms=4000,consumer.heartbeat.interval.ms=1000")
-        told = run(*tool, "--describe").stdout
-        self.assertIn("consumer.session.timeout.ms=4000", told)
-        self.assertIn("consumer.heartbeat.interval.ms=1000", told)
-        self.assertNotIn("share.", told)
-        told = run(*tool, "--describe", "--all").stdout
-        self.assertIn("share.session.timeout.ms=45000", told)
-        refused = run(*tool, "--alter", "--add-config", "consumer.session.timeout.ms=100", check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("group.consumer.min.session.timeout.ms", refused.stdout + refused.stderr)
+        reported = run(*tool, "--describe").stdout
+        self.assertIn("consumer.session.timeout.ms=4000", reported)
+        self.assertIn("consumer.heartbeat.interval.ms=1000", reported)
+        self.assertNotIn("share.", reported)
+        reported = run(*tool, "--describe", "--all").stdout
+        self.assertIn("share.session.timeout.ms=45000", reported)
+        rejected = run(*tool, "--alter", "--add-config", "consumer.session.timeout.ms=100", check=False)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("group.consumer.min.session.timeout.ms", rejected.stdout + rejected.stderr)
         run(*tool, "--alter", "--delete-config", "consumer.session.timeout.ms")
         self.assertNotIn("consumer.session.timeout.ms", run(*tool, "--describe").stdout)
 

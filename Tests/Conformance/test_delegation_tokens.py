@@ -96,14 +96,14 @@ class Tokens(unittest.TestCase):
         return self.cluster.tool("delegation-tokens", *words, user=user, **more)
 
     def test_delegation_tokens_tool_creates_describes_and_expires_tokens(self):
-        said = self.tool(
+        output = self.tool(
             "--create", "--max-life-time-period", "-1", "--renewer-principal", "User:bob").stdout.splitlines()
         self.assertEqual(
-            said[0], "Calling create token operation with renewers :[User:bob] , max-life-time-period :-1")
-        token = said[1].removeprefix("Created delegation token with tokenId : ")
-        self.assertEqual(said[3].split(), [
+            output[0], "Calling create token operation with renewers :[User:bob] , max-life-time-period :-1")
+        token = output[1].removeprefix("Created delegation token with tokenId : ")
+        self.assertEqual(output[3].split(), [
             "TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"])
-        row = said[5].split()
+        row = output[5].split()
         self.assertEqual([row[0], *row[2:5]], [token, "User:ann", "User:ann", "[User:bob]"])
         self.eventually(lambda: token in self.tool("--describe").stdout)
         self.assertNotIn(token, self.tool("--describe", "--owner-principal", "User:carl").stdout)

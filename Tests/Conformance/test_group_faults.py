@@ -184,8 +184,9 @@ class GroupFaultCase(unittest.TestCase):
         while not condition():
             if time.monotonic() > deadline:
                 # During a rebalance, only the member list shows which member the group is waiting for.
-                told = (group.describe(*view) for group in self.groups for view in ((), ("--members",), ("--history",)))
-                self.fail(f"{what} {missing()}\n" + "".join(told))
+                reported = (
+                    group.describe(*view) for group in self.groups for view in ((), ("--members",), ("--history",)))
+                self.fail(f"{what} {missing()}\n" + "".join(reported))
             for group in self.groups:
                 group.watch_commits()
 

@@ -50,8 +50,8 @@ class GroupTools(GroupCase):
             return self.tool("--reset-offsets", "--group", topic, "--topic", scope, *method, *more).stdout
 
         # Without --execute, the tool only prints the planned offsets.
-        told = reset("--to-latest", more=())
-        self.assertIn(topic, told)
+        reported = reset("--to-latest", more=())
+        self.assertIn(topic, reported)
         self.assertEqual(self.offsets(topic, topic), [-1, -1])
         for method, wanted in (
                 (["--to-earliest"], [0, 0]),
@@ -89,8 +89,8 @@ class GroupTools(GroupCase):
         # A static member stays in the group after its consumer closes. An operator removes it by instance id.
         member.close()
         self.assertIn("one", self.tool("--describe", "--members", "--group", topic).stdout)
-        said = self.tool("--remove-members", "--group", topic, "--instance", "one").stdout
-        self.assertIn("Removed", said)
+        output = self.tool("--remove-members", "--group", topic, "--instance", "one").stdout
+        self.assertIn("Removed", output)
         self.tool("--delete-offsets", "--group", topic, "--topic", f"{topic}:0")
         self.assertEqual(self.offsets(topic, topic), [-1, COUNT])
         # A comma is part of the group id, not a separator.
@@ -113,7 +113,7 @@ class GroupTools(GroupCase):
     def test_reset_offsets_from_an_invalid_file_fails_and_keeps_the_offsets(self):
         topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
-        for text, said in (
+        for text, output in (
                 (f"{topic},0\n", "is not topic,partition,offset"), (f"{topic},x,3\n", "is not topic,partition,offset"),
                 ("nowhere,0,3\n", '"nowhere" do not exist'), (f"{topic},0,3\n{topic},77,3\n", f'"{topic}-77" do not exist'),
                 ("", "No reset plan")):
@@ -122,12 +122,12 @@ class GroupTools(GroupCase):
                 file.flush()
                 done = self.tool("--reset-offsets", "--group", topic, "--from-file", file.name, "--execute", check=False)
             self.assertNotEqual(done.returncode, 0, text)
-            self.assertIn(said, done.stdout + done.stderr)
+            self.assertIn(output, done.stdout + done.stderr)
             self.assertEqual(self.offsets(topic, topic), [4, 4])
 
     def test_validate_regex_accepts_only_patterns_that_the_broker_supports(self):
-        said = self.tool("--validate-regex", "orders-[0-9]+").stdout
-        self.assertEqual(said.strip(), "The regular expression `orders-[0-9]+` is valid.")
+        output = self.tool("--validate-regex", "orders-[0-9]+").stdout
+        self.assertEqual(output.strip(), "The regular expression `orders-[0-9]+` is valid.")
         # RE2 does not support lookahead. The second pattern is invalid in every regex syntax.
         for pattern in ("(?=a)b", "(a"):
             done = self.tool("--validate-regex", pattern, check=False)

@@ -124,16 +124,16 @@ class Groups(GroupCase):
         self.assertEqual(described.state.name, "STABLE")
         self.assertEqual([m.client_id for m in described.members], ["reader"])
         self.assertEqual(len(described.members[0].assignment.topic_partitions), 4)
-        with self.assertRaises(KafkaException) as refused:
+        with self.assertRaises(KafkaException) as rejected:
             admin.delete_consumer_groups([topic])[topic].result()
-        self.assertEqual(refused.exception.args[0].name(), "NON_EMPTY_GROUP")
+        self.assertEqual(rejected.exception.args[0].name(), "NON_EMPTY_GROUP")
         consumer.close()
-        asked = [ConsumerGroupTopicPartitions(topic, [TopicPartition(topic, 1)])]
-        found = admin.list_consumer_group_offsets(asked)[topic].result().topic_partitions
+        requested = [ConsumerGroupTopicPartitions(topic, [TopicPartition(topic, 1)])]
+        found = admin.list_consumer_group_offsets(requested)[topic].result().topic_partitions
         self.assertEqual([p.offset for p in found], [RECORDS // 4])
         moved = ConsumerGroupTopicPartitions(topic, [TopicPartition(topic, 1, 3)])
         admin.alter_consumer_group_offsets([moved])[topic].result()
-        found = admin.list_consumer_group_offsets(asked)[topic].result().topic_partitions
+        found = admin.list_consumer_group_offsets(requested)[topic].result().topic_partitions
         self.assertEqual([p.offset for p in found], [3])
         admin.delete_consumer_groups([topic])[topic].result()
         listed = admin.list_consumer_groups().result().valid
@@ -211,8 +211,8 @@ class Groups(GroupCase):
             body += self.string("m")
             with socket.create_connection(address, 10) as connection:
                 connection.sendall(struct.pack(">i", len(body)) + body)
-                answer = connection.recv(4096)
-            self.assertEqual(decode_binary(">h", answer[-2:]), (0,))
+                reply = connection.recv(4096)
+            self.assertEqual(decode_binary(">h", reply[-2:]), (0,))
             probe = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": topic})
             found = probe.committed([TopicPartition(topic, 0)], timeout=20)[0]
             probe.close()
@@ -267,11 +267,11 @@ class Groups(GroupCase):
         connection = Connection(f"127.0.0.1:{self.live_port()}")
         self.addCleanup(connection.close)
 
-        def ask(request, response, version):
+        def send_request(request, response, version):
             return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
 
         # KIP-699: the response has one entry for each key.
-        found = ask(
+        found = send_request(
             metadata.FindCoordinatorRequest(key_type=0, coordinator_keys=groups),
             metadata.FindCoordinatorResponse, 4).coordinators
         self.assertEqual([each.key for each in found], groups)
@@ -284,13 +284,13 @@ class Groups(GroupCase):
         for node in self.cluster.nodes.values():
             connection = Connection(f"127.0.0.1:{node.port}")
             self.addCleanup(connection.close)
-            answer = ask(
+            reply = send_request(
                 consumer.OffsetFetchRequest(
                     groups=[wanted(group_id=group, topics=topics) for group in groups],
                     require_stable=True),
                 consumer.OffsetFetchResponse, 8)
-            self.assertEqual([each.group_id for each in answer.groups], groups)
-            for each in answer.groups:
+            self.assertEqual([each.group_id for each in reply.groups], groups)
+            for each in reply.groups:
                 if nodes[each.group_id] != node.number:
                     self.assertEqual(each.error_code, 16)
                     continue
@@ -306,8 +306,8 @@ class Groups(GroupCase):
         with socket.create_connection(
                 ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port), 10) as connection:
             connection.sendall(struct.pack(">i", len(header + body)) + header + body)
-            answer = connection.recv(65536)
-        return answer[9 if flexible else 8:]
+            reply = connection.recv(65536)
+        return reply[9 if flexible else 8:]
 
     def join(self, group, assignor, session=10000):
         """Sends JoinGroup v1 as a new member and returns the error code."""
@@ -332,8 +332,8 @@ class Groups(GroupCase):
 
         body = compact(group) + compact("a-member") + struct.pack(">i", epoch) + b"\0\0"
         body += struct.pack(">i", 60_000) + b"\x02" + compact("t") + b"\0" + compact(assignor)
-        answer = self.ask(group, 68, 1, body + b"\x01\0", flexible=True)
-        return decode_binary(">h", answer[4:6])[0]
+        reply = self.ask(group, 68, 1, body + b"\x01\0", flexible=True)
+        return decode_binary(">h", reply[4:6])[0]
 
     def test_invalid_group_requests_are_rejected_without_disrupting_the_group(self):
         topic = self.filled_topic()
@@ -388,20 +388,20 @@ class StalledCoordinator(GroupCase):
         connection = Connection(f"127.0.0.1:{node.port}")
         self.addCleanup(connection.close)
         wanted = consumer.OffsetFetchRequest.OffsetFetchRequestGroup
-        question = RequestSpec(
+        spec = RequestSpec(
             consumer.OffsetFetchRequest, consumer.OffsetFetchResponse,
             lambda _: consumer.OffsetFetchRequest(
                 groups=[wanted(group_id=group, topics=None)], require_stable=False), None)
         # The node that handled FindCoordinator may have received the metadata before the coordinator did.
-        self.until(lambda: connection.call(question, 8).groups[0].error_code == 0, "the coordinator is available")
+        self.until(lambda: connection.call(spec, 8).groups[0].error_code == 0, "the coordinator is available")
         node.pause()
         try:
-            connection.send(question, 8)
+            connection.send(spec, 8)
             # Pause for longer than any lease lasts.
             time.sleep(3)
         finally:
             node.resume()
-        self.assertEqual(connection.receive(question, 8).groups[0].error_code, 0)
+        self.assertEqual(connection.receive(spec, 8).groups[0].error_code, 0)
 
 
 if __name__ == "__main__":

@@ -86,8 +86,8 @@ class Java(Programs, unittest.TestCase):
 
     def test_advertised_api_versions_match_the_java_client(self):
         known = {line.split(" ", 4)[0]: line.split(" ", 4)[1:] for line in oracle("apis")}
-        said = run("broker-api-versions", "--bootstrap-server", self.cluster.bootstrap).stdout
-        for name, key, first, last in set(re.findall(r"(\w+)\((\d+)\): (\d+) to (\d+)", said)):
+        output = run("broker-api-versions", "--bootstrap-server", self.cluster.bootstrap).stdout
+        for name, key, first, last in set(re.findall(r"(\w+)\((\d+)\): (\d+) to (\d+)", output)):
             with self.subTest(api=name):
                 # Kafka also advertises Produce from version 0, for old librdkafka releases.
                 lowest = "0" if name == "Produce" else known[key][1]

@@ -42,9 +42,9 @@ def produce_raw(port, topic, batch):
     body += struct.pack(">ih", 1, len(name)) + name + struct.pack(">iii", 1, 0, len(batch)) + batch
     with socket.create_connection(("127.0.0.1", port), 60) as connection:
         connection.sendall(struct.pack(">i", len(body)) + body)
-        with connection.makefile("rb") as answers:
-            answer = answers.read(decode_binary(">i", answers.read(4))[0])
-    return decode_binary_at(">h", answer, 4 + 4 + 2 + len(name) + 4 + 4)[0]
+        with connection.makefile("rb") as responses:
+            response = responses.read(decode_binary(">i", responses.read(4))[0])
+    return decode_binary_at(">h", response, 4 + 4 + 2 + len(name) + 4 + 4)[0]
 
 
 class LogRetention(unittest.TestCase):
@@ -127,8 +127,8 @@ class LogRetention(unittest.TestCase):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
 
         def delete(offset):
-            asked = TopicPartition(topic, 0, offset)
-            return list(admin.delete_records([asked], request_timeout=20).values())[0]
+            requested = TopicPartition(topic, 0, offset)
+            return list(admin.delete_records([requested], request_timeout=20).values())[0]
 
         self.assertEqual(delete(40).result(20).low_watermark, 40)
         self.assertEqual(self.offsets(topic), (40, 100))
@@ -158,8 +158,8 @@ class LogRetention(unittest.TestCase):
         self.write(topic, [b"x"] * 10)
         admin = KafkaAdminClient(bootstrap_servers=self.cluster.bootstrap)
         try:
-            answer = admin.delete_records({TopicPartition(topic, 0): 7}, timeout_ms=20_000)
-            self.assertEqual(answer[TopicPartition(topic, 0)]["low_watermark"], 7)
+            response = admin.delete_records({TopicPartition(topic, 0): 7}, timeout_ms=20_000)
+            self.assertEqual(response[TopicPartition(topic, 0)]["low_watermark"], 7)
         finally:
             admin.close()
         self.assertEqual(self.offsets(topic), (7, 10))
@@ -171,8 +171,8 @@ class LogRetention(unittest.TestCase):
         topic = self.topic(cleanup_policy="compact")
         self.write(topic, [b"x"], keys=[b"k"])
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
-        answer = list(admin.delete_records([TopicPartition(topic, 0, 1)]).values())[0]
-        self.assertEqual(answer.exception(20).args[0].code(), KafkaError.POLICY_VIOLATION)
+        response = list(admin.delete_records([TopicPartition(topic, 0, 1)]).values())[0]
+        self.assertEqual(response.exception(20).args[0].code(), KafkaError.POLICY_VIOLATION)
 
     # Retention
 
@@ -293,9 +293,9 @@ class LogRetention(unittest.TestCase):
                 self.assertEqual(header[22] & 7, number, f"{name} on node {node}")
 
     def test_higher_topic_compression_level_produces_smaller_segments(self):
-        chance = random.Random(1)
-        words = [bytes(chance.choices(b"abcdefghijklmnop", k=chance.randint(2, 9))) for _ in range(500)]
-        values = [b" ".join(chance.choices(words, k=60)) for _ in range(1000)]
+        rng = random.Random(1)
+        words = [bytes(rng.choices(b"abcdefghijklmnop", k=rng.randint(2, 9))) for _ in range(500)]
+        values = [b" ".join(rng.choices(words, k=60)) for _ in range(1000)]
         for codec, low, high in (("gzip", 1, 9), ("lz4", 9, 12), ("zstd", -50, 19)):
             sizes = []
             for level in (low, high):

@@ -70,8 +70,8 @@ class Protocol(unittest.TestCase):
         request = metadata.MetadataRequest(
             topics=[metadata.MetadataRequest.MetadataRequestTopic(name=topic, topic_id=NO_TOPIC)],
             allow_auto_topic_creation=False)
-        answer = self.call(connection or self.connect(1), request, metadata.MetadataResponse, 12)
-        return answer.topics[0]
+        reply = self.call(connection or self.connect(1), request, metadata.MetadataResponse, 12)
+        return reply.topics[0]
 
     def leader(self, topic, partition=0):
         """Returns the partition's leader and leader epoch.
@@ -120,8 +120,8 @@ class Protocol(unittest.TestCase):
             frame = request.encode(header=True)
             connection.socket.sendall(struct.pack(">i", len(frame)) + frame)
             return None
-        answer = self.call(connection, request, producing.ProduceResponse, version)
-        return answer, answer.responses[0].partition_responses[0]
+        reply = self.call(connection, request, producing.ProduceResponse, version)
+        return reply, reply.responses[0].partition_responses[0]
 
     def test_only_acks_all_fails_when_the_isr_is_below_min_insync_replicas(self):
         topic = self.topic(min_insync_replicas=3)
@@ -142,12 +142,12 @@ class Protocol(unittest.TestCase):
         topic = self.topic()
         leader, epoch = self.leader(topic)
         follower = next(n for n in self.cluster.nodes if n != leader)
-        answer, part = self.produce(self.connect(follower), topic, -1, version=10)
+        reply, part = self.produce(self.connect(follower), topic, -1, version=10)
         self.assertEqual(part.error_code, NOT_LEADER)
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
         self.assertEqual(
-            [(node.node_id, node.host, node.port) for node in answer.node_endpoints],
+            [(node.node_id, node.host, node.port) for node in reply.node_endpoints],
             [(leader, "127.0.0.1", self.cluster.port(leader))])
 
     def test_duplicate_batch_returns_the_original_offset_and_log_append_time(self):
@@ -211,14 +211,14 @@ class Protocol(unittest.TestCase):
     def fetching(self, topic, partitions, session=(0, -1), forget=(), **more):
         """Builds a Fetch request. `partitions` maps each partition to the fields that override the defaults."""
         parts = consumer.FetchRequest.FetchTopic.FetchPartition
-        asked = [
+        requested = [
             parts(**{
                 "partition": number, "current_leader_epoch": -1, "fetch_offset": 0,
                 "last_fetched_epoch": -1, "log_start_offset": -1,
                 "partition_max_bytes": 1 << 20, **fields})
             for number, fields in partitions.items()]
         topics = [consumer.FetchRequest.FetchTopic(
-            topic=topic, topic_id=self.ids.get(topic, NO_TOPIC), partitions=asked)] if asked else []
+            topic=topic, topic_id=self.ids.get(topic, NO_TOPIC), partitions=requested)] if requested else []
         forgotten = [consumer.FetchRequest.ForgottenTopic(
             topic=topic, topic_id=NO_TOPIC, partitions=list(forget))] if forget else []
         return consumer.FetchRequest(**{
@@ -229,9 +229,9 @@ class Protocol(unittest.TestCase):
     ids = {}
 
     @staticmethod
-    def parts(answer):
+    def parts(reply):
         return {
-            part.partition_index: part for topic in answer.responses for part in topic.partitions}
+            part.partition_index: part for topic in reply.responses for part in topic.partitions}
 
     def test_fetch_respects_max_bytes_across_all_partitions(self):
         topic = self.topic(3)
@@ -243,9 +243,9 @@ class Protocol(unittest.TestCase):
         led = [number for number in range(3) if leaders[number] == leaders[0]]
         connection = self.connect(leaders[0])
         for limit, most in ((2500, 2500), (4000, 4000), (1, 1200)):
-            answer = self.fetch(
+            reply = self.fetch(
                 connection, topic, {number: {} for number in led}, max_bytes=limit)
-            sizes = {n: len(part.records or b"") for n, part in self.parts(answer).items()}
+            sizes = {n: len(part.records or b"") for n, part in self.parts(reply).items()}
             # The first batch is returned in full even if it exceeds the limit (KIP-74).
             self.assertGreater(sum(sizes.values()), 1000, sizes)
             self.assertLessEqual(sum(sizes.values()), most, sizes)
@@ -255,9 +255,9 @@ class Protocol(unittest.TestCase):
         self.write(topic, 4, size=1000)
         connection = self.connect(self.leader(topic)[0])
         began = time.monotonic()
-        answer = self.fetch(
+        reply = self.fetch(
             connection, topic, {0: {}}, max_bytes=2500, min_bytes=1 << 20, max_wait_ms=10_000)
-        self.assertGreater(len(self.parts(answer)[0].records), 2000)
+        self.assertGreater(len(self.parts(reply)[0].records), 2000)
         self.assertLess(time.monotonic() - began, 5)
 
     def test_fetch_session_rotates_partitions_that_exceeded_max_bytes(self):
@@ -267,19 +267,19 @@ class Protocol(unittest.TestCase):
         for number in range(3):
             self.write(name, 1, size=1000, partition=number)
         connection = self.connect(1)
-        answer = self.fetch(
+        reply = self.fetch(
             connection, name, {number: {} for number in range(3)}, session=(0, 0), max_bytes=1100)
-        self.assertNotEqual(answer.session_id, 0)
-        sizes = [len(self.parts(answer)[n].records or b"") for n in range(3)]
+        self.assertNotEqual(reply.session_id, 0)
+        sizes = [len(self.parts(reply)[n].records or b"") for n in range(3)]
         self.assertGreater(sizes[0], 1000)
         # The response must not contain a partial batch, which makes Java and Python consumers fail.
         self.assertEqual(sizes[1:], [0, 0])
         # A partition that returned data moves to the end of the session's order, so that no partition starves.
         served = {0}
         for epoch in (1, 2):
-            answer = self.fetch(
-                connection, name, {}, session=(answer.session_id, epoch), max_bytes=1100)
-            parts = self.parts(answer)
+            reply = self.fetch(
+                connection, name, {}, session=(reply.session_id, epoch), max_bytes=1100)
+            parts = self.parts(reply)
             served |= {n for n, part in parts.items() if len(part.records or b"") > 1000}
         self.assertEqual(served, {0, 1, 2})
 
@@ -301,8 +301,8 @@ class Protocol(unittest.TestCase):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         opened = self.fetch(connection, topic, {0: {}}, session=(0, 0))
-        answer = self.fetch(connection, topic, {}, session=(opened.session_id, 7))
-        self.assertEqual(answer.error_code, SESSION_EPOCH)
+        reply = self.fetch(connection, topic, {}, session=(opened.session_id, 7))
+        self.assertEqual(reply.error_code, SESSION_EPOCH)
 
     def test_waiting_fetch_completes_early_when_another_request_arrives_on_its_connection(self):
         topic = self.topic()
@@ -322,8 +322,8 @@ class Protocol(unittest.TestCase):
                 (fetch(1, 60_000), versions, True), (fetch(2, 300), fetch(3, 0), False),
                 (fetch(4, 60_000), fetch(-1, 60_000), True)):
             began = time.monotonic()
-            for question in (first, second):
-                connection.send(question, 0 if question is versions else 12)
+            for spec in (first, second):
+                connection.send(spec, 0 if spec is versions else 12)
             self.assertEqual(connection.receive(first, 12).error_code, NONE)
             connection.receive(second, 0 if second is versions else 12)
             if is_ended:
@@ -355,14 +355,14 @@ class Protocol(unittest.TestCase):
         found = self.eventually(successor)
         self.assertGreater(found.leader_epoch, epoch)
         connection = self.connect(found.leader_id)
-        for asked, error in (
+        for requested, error in (
                 (found.leader_epoch, NONE), (epoch, FENCED_EPOCH),
                 (found.leader_epoch + 1, UNKNOWN_EPOCH)):
-            part = self.parts(self.fetch(connection, topic, {0: {"current_leader_epoch": asked}}))[0]
+            part = self.parts(self.fetch(connection, topic, {0: {"current_leader_epoch": requested}}))[0]
             self.assertEqual(part.error_code, error)
-            listed = self.offsets(connection, topic, -1, current_leader_epoch=asked)
+            listed = self.offsets(connection, topic, -1, current_leader_epoch=requested)
             self.assertEqual(listed.error_code, error)
-            ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=asked)
+            ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=requested)
             self.assertEqual(ended.error_code, error)
 
     def test_follower_serves_fetches_with_the_debugging_replica_id(self):
@@ -386,10 +386,10 @@ class Protocol(unittest.TestCase):
         self.assertEqual(fetched(fetch_offset=4).error_code, OFFSET_OUT_OF_RANGE)
         # Without replica.selector.class, a follower redirects consumers to the leader.
         for version in (10, 11):
-            told = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
-            self.assertEqual(told.error_code, NOT_LEADER)
-        answer = self.fetch(follower, topic, {0: {}}, version=16)
-        part = self.parts(answer)[0]
+            reported = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
+            self.assertEqual(reported.error_code, NOT_LEADER)
+        reply = self.fetch(follower, topic, {0: {}}, version=16)
+        part = self.parts(reply)[0]
         self.assertEqual(part.error_code, NOT_LEADER)
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
@@ -403,13 +403,13 @@ class Protocol(unittest.TestCase):
         self.ids[topic] = described.topic_id
         stranger = next(
             n for n in self.cluster.nodes if n not in described.partitions[0].replica_nodes)
-        answer = self.fetch(self.connect(stranger), topic, {0: {}}, version=16)
-        part = self.parts(answer)[0]
+        reply = self.fetch(self.connect(stranger), topic, {0: {}}, version=16)
+        part = self.parts(reply)[0]
         self.assertEqual(part.error_code, NOT_LEADER)
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
         self.assertEqual(
-            [(node.node_id, node.host, node.port) for node in answer.node_endpoints],
+            [(node.node_id, node.host, node.port) for node in reply.node_endpoints],
             [(leader, "127.0.0.1", self.cluster.port(leader))])
 
     def test_fetch_from_a_diverged_log_returns_the_diverging_epoch(self):
@@ -431,8 +431,8 @@ class Protocol(unittest.TestCase):
                 parts.ListOffsetsPartition(**{
                     "partition_index": 0, "current_leader_epoch": -1, "timestamp": timestamp,
                     **fields})])])
-        answer = self.call(connection, request, consumer.ListOffsetsResponse, version)
-        return answer.topics[0].partitions[0]
+        reply = self.call(connection, request, consumer.ListOffsetsResponse, version)
+        return reply.topics[0].partitions[0]
 
     def test_list_offsets_resolves_earliest_latest_and_max_timestamp(self):
         topic = self.topic()
@@ -471,18 +471,18 @@ class Protocol(unittest.TestCase):
                 parts.OffsetForLeaderPartition(**{
                     "partition": 0, "current_leader_epoch": -1, "leader_epoch": epoch,
                     **fields})])])
-        answer = self.call(connection, request, consumer.OffsetForLeaderEpochResponse, version)
-        return answer.topics[0].partitions[0]
+        reply = self.call(connection, request, consumer.OffsetForLeaderEpochResponse, version)
+        return reply.topics[0].partitions[0]
 
     def test_offset_for_leader_epoch_returns_the_end_offset_of_the_epoch(self):
         topic = self.topic()
         self.write(topic, 4)
         leader, epoch = self.leader(topic)
         connection = self.connect(leader)
-        for asked, told in ((epoch, (epoch, 4)), (epoch + 1, (-1, -1)), (epoch - 1, (-1, -1))):
-            found = self.epoch_end(connection, topic, asked)
+        for requested, reported in ((epoch, (epoch, 4)), (epoch + 1, (-1, -1)), (epoch - 1, (-1, -1))):
+            found = self.epoch_end(connection, topic, requested)
             self.assertEqual(
-                (found.error_code, found.leader_epoch, found.end_offset), (NONE, *told))
+                (found.error_code, found.leader_epoch, found.end_offset), (NONE, *reported))
         follower = next(n for n in self.cluster.nodes if n != leader)
         found = self.epoch_end(self.connect(follower), topic, epoch)
         self.assertEqual(found.error_code, NOT_LEADER)
@@ -494,23 +494,23 @@ class Protocol(unittest.TestCase):
     def test_metadata_returns_a_topic_once_when_it_is_requested_twice(self):
         topic = self.topic()
         named = metadata.MetadataRequest.MetadataRequestTopic
-        answer = self.call(
+        reply = self.call(
             self.connect(1), metadata.MetadataRequest(
                 topics=[named(name=topic, topic_id=NO_TOPIC)] * 2),
             metadata.MetadataResponse, 12)
-        self.assertEqual([found.name for found in answer.topics], [topic])
+        self.assertEqual([found.name for found in reply.topics], [topic])
 
     def test_create_topics_returns_one_error_for_a_duplicate_topic_name(self):
         wanted = admin.CreateTopicsRequest.CreatableTopic(
             name="twice", num_partitions=1, replication_factor=1, assignments=[], configs=[])
         other = admin.CreateTopicsRequest.CreatableTopic(
             name="once", num_partitions=1, replication_factor=1, assignments=[], configs=[])
-        answer = self.call(
+        reply = self.call(
             self.connect(1), admin.CreateTopicsRequest(
                 topics=[wanted, other, wanted], timeout_ms=10_000, validate_only=False),
             admin.CreateTopicsResponse, 7)
         self.assertEqual(
-            sorted((found.name, found.error_code) for found in answer.topics),
+            sorted((found.name, found.error_code) for found in reply.topics),
             [("once", NONE), ("twice", INVALID_REQUEST)])
 
     # Administration
@@ -522,13 +522,13 @@ class Protocol(unittest.TestCase):
         for _ in range(3):
             producer.produce(topic, b"v", partition=0)
         self.assertEqual(producer.flush(10), 0)
-        asked = admin.DescribeProducersRequest.TopicRequest
+        requested = admin.DescribeProducersRequest.TopicRequest
         for node in self.cluster.nodes:
-            answer = self.call(
+            reply = self.call(
                 self.connect(node), admin.DescribeProducersRequest(topics=[
-                    asked(name=topic, partition_indexes=[0, 7])]),
+                    requested(name=topic, partition_indexes=[0, 7])]),
                 admin.DescribeProducersResponse, 0)
-            first, other = answer.topics[0].partitions
+            first, other = reply.topics[0].partitions
             self.assertEqual((first.error_code, other.error_code), (NONE, UNKNOWN_TOPIC))
             states = first.active_producers
             self.assertEqual([state.last_sequence for state in states], [2])
@@ -541,11 +541,11 @@ class Protocol(unittest.TestCase):
         connection = self.connect(1)
 
         def listed(version, *types):
-            answer = self.call(
+            reply = self.call(
                 connection, admin.ListConfigResourcesRequest(resource_types=list(types)),
                 admin.ListConfigResourcesResponse, version)
-            return answer.error_code, {
-                (found.resource_type, found.resource_name) for found in answer.config_resources}
+            return reply.error_code, {
+                (found.resource_type, found.resource_name) for found in reply.config_resources}
 
         self.eventually(lambda: (32, "g") in listed(1)[1])
         error, found = listed(1)
@@ -559,13 +559,13 @@ class Protocol(unittest.TestCase):
         topic = self.topic(5, min_insync_replicas=3)
         self.down(3)
         connection = self.connect(1)
-        asked = admin.DescribeTopicPartitionsRequest
+        requested = admin.DescribeTopicPartitionsRequest
 
         def page(first, limit):
-            cursor = asked.Cursor(topic_name=topic, partition_index=first) if first else None
+            cursor = requested.Cursor(topic_name=topic, partition_index=first) if first else None
             return self.call(
-                connection, asked(
-                    topics=[asked.TopicRequest(name=topic)], response_partition_limit=limit,
+                connection, requested(
+                    topics=[requested.TopicRequest(name=topic)], response_partition_limit=limit,
                     cursor=cursor), admin.DescribeTopicPartitionsResponse, 0)
 
         self.eventually(lambda: all(
@@ -573,12 +573,12 @@ class Protocol(unittest.TestCase):
             for part in page(0, 100).topics[0].partitions))
         numbers, first = [], 0
         while True:
-            answer = page(first, 2)
-            numbers.append([part.partition_index for part in answer.topics[0].partitions])
-            if answer.next_cursor is None:
+            reply = page(first, 2)
+            numbers.append([part.partition_index for part in reply.topics[0].partitions])
+            if reply.next_cursor is None:
                 break
-            self.assertEqual(answer.next_cursor.topic_name, topic)
-            first = answer.next_cursor.partition_index
+            self.assertEqual(reply.next_cursor.topic_name, topic)
+            first = reply.next_cursor.partition_index
         self.assertEqual(numbers, [[0, 1], [2, 3], [4]])
 
     def test_alter_partition_reassignments_moves_replicas(self):
@@ -590,14 +590,14 @@ class Protocol(unittest.TestCase):
 
         def reassign(*replicas):
             topic_type = admin.AlterPartitionReassignmentsRequest.ReassignableTopic
-            answer = self.call(
+            reply = self.call(
                 connection, admin.AlterPartitionReassignmentsRequest(
                     timeout_ms=10_000, topics=[topic_type(name=topic, partitions=[
                         topic_type.ReassignablePartition(
                             partition_index=0, replicas=list(replicas) or None)])]),
                 admin.AlterPartitionReassignmentsResponse, 0)
-            self.assertEqual(answer.error_code, NONE)
-            return answer.responses[0].partitions[0].error_code
+            self.assertEqual(reply.error_code, NONE)
+            return reply.responses[0].partitions[0].error_code
 
         self.assertEqual(reassign(), NO_REASSIGNMENT)
         self.assertEqual(reassign(3, 2), NONE)
@@ -623,13 +623,13 @@ class Protocol(unittest.TestCase):
         topic = self.topic()
         resource = admin.DescribeConfigsRequest.DescribeConfigsResource
         for wanted in (True, False):
-            answer = self.call(
+            reply = self.call(
                 self.connect(1), admin.DescribeConfigsRequest(
                     resources=[resource(
                         resource_type=2, resource_name=topic, configuration_keys=["retention.ms"])],
                     include_synonyms=True, include_documentation=wanted),
                 admin.DescribeConfigsResponse, 4)
-            found = answer.results[0].configs
+            found = reply.results[0].configs
             self.assertEqual([entry.name for entry in found], ["retention.ms"])
             self.assertEqual(bool(found[0].documentation), wanted)
             # 5 is LONG. Kafka lists no synonyms while log.retention.ms is not set.
@@ -638,11 +638,11 @@ class Protocol(unittest.TestCase):
 
     def test_describe_cluster_lists_controllers_and_fenced_brokers_on_request(self):
         def brokers(connection, version=2, **fields):
-            answer = self.call(
+            reply = self.call(
                 connection, admin.DescribeClusterRequest(**{"endpoint_type": 1, **fields}),
                 admin.DescribeClusterResponse, version)
-            self.assertEqual(answer.error_code, NONE)
-            return {(node.broker_id, node.port, node.is_fenced) for node in answer.brokers}
+            self.assertEqual(reply.error_code, NONE)
+            return {(node.broker_id, node.port, node.is_fenced) for node in reply.brokers}
 
         ports = {number: self.cluster.port(number) for number in (1, 2, 3)}
         connection = self.connect(1)

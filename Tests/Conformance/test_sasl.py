@@ -118,8 +118,8 @@ class SaslAuthentication(unittest.TestCase):
             with self.subTest(mechanism=mechanism):
                 self.assertEqual("done", self.java(
                     f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', PASSWORDS['ann'])}"))
-                said = self.java(f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', 'wrong')}")
-                self.assertRegex(said, "^SaslAuthenticationException Authentication failed")
+                output = self.java(f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', 'wrong')}")
+                self.assertRegex(output, "^SaslAuthenticationException Authentication failed")
 
     def test_java_client_reauthenticates_before_its_sasl_session_expires(self):
         before = self.metric("successful_reauthentication")
@@ -131,15 +131,15 @@ class SaslAuthentication(unittest.TestCase):
     def test_cli_tools_authenticate_with_sasl(self):
         for user, mechanism in [("ann", "SCRAM-SHA-256"), ("bob", "PLAIN")]:
             self.assertIn("open", self.cluster.tool("topics", "--list", user=user, mechanism=mechanism).stdout)
-        refused = self.cluster.tool("topics", "--list", password="wrong", check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("Invalid username or password", refused.stderr)
+        rejected = self.cluster.tool("topics", "--list", password="wrong", check=False)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("Invalid username or password", rejected.stderr)
         begun = time.monotonic()
-        refused = self.cluster.tool(
+        rejected = self.cluster.tool(
             "console-producer", "--topic", "open", password="wrong", mechanism="SCRAM-SHA-512", check=False,
             input="value\n")
-        self.assertEqual(refused.returncode, 1, refused.stderr)
-        self.assertIn("invalid credentials", refused.stderr)
+        self.assertEqual(rejected.returncode, 1, rejected.stderr)
+        self.assertIn("invalid credentials", rejected.stderr)
         self.assertLess(time.monotonic() - begun, 10)
 
     def test_cli_tools_reauthenticate_before_their_sasl_session_expires(self):
@@ -158,28 +158,28 @@ class SaslAuthentication(unittest.TestCase):
             with self.subTest(sent=sent), socket.create_connection(("127.0.0.1", port), 5) as connection:
                 connection.sendall(sent)
                 self.assertEqual(connection.recv(100), b"")
-        refused = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list", check=False)
-        self.assertEqual(refused.returncode, 1)
+        rejected = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list", check=False)
+        self.assertEqual(rejected.returncode, 1)
 
     def test_sasl_handshake_v0_is_followed_by_raw_sasl_tokens(self):
         def frame(data):
             return struct.pack(">i", len(data)) + data
 
-        def answer(connection):
+        def response(connection):
             size = decode_binary(">i", connection.recv(4, socket.MSG_WAITALL))[0]
             return connection.recv(size, socket.MSG_WAITALL) if size else b""
 
         for password, is_accepted in [(PASSWORDS["ann"], True), ("wrong", False)]:
             with socket.create_connection(("127.0.0.1", self.cluster.port(1)), 5) as connection:
                 connection.sendall(frame(struct.pack(">hhihh5s", 17, 0, 7, -1, 5, b"PLAIN")))
-                self.assertEqual(decode_binary(">ih", answer(connection)[:6]), (7, 0))
+                self.assertEqual(decode_binary(">ih", response(connection)[:6]), (7, 0))
                 connection.sendall(frame(f"\0ann\0{password}".encode()))
                 if not is_accepted:
                     self.assertEqual(connection.recv(4), b"")
                     continue
-                self.assertEqual(answer(connection), b"")
+                self.assertEqual(response(connection), b"")
                 connection.sendall(frame(struct.pack(">hhih", 18, 0, 8, -1)))
-                self.assertEqual(decode_binary(">ih", answer(connection)[:6]), (8, 0))
+                self.assertEqual(decode_binary(">ih", response(connection)[:6]), (8, 0))
 
 
 class SaslOverTls(unittest.TestCase):
@@ -252,11 +252,11 @@ class InterBrokerSasl(unittest.TestCase):
                 "bootstrap.servers": cluster.bootstrap, "security.protocol": "SASL_PLAINTEXT",
                 "enable.idempotence": True, "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "ann",
                 "sasl.password": PASSWORDS["ann"]})
-            refused, count, stopped = [], [0], threading.Event()
+            rejected, count, stopped = [], [0], threading.Event()
 
             def write():
                 while not stopped.is_set():
-                    producer.produce("kept", b"value", on_delivery=lambda error, _: error and refused.append(error))
+                    producer.produce("kept", b"value", on_delivery=lambda error, _: error and rejected.append(error))
                     count[0] += 1
                     producer.poll(0.002)
 
@@ -274,10 +274,10 @@ class InterBrokerSasl(unittest.TestCase):
             stopped.set()
             writer.join()
             self.assertEqual(producer.flush(30), 0)
-            self.assertEqual(refused, [])
+            self.assertEqual(rejected, [])
             cluster.kill_and_restart()
-            said = cluster.tool("get-offsets", "--topic", "kept").stdout
-            self.assertEqual(sum(int(line.split(":")[2]) for line in said.split()), count[0])
+            output = cluster.tool("get-offsets", "--topic", "kept").stdout
+            self.assertEqual(sum(int(line.split(":")[2]) for line in output.split()), count[0])
 
     def test_cluster_with_inter_broker_sasl_plain_survives_a_node_failure(self):
         self.run_scenario("PLAIN")

@@ -28,9 +28,9 @@ class ShareConsumers(unittest.TestCase):
         topic, group = f"{scenario}-records", f"{scenario}-members"
         self.cluster.create_topic(topic, 1, 3)
         settings["share_auto_offset_reset"] = "earliest"
-        told = ",".join(f"{name.replace('_', '.')}={value}" for name, value in settings.items())
+        reported = ",".join(f"{name.replace('_', '.')}={value}" for name, value in settings.items())
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "groups",
-            "--entity-name", group, "--add-config", told)
+            "--entity-name", group, "--add-config", reported)
         command = java_client.command(os.path.join(HERE, "Programs", "java"), "ShareConsumers")
         return topic, [*command, scenario, self.cluster.bootstrap, topic, group, *arguments]
 

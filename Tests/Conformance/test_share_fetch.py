@@ -52,19 +52,19 @@ class ShareFetch(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, errors)
             # The first FindCoordinator request creates the share state topic.
             self.link.ask("FindCoordinator", 6, KeyType=2, CoordinatorKeys=[f"{self.name}:{text}:0"])
-            answer = self.link.ask(
+            response = self.link.ask(
                 "InitializeShareGroupState", 0, GroupId=self.name, Topics=[{"TopicId": self.topic, "Partitions": [
                     {"Partition": n, "StateEpoch": epoch, "StartOffset": start} for n in partitions]}])
-            errors = {part["ErrorCode"] for part in answer["Results"][0]["Partitions"]}
+            errors = {part["ErrorCode"] for part in response["Results"][0]["Partitions"]}
 
     def write(self, *values):
         self.tool("console-producer", "--topic", self.name, input="".join(f"{value}\n" for value in values))
 
-    def fetch(self, member, epoch, said=None, link=None, partitions=(0, 1, 2), topic=None, **more):
-        """Sends ShareFetch. `said` maps partitions to acknowledgement batches: (first offset, last offset, types)."""
-        said = said or {}
-        named = [{"PartitionIndex": n, "AcknowledgementBatches": self.batches(said.get(n, []))}
-                 for n in (partitions if epoch == 0 else said)]
+    def fetch(self, member, epoch, output=None, link=None, partitions=(0, 1, 2), topic=None, **more):
+        """Sends ShareFetch. `output` maps partitions to acknowledgement batches: (first offset, last offset, types)."""
+        output = output or {}
+        named = [{"PartitionIndex": n, "AcknowledgementBatches": self.batches(output.get(n, []))}
+                 for n in (partitions if epoch == 0 else output)]
         fields = {
             "GroupId": self.name, "MemberId": member, "ShareSessionEpoch": epoch, "MaxWaitMs": 0, "MinBytes": 1,
             "MaxBytes": 1 << 20, "MaxRecords": 100, "BatchSize": 100, "ShareAcquireMode": 0, "IsRenewAck": False,
@@ -72,28 +72,28 @@ class ShareFetch(unittest.TestCase):
             "ForgottenTopicsData": [], **more}
         return (link or self.link).ask("ShareFetch", 2, **fields)
 
-    def acknowledge(self, member, epoch, said, link=None, **more):
-        answer = (link or self.link).ask(
+    def acknowledge(self, member, epoch, output, link=None, **more):
+        response = (link or self.link).ask(
             "ShareAcknowledge", 2, **{
                 "GroupId": self.name, "MemberId": member, "ShareSessionEpoch": epoch, "IsRenewAck": False,
                 "Topics": [{"TopicId": self.topic, "Partitions": [
                     {"PartitionIndex": n, "AcknowledgementBatches": self.batches(some)}
-                    for n, some in said.items()]}], **more})
-        if answer["ErrorCode"]:
-            return answer["ErrorCode"]
+                    for n, some in output.items()]}], **more})
+        if response["ErrorCode"]:
+            return response["ErrorCode"]
         return {part["PartitionIndex"]: part["ErrorCode"]
-                for topic in answer["Responses"] for part in topic["Partitions"]}
+                for topic in response["Responses"] for part in topic["Partitions"]}
 
     @staticmethod
     def batches(some):
         return [{"FirstOffset": first, "LastOffset": last, "AcknowledgeTypes": types} for first, last, types in some]
 
-    def acquired_ranges(self, answer):
+    def acquired_ranges(self, response):
         """Returns the acquired ranges of each partition as (first offset, last offset, delivery count)."""
-        self.assertEqual(answer["ErrorCode"], NONE)
+        self.assertEqual(response["ErrorCode"], NONE)
         return {part["PartitionIndex"]: [
             (some["FirstOffset"], some["LastOffset"], some["DeliveryCount"]) for some in part["AcquiredRecords"]]
-            for topic in answer["Responses"] for part in topic["Partitions"] if part["AcquiredRecords"]}
+            for topic in response["Responses"] for part in topic["Partitions"] if part["AcquiredRecords"]}
 
     def all(self, member, count, link=None):
         """Opens a session and acquires `count` records. Returns the next session epoch and the acquired ranges."""
@@ -133,10 +133,11 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(self.fetch("m" * 37, 0)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.fetch("one", 0, GroupId=None)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.fetch("one", 0, IsRenewAck=True)["ErrorCode"], INVALID_REQUEST)
-        answer = self.fetch("one", 0, partitions=[7], MaxRecords=-5, MaxBytes=-5, MinBytes=-5, BatchSize=-5, MaxWaitMs=-5)
-        self.assertEqual(answer["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
-        answer = self.fetch("one", 0, topic=bytes(16))
-        self.assertEqual(answer["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC_ID)
+        response = self.fetch(
+            "one", 0, partitions=[7], MaxRecords=-5, MaxBytes=-5, MinBytes=-5, BatchSize=-5, MaxWaitMs=-5)
+        self.assertEqual(response["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
+        response = self.fetch("one", 0, topic=bytes(16))
+        self.assertEqual(response["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC_ID)
         self.write("a", "b", "c", "d")
         epoch, found = self.all("one", 4)
         partition, (some, *_) = next(iter(found.items()))
@@ -185,13 +186,14 @@ class ShareFetch(unittest.TestCase):
     def test_share_fetch_applies_piggybacked_acknowledgements(self):
         self.write("a", "b", "c")
         epoch, found = self.all("one", 3)
-        said = {partition: [(some[0], some[1], [RELEASE]) for some in records] for partition, records in found.items()}
-        answer = self.fetch("one", epoch, said)
-        told = {part["PartitionIndex"]: part["AcknowledgeErrorCode"]
-                for topic in answer["Responses"] for part in topic["Partitions"]}
-        self.assertEqual(told, {partition: NONE for partition in found})
+        output = {
+            partition: [(some[0], some[1], [RELEASE]) for some in records] for partition, records in found.items()}
+        response = self.fetch("one", epoch, output)
+        reported = {part["PartitionIndex"]: part["AcknowledgeErrorCode"]
+                for topic in response["Responses"] for part in topic["Partitions"]}
+        self.assertEqual(reported, {partition: NONE for partition in found})
         # Released records can be acquired again, even by the request that released them.
-        again, deadline = self.acquired_ranges(answer), time.monotonic() + 20
+        again, deadline = self.acquired_ranges(response), time.monotonic() + 20
         while again.keys() != found.keys():
             self.assertLess(time.monotonic(), deadline, again)
             epoch += 1
@@ -199,17 +201,17 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(
             again, {partition: [(*some[:2], 2) for some in records] for partition, records in found.items()})
         self.fetch("two", 0)
-        answer = self.fetch("two", 1, said)
-        told = {part["AcknowledgeErrorCode"] for topic in answer["Responses"] for part in topic["Partitions"]}
-        self.assertEqual(told, {WRONG_STATE})
+        response = self.fetch("two", 1, output)
+        reported = {part["AcknowledgeErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]}
+        self.assertEqual(reported, {WRONG_STATE})
 
     def test_reinitialized_share_partition_state_takes_effect_immediately(self):
         self.write("a", "b", "c")
         frozen = Connection(self.cluster.bootstrap)
         self.addCleanup(frozen.close)
         epoch, found = self.all("frozen", 3, frozen)
-        said = {n: [(first, last, [ACCEPT]) for first, last, _ in some] for n, some in found.items()}
-        self.assertEqual(set(self.acknowledge("frozen", epoch, said, frozen).values()), {NONE})
+        output = {n: [(first, last, [ACCEPT]) for first, last, _ in some] for n, some in found.items()}
+        self.assertEqual(set(self.acknowledge("frozen", epoch, output, frozen).values()), {NONE})
         # Simulate a group that was recreated or whose offsets were altered, while an old session is still open.
         self.set_up(self.text, epoch=1)
         _, again = self.all("new", 3)
@@ -221,10 +223,10 @@ class ShareFetch(unittest.TestCase):
         starts, deadline = {100}, time.monotonic() + 20
         while starts != {0}:
             self.assertLess(time.monotonic(), deadline, starts)
-            answer = self.link.ask(
+            response = self.link.ask(
                 "ReadShareGroupStateSummary", 1, GroupId=self.name, Topics=[{"TopicId": self.topic, "Partitions": [
                     {"Partition": n, "LeaderEpoch": -1} for n in range(3)]}])
-            starts = {part["StartOffset"] for part in answer["Results"][0]["Partitions"]}
+            starts = {part["StartOffset"] for part in response["Results"][0]["Partitions"]}
         self.write(*"abcdef")
         epoch, found = self.all("one", 6)
         partition, (some, *_) = next(iter(found.items()))
@@ -252,8 +254,8 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual({some[2] for records in found.values() for some in records}, {1})
 
     def test_share_session_fetches_from_a_partition_created_after_it_opened(self):
-        answer = self.fetch("one", 0, partitions=[3])
-        self.assertEqual(answer["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
+        response = self.fetch("one", 0, partitions=[3])
+        self.assertEqual(response["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
         self.tool("topics", "--alter", "--topic", self.name, "--partitions", "4")
         self.set_up(self.text, partitions=[3])
         epoch, found, deadline = 1, {}, time.monotonic() + 30
@@ -273,8 +275,8 @@ class ShareFetch(unittest.TestCase):
         errors = set()
         while errors != {UNKNOWN_TOPIC_ID}:
             self.assertLess(time.monotonic(), deadline, errors)
-            answer = self.fetch("one", epoch)
-            errors = {part["ErrorCode"] for topic in answer["Responses"] for part in topic["Partitions"]}
+            response = self.fetch("one", epoch)
+            errors = {part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]}
             epoch += 1
         (partition, (some, *_)), = found.items()
         self.assertEqual(
@@ -288,9 +290,9 @@ class ShareFetch(unittest.TestCase):
             errors = set()
             while errors != {error}:
                 self.assertLess(time.monotonic(), deadline, errors)
-                answer = self.fetch("one", 0)
-                errors = {answer["ErrorCode"]} - {NONE} | {
-                    part["ErrorCode"] for topic in answer["Responses"] for part in topic["Partitions"]}
+                response = self.fetch("one", 0)
+                errors = {response["ErrorCode"]} - {NONE} | {
+                    part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]}
 
 
 if __name__ == "__main__":

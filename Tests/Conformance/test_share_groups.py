@@ -20,14 +20,14 @@ class ShareGroups(RawRequestCase):
     def beat(self, epoch=None):
         """Sends a heartbeat as the group's only member and returns the error code."""
         epoch = self.epoch if epoch is None else epoch
-        answer = self.ask(
+        response = self.ask(
             "ShareGroupHeartbeat", 1, GroupId=self.name, MemberId="one", MemberEpoch=epoch, RackId=None,
             SubscribedTopicNames=None if epoch else [self.name])
-        if answer["ErrorCode"] == NONE:
-            self.epoch, self.interval = answer["MemberEpoch"], answer["HeartbeatIntervalMs"]
-            if answer["Assignment"] is not None:
-                self.assigned = sum(len(topic["Partitions"]) for topic in answer["Assignment"]["TopicPartitions"])
-        return answer["ErrorCode"]
+        if response["ErrorCode"] == NONE:
+            self.epoch, self.interval = response["MemberEpoch"], response["HeartbeatIntervalMs"]
+            if response["Assignment"] is not None:
+                self.assigned = sum(len(topic["Partitions"]) for topic in response["Assignment"]["TopicPartitions"])
+        return response["ErrorCode"]
 
     def join(self, partitions=4):
         self.until(lambda: self.beat() == NONE and self.assigned == partitions, "the member has its partitions")

@@ -60,9 +60,9 @@ class ShareState(GroupCase):
             place = {"NodeId": at} if at else self.found(partition)
             if place["NodeId"] >= 0:
                 try:
-                    answer = self.call(place["NodeId"], api, version, GroupId=GROUP, Topics=[
+                    response = self.call(place["NodeId"], api, version, GroupId=GROUP, Topics=[
                         {"TopicId": self.topic, "Partitions": [{"Partition": partition, **fields}]}])
-                    result, = answer["Results"]
+                    result, = response["Results"]
                     self.assertEqual(result["TopicId"], self.topic)
                     result, = result["Partitions"]
                     self.assertEqual(result["Partition"], partition)
@@ -103,8 +103,8 @@ class ShareState(GroupCase):
             self.assertEqual(self.write(1, 10, (12, 13, 2, 1), (14, 20, 0, 1), partition=partition, complete=2), NONE)
         killed = self.found(0)["NodeId"]
         other = next(n for n in self.cluster.nodes if n != killed)
-        asked = self.ask("ReadShareGroupState", at=other, LeaderEpoch=1)
-        self.assertEqual(asked["ErrorCode"], NOT_COORDINATOR)
+        requested = self.ask("ReadShareGroupState", at=other, LeaderEpoch=1)
+        self.assertEqual(requested["ErrorCode"], NOT_COORDINATOR)
         self.cluster.nodes[killed].kill()
         kept = (NONE, 1, 10, [(12, 13, 2, 1), (14, 20, 0, 1)])
         for partition in range(4):
@@ -160,7 +160,7 @@ class ShareState(GroupCase):
         self.assertEqual(self.found(0, kind=3)["ErrorCode"], INVALID_REQUEST)
         places = {self.found(0, node)["NodeId"] for node in self.cluster.nodes}
         self.assertEqual(len(places), 1)
-        answer = self.ask(
+        response = self.ask(
             "InitializeShareGroupState", 7, at=self.found(7)["NodeId"], StateEpoch=1, StartOffset=0)
-        self.assertEqual(answer["ErrorCode"], UNKNOWN_TOPIC)
+        self.assertEqual(response["ErrorCode"], UNKNOWN_TOPIC)
         self.assertEqual(self.ask("DeleteShareGroupState", 7)["ErrorCode"], NONE)

@@ -47,18 +47,19 @@ class StreamsGroups(RawRequestCase):
         """Sends a heartbeat as the group's only member and returns the error code."""
         epoch = self.epoch if epoch is None else epoch
         joins = epoch == 0
-        answer = self.ask(
+        response = self.ask(
             "StreamsGroupHeartbeat", 0, GroupId=self.name, MemberId="one", MemberEpoch=epoch,
             EndpointInformationEpoch=-1, InstanceId=None, RackId=None, RebalanceTimeoutMs=60000 if joins else -1,
             Topology=(topology or self.topology()) if joins else None,
             ActiveTasks=[] if joins else None, StandbyTasks=[] if joins else None, WarmupTasks=[] if joins else None,
             ProcessId="process" if joins else None, UserEndpoint={"Host": "here", "Port": 1} if joins else None,
             ClientTags=[] if joins else None, TaskOffsets=None, TaskEndOffsets=None, ShutdownApplication=False)
-        if answer["ErrorCode"] == NONE:
-            self.epoch, self.status = answer["MemberEpoch"], answer["Status"]
-            if answer["ActiveTasks"] is not None:
-                self.tasks = [f"{ids['SubtopologyId']}_{n}" for ids in answer["ActiveTasks"] for n in ids["Partitions"]]
-        return answer["ErrorCode"]
+        if response["ErrorCode"] == NONE:
+            self.epoch, self.status = response["MemberEpoch"], response["Status"]
+            if response["ActiveTasks"] is not None:
+                self.tasks = [
+                    f"{ids['SubtopologyId']}_{n}" for ids in response["ActiveTasks"] for n in ids["Partitions"]]
+        return response["ErrorCode"]
 
     def join(self, count=8):
         self.until(lambda: self.beat() == NONE and len(self.tasks) == count, "the member has its tasks")

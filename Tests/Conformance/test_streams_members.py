@@ -45,9 +45,9 @@ class Member:
                 self.lines.append(line)
                 kind, _, rest = line.strip().partition(" ")
                 if kind == "ASSIGNED":
-                    told = dict(word.split("=") for word in rest.split())
-                    self.active = {task for task in told["active"].split(",") if task}
-                    self.standby = {task for task in told["standby"].split(",") if task}
+                    reported = dict(word.split("=") for word in rest.split())
+                    self.active = {task for task in reported["active"].split(",") if task}
+                    self.standby = {task for task in reported["standby"].split(",") if task}
                 elif kind == "LOST":
                     self.active, self.standby = set(), set()
                 elif kind == "COUNTED":
@@ -173,9 +173,9 @@ class StreamsMembers(unittest.TestCase):
         # The counting tasks read three repartition and three table partitions, and also have standbys. The input adds
         # four partitions, which gives ten active and six standby partitions.
         def known(member):
-            told = dict(word.split("=") for word in member.hosts.split())
-            counts = [int(n) for word in told.values() for n in word.split("+")]
-            return set(told) == {"zone-0", "zone-1"} and sum(counts[::2]) == 10 and sum(counts[1::2]) == 6
+            reported = dict(word.split("=") for word in member.hosts.split())
+            counts = [int(n) for word in reported.values() for n in word.split("+")]
+            return set(reported) == {"zone-0", "zone-1"} and sum(counts[::2]) == 10 and sum(counts[1::2]) == 6
         self.wait(lambda: all(known(member) for member in members), members)
         members[0].process.stdin.write("end\n")
         members[0].process.stdin.flush()
@@ -215,19 +215,19 @@ class StreamsMembers(unittest.TestCase):
             [{"subtopologyId": "0", "partitions": [0, 1, 2, 3]}, {"subtopologyId": "1", "partitions": [0, 1, 2]}])
         offsets = document(self.tool(*describe))["groups"][0]["offsets"]
         self.assertEqual([row["partition"] for row in offsets if row["topic"] == self.input], [0, 1, 2, 3])
-        refused = self.tool("--delete", "--group", self.group, check=False)
-        self.assertIn(f"Streams group '{self.group}' is not EMPTY.", refused.stdout)
-        refused = self.tool("--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics",
+        rejected = self.tool("--delete", "--group", self.group, check=False)
+        self.assertIn(f"Streams group '{self.group}' is not EMPTY.", rejected.stdout)
+        rejected = self.tool("--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics",
                             "--execute", check=False)
-        self.assertIn("is inactive, but the current state is Stable.", refused.stdout)
+        self.assertIn("is inactive, but the current state is Stable.", rejected.stdout)
         self.assertEqual(member.leave(), 0)
 
         def group_offsets():
-            told = self.described()
-            self.assertEqual(told[:3], [
+            reported = self.described()
+            self.assertEqual(reported[:3], [
                 [], f"Error: Streams group '{self.group}' has no active members.".split(),
                 ["GROUP", "TOPIC", "PARTITION", "OFFSET-LAG"]])
-            return {(row[1], int(row[2])): int(row[3]) for row in told[3:]}
+            return {(row[1], int(row[2])): int(row[3]) for row in reported[3:]}
 
         self.assertEqual(sum(group_offsets().values()), 0)
         reset = ["--reset-offsets", "--group", self.group]

@@ -46,32 +46,32 @@ class TransactionProtocol(GroupCase):
         finally:
             connection.close()
 
-    def call_coordinator(self, key, kind, ask):
-        """Calls `ask` with the coordinator of `key`, with retries. Returns (error code, response)."""
-        answers = []
+    def call_coordinator(self, key, kind, send_request):
+        """Calls `send_request` with the coordinator of `key`, with retries. Returns (error code, response)."""
+        responses = []
 
         def is_ready_now():
             request = metadata.FindCoordinatorRequest(key=key, key_type=kind)
             found = self.call(1, request, metadata.FindCoordinatorResponse, 3)
             if found.error_code != NONE:
                 return False
-            answers[:] = [ask(found.node_id)]
-            return answers[0][0] not in RETRIABLE_ERRORS
+            responses[:] = [send_request(found.node_id)]
+            return responses[0][0] not in RETRIABLE_ERRORS
 
         self.until(is_ready_now, "the response is not a retriable error")
-        return answers[0]
+        return responses[0]
 
     def begin(self):
         """Sends InitProducerId and stores the producer id and epoch."""
-        def ask(node):
+        def send_request(node):
             request = producing.InitProducerIdRequest(
                 transactional_id=self.transaction, transaction_timeout_ms=60_000, producer_id=-1, producer_epoch=-1)
-            answer = self.call(node, request, producing.InitProducerIdResponse, 5)
-            return answer.error_code, answer
+            reply = self.call(node, request, producing.InitProducerIdResponse, 5)
+            return reply.error_code, reply
 
-        error, answer = self.call_coordinator(self.transaction, 1, ask)
+        error, reply = self.call_coordinator(self.transaction, 1, send_request)
         self.assertEqual(error, NONE)
-        self.producer, self.epoch, self.sequence = answer.producer_id, answer.producer_epoch, 0
+        self.producer, self.epoch, self.sequence = reply.producer_id, reply.producer_epoch, 0
 
     def end_request(self, commit, epoch=None):
         return producing.EndTxnRequest(
@@ -80,13 +80,13 @@ class TransactionProtocol(GroupCase):
 
     def end(self, commit=True, epoch=None, version=5):
         """Sends EndTxn and returns the error code. From v5, adopts the producer id and epoch in the response."""
-        def ask(node):
-            answer = self.call(node, self.end_request(commit, epoch), producing.EndTxnResponse, version)
-            return answer.error_code, answer
+        def send_request(node):
+            reply = self.call(node, self.end_request(commit, epoch), producing.EndTxnResponse, version)
+            return reply.error_code, reply
 
-        error, answer = self.call_coordinator(self.transaction, 1, ask)
+        error, reply = self.call_coordinator(self.transaction, 1, send_request)
         if error == NONE and version >= 5:
-            self.producer, self.epoch, self.sequence = answer.producer_id, answer.producer_epoch, 0
+            self.producer, self.epoch, self.sequence = reply.producer_id, reply.producer_epoch, 0
         return error
 
     def one_record(self, value, epoch=None, sequence=None, name=True):
@@ -105,24 +105,24 @@ class TransactionProtocol(GroupCase):
         return RequestSpec(type(request), producing.ProduceResponse, lambda _: request, None)
 
     @staticmethod
-    def error_of(answer):
-        return answer.responses[0].partition_responses[0].error_code
+    def error_of(reply):
+        return reply.responses[0].partition_responses[0].error_code
 
     def produce(self, value, version=12, epoch=None, sequence=None, name=True):
         """Produces one transactional record and returns the partition's error code."""
-        answers = []
+        responses = []
 
         def is_ready_now():
-            question = self.one_record(value, epoch, sequence, name)
-            answer = self.call(
-                self.cluster.leader(self.name, 0), question.make(version), producing.ProduceResponse, version)
-            answers[:] = [self.error_of(answer)]
-            return answers[0] not in RETRIABLE_ERRORS
+            spec = self.one_record(value, epoch, sequence, name)
+            reply = self.call(
+                self.cluster.leader(self.name, 0), spec.make(version), producing.ProduceResponse, version)
+            responses[:] = [self.error_of(reply)]
+            return responses[0] not in RETRIABLE_ERRORS
 
         self.until(is_ready_now, "the response is not a retriable error")
-        if answers[0] == NONE:
+        if responses[0] == NONE:
             self.sequence += 1
-        return answers[0]
+        return responses[0]
 
     def read(self, count):
         """Returns the first `count` values that a read_committed consumer receives."""
@@ -177,20 +177,20 @@ class TransactionProtocol(GroupCase):
 
     def add_partitions(self):
         """Adds the partition to the transaction at the current coordinator."""
-        def ask(node):
+        def send_request(node):
             try:
-                answer = self.call(node, self.add_partitions_request().make(3), producing.AddPartitionsToTxnResponse, 3)
+                reply = self.call(node, self.add_partitions_request().make(3), producing.AddPartitionsToTxnResponse, 3)
             except ConnectionRefusedError:
                 return NOT_COORDINATOR, None
-            return self.partition_error(answer), answer
+            return self.partition_error(reply), reply
 
-        self.assertEqual(self.call_coordinator(self.transaction, 1, ask)[0], NONE)
+        self.assertEqual(self.call_coordinator(self.transaction, 1, send_request)[0], NONE)
 
     def state(self, node):
         """Returns the transaction state that the node reports."""
         request = administering.DescribeTransactionsRequest(transactional_ids=[self.transaction])
-        answer = self.call(node, request, administering.DescribeTransactionsResponse, 0)
-        return answer.transaction_states[0].transaction_state
+        reply = self.call(node, request, administering.DescribeTransactionsResponse, 0)
+        return reply.transaction_states[0].transaction_state
 
     def coordinator(self, *others):
         """Returns the transaction coordinator, after changing the transactional id until it is not in `others`."""
@@ -226,8 +226,8 @@ class TransactionProtocol(GroupCase):
         return RequestSpec(type(request), producing.EndTxnResponse, lambda _: request, None)
 
     @staticmethod
-    def partition_error(answer):
-        return answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+    def partition_error(reply):
+        return reply.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
 
     def test_request_pipelined_after_end_txn_waits_for_the_transaction_markers(self):
         """A request pipelined after EndTxn waits for the markers instead of failing with CONCURRENT_TRANSACTIONS."""
@@ -237,9 +237,9 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.partition_error(connection.call(self.add_partitions_request(), 3)), NONE)
         for commit in (True, False) * 10:
             questions = [(self.legacy_end_request(commit), 4), (self.add_partitions_request(), 3)]
-            for question, version in questions:
-                connection.send(question, version)
-            ended, begun = [connection.receive(question, version) for question, version in questions]
+            for spec, version in questions:
+                connection.send(spec, version)
+            ended, begun = [connection.receive(spec, version) for spec, version in questions]
             self.assertEqual((ended.error_code, self.partition_error(begun)), (NONE, NONE))
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
@@ -262,8 +262,8 @@ class TransactionProtocol(GroupCase):
             connection.send(self.add_partitions_request(), 3)
             # A leader's request fails immediately, because the requests of other producers share its connection.
             leaders = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-            told = leaders.call(self.leader_add_partitions_request(), 4).results_by_transaction[0].topic_results[0]
-            self.assertEqual(told.results_by_partition[0].partition_error_code, CONCURRENT)
+            reported = leaders.call(self.leader_add_partitions_request(), 4).results_by_transaction[0].topic_results[0]
+            self.assertEqual(reported.results_by_partition[0].partition_error_code, CONCURRENT)
             self.assertEqual(select.select([connection.socket], [], [], 0)[0], [])
             leaders.close()
             self.assertEqual(self.partition_error(connection.receive(self.add_partitions_request(), 3)), CONCURRENT)
@@ -342,10 +342,10 @@ class TransactionProtocol(GroupCase):
         try:
             # The leader retries the verification for 100 ms, which is shorter than the coordinator failover.
             connection.send(first, 9)
-            refusal = self.error_of(connection.receive(first, 9))
-            self.assertIn(refusal, RETRIABLE_ERRORS)
+            rejection = self.error_of(connection.receive(first, 9))
+            self.assertIn(rejection, RETRIABLE_ERRORS)
             self.add_partitions()
-            self.assertEqual(self.error_of(connection.call(second, 9)), refusal)
+            self.assertEqual(self.error_of(connection.call(second, 9)), rejection)
             self.assertEqual([self.produce(value, version=9) for value in (b"first", b"second")], [NONE, NONE])
             self.assertEqual(self.end(version=4), NONE)
         finally:
@@ -358,8 +358,8 @@ class TransactionProtocol(GroupCase):
         self.begin()
         coordinator = self.coordinator()
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        answer = connection.call(self.add_partitions_request("__transaction_state"), 3)
-        self.assertEqual(self.partition_error(answer), TOPIC_DENIED)
+        reply = connection.call(self.add_partitions_request("__transaction_state"), 3)
+        self.assertEqual(self.partition_error(reply), TOPIC_DENIED)
         connection.close()
 
     def test_fetch_lists_only_the_aborted_transactions_in_the_returned_range(self):
@@ -377,8 +377,8 @@ class TransactionProtocol(GroupCase):
                     topic.FetchPartition(
                         partition=0, current_leader_epoch=-1, fetch_offset=0, last_fetched_epoch=-1,
                         log_start_offset=-1, partition_max_bytes=size)])])
-            answer = self.call(self.cluster.leader(self.name, 0), request, consuming.FetchResponse, 12)
-            return len(answer.responses[0].partitions[0].aborted_transactions)
+            reply = self.call(self.cluster.leader(self.name, 0), request, consuming.FetchResponse, 12)
+            return len(reply.responses[0].partitions[0].aborted_transactions)
 
         self.until(lambda: aborted(1 << 20) == 20, "all are aborted")
         self.assertEqual(aborted(1), 1)
@@ -393,14 +393,14 @@ class TransactionProtocol(GroupCase):
         form = producing.TxnOffsetCommitRequest
         place = form.TxnOffsetCommitRequestTopic
 
-        def ask(node):
+        def send_request(node):
             request = form(
                 transactional_id=self.name, group_id=self.name, producer_id=self.producer, producer_epoch=self.epoch,
                 generation_id=-1, member_id="", group_instance_id=None, topics=[place(
                     name=self.name, partitions=[place.TxnOffsetCommitRequestPartition(
                         partition_index=0, committed_offset=5, committed_leader_epoch=-1, committed_metadata="")])])
-            answer = self.call(node, request, producing.TxnOffsetCommitResponse, 5)
-            return answer.topics[0].partitions[0].error_code, answer
+            reply = self.call(node, request, producing.TxnOffsetCommitResponse, 5)
+            return reply.topics[0].partitions[0].error_code, reply
 
         def committed(node):
             groups = consuming.OffsetFetchRequest.OffsetFetchRequestGroup
@@ -410,14 +410,14 @@ class TransactionProtocol(GroupCase):
             part = self.call(node, request, consuming.OffsetFetchResponse, 9).groups[0].topics[0].partitions[0]
             return part.error_code, part.committed_offset
 
-        self.assertEqual(self.call_coordinator(self.name, 0, ask)[0], NONE)
+        self.assertEqual(self.call_coordinator(self.name, 0, send_request)[0], NONE)
         self.assertEqual(self.end(), NONE)
         self.until(lambda: self.call_coordinator(self.name, 0, committed) == (NONE, 5), "the offset is committed")
 
     def test_describe_transactions_rejects_an_empty_transactional_id(self):
         request = administering.DescribeTransactionsRequest(transactional_ids=[""])
-        answer = self.call(1, request, administering.DescribeTransactionsResponse, 0)
-        self.assertEqual(answer.transaction_states[0].error_code, INVALID_REQUEST)
+        reply = self.call(1, request, administering.DescribeTransactionsResponse, 0)
+        self.assertEqual(reply.transaction_states[0].error_code, INVALID_REQUEST)
 
 
 if __name__ == "__main__":

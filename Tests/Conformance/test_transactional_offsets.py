@@ -53,25 +53,25 @@ class TransactionalOffsets(GroupCase):
         def is_ready_now():
             for node in [n for n, one in self.cluster.nodes.items() if one.process.poll() is None]:
                 request = metadata.FindCoordinatorRequest(key=self.name, key_type=0)
-                answer = self.call(node, request, metadata.FindCoordinatorResponse, 3)
-                if answer.error_code == NONE:
-                    found[:] = [answer.node_id]
-                    return self.cluster.nodes[answer.node_id].process.poll() is None
+                reply = self.call(node, request, metadata.FindCoordinatorResponse, 3)
+                if reply.error_code == NONE:
+                    found[:] = [reply.node_id]
+                    return self.cluster.nodes[reply.node_id].process.poll() is None
             return False
 
         self.until(is_ready_now, "a coordinator")
         return found[0]
 
-    def call_coordinator(self, ask, *retriable):
-        """Calls `ask` with the coordinator and returns the result. Retries while it moves or loads."""
-        answers = []
+    def call_coordinator(self, send_request, *retriable):
+        """Calls `send_request` with the coordinator and returns the result. Retries while it moves or loads."""
+        responses = []
 
         def is_ready_now():
-            answers[:] = [ask(self.leader())]
-            return answers[0] not in (NOT_COORDINATOR, NOT_LEADER, LOADING, *retriable)
+            responses[:] = [send_request(self.leader())]
+            return responses[0] not in (NOT_COORDINATOR, NOT_LEADER, LOADING, *retriable)
 
         self.until(is_ready_now, "the response is not a retriable error")
-        return answers[0]
+        return responses[0]
 
     # Request helpers
 
@@ -81,43 +81,43 @@ class TransactionalOffsets(GroupCase):
         form = producing.TxnOffsetCommitRequest
         place = form.TxnOffsetCommitRequestTopic
 
-        def ask(node):
+        def send_request(node):
             request = form(
                 transactional_id="t", group_id=group or self.name, producer_id=self.producer, producer_epoch=epoch,
                 generation_id=generation, member_id=member, group_instance_id=instance, topics=[place(name=topic or self.name, partitions=[
                     place.TxnOffsetCommitRequestPartition(
                         partition_index=partition, committed_offset=offset, committed_leader_epoch=-1,
                         committed_metadata=text)])])
-            answer = self.call(node, request, producing.TxnOffsetCommitResponse, version)
-            return answer.topics[0].partitions[0].error_code
+            reply = self.call(node, request, producing.TxnOffsetCommitResponse, version)
+            return reply.topics[0].partitions[0].error_code
 
-        return self.call_coordinator(ask)
+        return self.call_coordinator(send_request)
 
     def end(self, commit=True, epoch=0, coordinator_epoch=0, topic=OFFSETS, partition=0, node=None, version=1, producer=None):
         """Sends WriteTxnMarkers and returns the partition's error code."""
         form = producing.WriteTxnMarkersRequest
         marker = form.WritableTxnMarker
 
-        def ask(node):
+        def send_request(node):
             request = form(markers=[marker(
                 producer_id=self.producer if producer is None else producer, producer_epoch=epoch,
                 transaction_result=commit, coordinator_epoch=coordinator_epoch,
                 topics=[marker.WritableTxnMarkerTopic(name=topic, partition_indexes=[partition])])])
-            answer = self.call(node, request, producing.WriteTxnMarkersResponse, version)
-            return answer.markers[0].topics[0].partitions[0].error_code
+            reply = self.call(node, request, producing.WriteTxnMarkersResponse, version)
+            return reply.markers[0].topics[0].partitions[0].error_code
 
-        return ask(node) if node else self.call_coordinator(ask)
+        return send_request(node) if node else self.call_coordinator(send_request)
 
     def fetched(self, stable=True, version=7):
         """Sends OffsetFetch and returns the error code and the offset of partition 0."""
         form = consuming.OffsetFetchRequest
 
-        def ask(node):
+        def send_request(node):
             if version < 8:
                 request = form(group_id=self.name, topics=[
                     form.OffsetFetchRequestTopic(name=self.name, partition_indexes=[0])], require_stable=stable)
-                answer = self.call(node, request, consuming.OffsetFetchResponse, version)
-                whole = answer
+                reply = self.call(node, request, consuming.OffsetFetchResponse, version)
+                whole = reply
             else:
                 groups = form.OffsetFetchRequestGroup
                 request = form(groups=[groups(
@@ -129,7 +129,7 @@ class TransactionalOffsets(GroupCase):
             part = whole.topics[0].partitions[0]
             return part.error_code, part.committed_offset
 
-        return self.call_coordinator(ask)
+        return self.call_coordinator(send_request)
 
     # Transactions
 

@@ -141,9 +141,9 @@ class Transactions(GroupCase):
         second = self.producer()
         second.begin_transaction()
         self.write(second, ["kept"])
-        with self.assertRaises(KafkaException) as refused:
+        with self.assertRaises(KafkaException) as rejected:
             first.commit_transaction(30)
-        self.assertTrue(refused.exception.args[0].fatal())
+        self.assertTrue(rejected.exception.args[0].fatal())
         second.commit_transaction(30)
         self.settled(["kept"])
 
@@ -218,12 +218,12 @@ class Transactions(GroupCase):
             connection = Connection(f"127.0.0.1:{self.live_port()}")
             try:
                 request = metadata.FindCoordinatorRequest(key=name, key_type=1)
-                answer = connection.call(
+                response = connection.call(
                     RequestSpec(type(request), metadata.FindCoordinatorResponse, lambda _: request, None), 3)
             finally:
                 connection.close()
-            found[:] = [answer.node_id]
-            return answer.error_code == 0 and self.cluster.nodes[answer.node_id].process.poll() is None
+            found[:] = [response.node_id]
+            return response.error_code == 0 and self.cluster.nodes[response.node_id].process.poll() is None
 
         self.until(is_ready_now, "a coordinator")
         return found[0]

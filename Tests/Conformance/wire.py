@@ -48,16 +48,16 @@ class Connection:
 
     def versions(self):
         """Returns the range of versions that the server supports for each API key."""
-        asked = RequestSpec(
+        requested = RequestSpec(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(
                 client_software_name="wire", client_software_version="1"), None)
-        answer = self.call(asked, 3)
-        return {k.api_key: range(k.min_version, k.max_version + 1) for k in answer.api_keys}
+        reply = self.call(requested, 3)
+        return {k.api_key: range(k.min_version, k.max_version + 1) for k in reply.api_keys}
 
-    def call(self, question, version):
-        self.send(question, version)
-        return self.receive(question, version)
+    def call(self, spec, version):
+        self.send(spec, version)
+        return self.receive(spec, version)
 
     def ask(self, api, version, **fields):
         """Sends a request in a flexible version and returns the response. Field names follow `Definitions`."""
@@ -65,29 +65,29 @@ class Connection:
         body = independent_codec.encode(request, fields, version)
         frame = struct.pack(">hhih4sb", request["key"], version, 7, 4, b"wire", 0) + body
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
-        answer = self.read(independent_codec.decode_binary(">i", self.read(4))[0])
-        if answer[:5] != struct.pack(">ib", 7, 0):
-            raise AssertionError(f"unexpected response header: {answer[:5]}")
-        return independent_codec.decode(response, answer[5:], version)
+        reply = self.read(independent_codec.decode_binary(">i", self.read(4))[0])
+        if reply[:5] != struct.pack(">ib", 7, 0):
+            raise AssertionError(f"unexpected response header: {reply[:5]}")
+        return independent_codec.decode(response, reply[5:], version)
 
-    def send(self, question, version):
-        request = question.make(version)
+    def send(self, spec, version):
+        request = spec.make(version)
         request.API_VERSION = version
         request.with_header(7, "wire")
         frame = request.encode(header=True)
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
 
-    def receive(self, question, version):
+    def receive(self, spec, version):
         """Reads and decodes a response. Fails if any bytes remain after decoding."""
-        answer = self.read(independent_codec.decode_binary(">i", self.read(4))[0])
-        header = io.BytesIO(answer)
-        question.response.parse_header(header, version=version)
-        flexible = question.response.flexible_version_q(version)
-        decode = question.response._struct.compiled_decode_from(
-            version, compact=flexible, tagged=flexible, data_class=question.response[None])
-        decoded, end = decode(memoryview(answer), header.tell())
-        if end != len(answer):
-            raise AssertionError(f"{len(answer) - end} bytes after {decoded}")
+        reply = self.read(independent_codec.decode_binary(">i", self.read(4))[0])
+        header = io.BytesIO(reply)
+        spec.response.parse_header(header, version=version)
+        flexible = spec.response.flexible_version_q(version)
+        decode = spec.response._struct.compiled_decode_from(
+            version, compact=flexible, tagged=flexible, data_class=spec.response[None])
+        decoded, end = decode(memoryview(reply), header.tell())
+        if end != len(reply):
+            raise AssertionError(f"{len(reply) - end} bytes after {decoded}")
         return decoded
 
     def read(self, count):
@@ -108,42 +108,42 @@ def request_specs(topic):
     resource = admin.DescribeConfigsRequest.DescribeConfigsResource
     positions = {-1: 0, -2: 0, -3: 7, -4: 8, -5: 9, -6: 11, -99: 99}
 
-    def listed(answer):
-        return [partition.error_code for partition in answer.topics[0].partitions]
+    def listed(reply):
+        return [partition.error_code for partition in reply.topics[0].partitions]
 
     return [
         RequestSpec(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(
                 client_software_name="wire", client_software_version="1"),
-            lambda answer, _: answer.error_code == 0),
+            lambda reply, _: reply.error_code == 0),
         RequestSpec(
             metadata.MetadataRequest, metadata.MetadataResponse,
             lambda _: metadata.MetadataRequest(topics=[named(name=topic, topic_id=NO_TOPIC_ID)]),
-            lambda answer, _: answer.topics[0].error_code == 0 and len(answer.brokers) == 3),
+            lambda reply, _: reply.topics[0].error_code == 0 and len(reply.brokers) == 3),
         *[RequestSpec(
             consumer.ListOffsetsRequest, consumer.ListOffsetsResponse,
             lambda _, position=position: consumer.ListOffsetsRequest(
                 replica_id=-1, topics=[offsets(name=topic, partitions=[
                     offsets.ListOffsetsPartition(partition_index=0, timestamp=position)])]),
             # 35 is UNSUPPORTED_VERSION. 6 is NOT_LEADER_OR_FOLLOWER, if another node is the leader.
-            lambda answer, version, first=first:
-            listed(answer)[0] in ([35] if version < first else [0, 6]))
+            lambda reply, version, first=first:
+            listed(reply)[0] in ([35] if version < first else [0, 6]))
             for position, first in positions.items()],
         RequestSpec(
             admin.DescribeConfigsRequest, admin.DescribeConfigsResponse,
             lambda _: admin.DescribeConfigsRequest(resources=[
                 resource(resource_type=2, resource_name=topic, configuration_keys=None)]),
-            lambda answer, _: answer.results[0].error_code == 0),
+            lambda reply, _: reply.results[0].error_code == 0),
         RequestSpec(
             admin.DescribeClusterRequest, admin.DescribeClusterResponse,
             lambda _: admin.DescribeClusterRequest(endpoint_type=1),
-            lambda answer, _: len(answer.brokers) == 3),
+            lambda reply, _: len(reply.brokers) == 3),
         RequestSpec(
             admin.DescribeQuorumRequest, admin.DescribeQuorumResponse,
             lambda _: admin.DescribeQuorumRequest(topics=[quorum(
                 topic_name="__cluster_metadata",
                 partitions=[quorum.PartitionData(partition_index=0)])]),
-            lambda answer, _: answer.error_code == 0
-            and len(answer.topics[0].partitions[0].current_voters) == 3),
+            lambda reply, _: reply.error_code == 0
+            and len(reply.topics[0].partitions[0].current_voters) == 3),
     ]

@@ -16,26 +16,26 @@ TRAP = re.compile(r"Fatal error|exited -(?:4|5|6|11)\b")
 
 def failed(result):
     """Maps the unittest name of each failed test, class or module to its traceback."""
-    said = {}
+    output = {}
     for test, trace in result.failures + result.errors:
         # "setUpClass (module.Class)" stands for all tests of the class. A subtest's ID has its parameters after the
         # name.
         whole = re.fullmatch(r"(?:setUp|tearDown)(?:Class|Module) \((.*)\)", test.id())
-        said.setdefault(whole[1] if whole else test.id().split()[0], trace)
-    return said
+        output.setdefault(whole[1] if whole else test.id().split()[0], trace)
+    return output
 
 
 def main():
     first = unittest.main(module=None, argv=["unittest", *sys.argv[1:]], exit=False).result
     if first.wasSuccessful():
         return 0
-    said = failed(first)
-    if int(os.environ.get("MARTLET_ATTEMPTS", "1")) < 2 or any(map(TRAP.search, said.values())):
+    output = failed(first)
+    if int(os.environ.get("MARTLET_ATTEMPTS", "1")) < 2 or any(map(TRAP.search, output.values())):
         return 1
-    print(f"\nRetrying: {', '.join(said)}", file=sys.stderr)
-    second = unittest.TextTestRunner(verbosity=2).run(unittest.defaultTestLoader.loadTestsFromNames(said))
-    for name in said.keys() - failed(second).keys():
-        print(f"UNSTEADY: {name} passed on retry. First failure:\n{said[name]}", file=sys.stderr)
+    print(f"\nRetrying: {', '.join(output)}", file=sys.stderr)
+    second = unittest.TextTestRunner(verbosity=2).run(unittest.defaultTestLoader.loadTestsFromNames(output))
+    for name in output.keys() - failed(second).keys():
+        print(f"UNSTEADY: {name} passed on retry. First failure:\n{output[name]}", file=sys.stderr)
     return 0 if second.wasSuccessful() else 1
 
 

@@ -112,8 +112,8 @@ class Node:
             raise NodeFailed(f"node {self.number} exited {self.process.returncode}\n{self.tail()}")
         url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/ready"
         try:
-            with urllib.request.urlopen(url, timeout=1) as answer:
-                return answer.status == 200
+            with urllib.request.urlopen(url, timeout=1) as response:
+                return response.status == 200
         except (urllib.error.URLError, OSError):
             return False
 
@@ -146,8 +146,8 @@ class Node:
 
     def metrics(self):
         url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/metrics"
-        with urllib.request.urlopen(url, timeout=5) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(url, timeout=5) as response:
+            return response.read().decode()
 
 
 class Cluster:

@@ -35,9 +35,9 @@ class TokenIssuer:
         self.key = os.path.join(directory, "token-key.pem")
         self.keys = os.path.join(directory, "jwks.json")
         subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
-        said = subprocess.run(
+        output = subprocess.run(
             ["openssl", "rsa", "-in", self.key, "-noout", "-modulus"], check=True, capture_output=True, text=True)
-        modulus = in_base64(bytes.fromhex(said.stdout.strip().split("=")[1]))
+        modulus = in_base64(bytes.fromhex(output.stdout.strip().split("=")[1]))
         with open(self.keys, "w") as file:
             json.dump({"keys": [{"kty": "RSA", "kid": "one", "use": "sig", "n": modulus, "e": "AQAB"}]}, file)
 
@@ -57,7 +57,7 @@ class LoginCluster(Cluster):
         self.protocol = "SASL_SSL" if encrypted else "SASL_PLAINTEXT"
         own = (scram if mechanism.startswith("SCRAM") else plain)(*NODE)
         users = {**PASSWORDS, NODE[0]: NODE[1]}
-        told = "".join(f' user_{user}="{password}"' for user, password in users.items())
+        reported = "".join(f' user_{user}="{password}"' for user, password in users.items())
         super().__init__(nodes, **{
             "listener.security.protocol.map": f"SASL:{self.protocol},CONTROLLER:{self.protocol}",
             "inter.broker.listener.name": "SASL",
@@ -65,10 +65,10 @@ class LoginCluster(Cluster):
             "listener.name.controller.sasl.enabled.mechanisms": mechanism,
             "sasl.mechanism.inter.broker.protocol": mechanism,
             "sasl.mechanism.controller.protocol": mechanism,
-            "listener.name.sasl.plain.sasl.jaas.config": plain(*NODE).replace(";", told + ";"),
-            "listener.name.controller.plain.sasl.jaas.config": plain(*NODE).replace(";", told + ";"),
-            f"listener.name.sasl.{mechanism.lower()}.sasl.jaas.config": own.replace(";", told + ";"),
-            f"listener.name.controller.{mechanism.lower()}.sasl.jaas.config": own.replace(";", told + ";"),
+            "listener.name.sasl.plain.sasl.jaas.config": plain(*NODE).replace(";", reported + ";"),
+            "listener.name.controller.plain.sasl.jaas.config": plain(*NODE).replace(";", reported + ";"),
+            f"listener.name.sasl.{mechanism.lower()}.sasl.jaas.config": own.replace(";", reported + ";"),
+            f"listener.name.controller.{mechanism.lower()}.sasl.jaas.config": own.replace(";", reported + ";"),
             "sasl.oauthbearer.expected.issuer": "https://id.example",
             "sasl.oauthbearer.expected.audience": "kafka",
             **properties})

@@ -108,19 +108,19 @@ class MalformedInput(BadInputCase):
     """Tests bytes that no Kafka client would send, while another client keeps producing."""
 
     def test_malformed_request_closes_the_connection(self):
-        chance = random.Random(1)
+        rng = random.Random(1)
         for size in (1, 4, 8, 14, 100, 5000):
             # Use a valid length prefix, so that only the request itself is malformed.
-            body = chance.randbytes(size)
+            body = rng.randbytes(size)
             self.assertEqual(self.refused(GARBAGE, struct.pack(">i", size) + body), b"")
         self.one_line(GARBAGE, "requestRefused")
 
     def test_random_request_bodies_for_every_api_do_not_crash_the_broker(self):
-        chance = random.Random(2)
+        rng = random.Random(2)
         for key in range(0, 83):
             for version in (0, 3, 9, 12):
                 header = struct.pack(">hhih", key, version, 7, -1) + b"\0"
-                body = header + chance.randbytes(60)
+                body = header + rng.randbytes(60)
                 with contextlib.closing(self.connect(VERSION)) as peer:
                     peer.settimeout(10)
                     peer.sendall(struct.pack(">i", len(body)) + body)
@@ -228,14 +228,14 @@ class StartupCase(unittest.TestCase):
         done = subprocess.run(
             command or [BINARY, "server-start", self.node.config], stdin=subprocess.DEVNULL,
             capture_output=True, text=True, timeout=20)
-        said = done.stdout + done.stderr
-        self.assertEqual(done.returncode, 1, said)
+        output = done.stdout + done.stderr
+        self.assertEqual(done.returncode, 1, output)
         for word in words:
-            self.assertIn(word, said)
-        self.assertLess(len(said.splitlines()), 8, said)
+            self.assertIn(word, output)
+        self.assertLess(len(output.splitlines()), 8, output)
         if kept:
             self.assertEqual(tree(self.data), before)
-        return said
+        return output
 
 
 class StartupErrors(StartupCase):
@@ -312,8 +312,8 @@ class StartupErrors(StartupCase):
         self.use()
         self.node.start()
         self.node.wait_ready()
-        said = self.assert_refused(self.data, kept=False)
-        self.assertIn("process", said)
+        output = self.assert_refused(self.data, kept=False)
+        self.assertIn("process", output)
         self.assertEqual(self.node.terminate(), 0)
 
     def test_startup_fails_when_a_listener_port_is_in_use(self):

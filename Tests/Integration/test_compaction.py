@@ -55,15 +55,15 @@ class Compaction(unittest.TestCase):
         self.assertGreater(size, 4_000_000)
         self.assertGreater(seen, (size - 2 * (2 << 20)) / rate)
         print(f"{size / 1e6:.1f} MB in {seen:.1f} s ... ", end="", flush=True)
-        told = {}
+        reported = {}
         for row in node.metrics().splitlines():
             if row.startswith("kafka_log_logcleaner"):
-                told[row.split("{")[0].split()[0]] = float(row.split()[-1])
-        self.assertEqual(told["kafka_log_logcleanermanager_uncleanable_partitions_count"], 0)
-        self.assertGreater(told["kafka_log_logcleaner_cleaner_recopy_percent"], 0)
-        self.assertLessEqual(told["kafka_log_logcleaner_cleaner_recopy_percent"], 100)
-        self.assertGreaterEqual(told["kafka_log_logcleaner_max_clean_time_secs"], 1)
-        self.assertIn("kafka_log_logcleanermanager_max_dirty_percent", told)
+                reported[row.split("{")[0].split()[0]] = float(row.split()[-1])
+        self.assertEqual(reported["kafka_log_logcleanermanager_uncleanable_partitions_count"], 0)
+        self.assertGreater(reported["kafka_log_logcleaner_cleaner_recopy_percent"], 0)
+        self.assertLessEqual(reported["kafka_log_logcleaner_cleaner_recopy_percent"], 100)
+        self.assertGreaterEqual(reported["kafka_log_logcleaner_max_clean_time_secs"], 1)
+        self.assertIn("kafka_log_logcleanermanager_max_dirty_percent", reported)
 
     def test_committed_offsets_survive_compaction_of_the_offsets_topic(self):
         """Committed offsets survive compaction of `__consumer_offsets` during commits, and the loss of its leader."""
@@ -129,25 +129,25 @@ class Compaction(unittest.TestCase):
         KafkaError._TRANSPORT, KafkaError._TIMED_OUT, KafkaError._WAIT_COORD, KafkaError.REQUEST_TIMED_OUT,
         KafkaError.NOT_ENOUGH_REPLICAS, KafkaError._DESTROY_BROKER)
 
-    def again(self, ask):
+    def again(self, send_request):
         deadline = time.monotonic() + 60
         while True:
             try:
-                return ask()
+                return send_request()
             except KafkaException as error:
                 if error.args[0].code() not in self.MOVING or time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)
 
     def commit(self, consumer, offsets):
-        answer = self.again(lambda: consumer.commit(offsets=offsets, asynchronous=False))
-        self.assertEqual([each.error for each in answer if each.error], [])
+        response = self.again(lambda: consumer.commit(offsets=offsets, asynchronous=False))
+        self.assertEqual([each.error for each in response if each.error], [])
 
     def committed(self, consumer):
-        asked = [TopicPartition("orders", number) for number in range(100)]
-        answer = self.again(lambda: consumer.committed(asked, timeout=10))
-        self.assertEqual([each.error for each in answer if each.error], [])
-        return {each.partition: each.offset for each in answer}
+        requested = [TopicPartition("orders", number) for number in range(100)]
+        response = self.again(lambda: consumer.committed(requested, timeout=10))
+        self.assertEqual([each.error for each in response if each.error], [])
+        return {each.partition: each.offset for each in response}
 
     def directory(self, number):
         return os.path.join(self.cluster.nodes[number].properties["log.dirs"], "states-0")

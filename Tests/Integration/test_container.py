@@ -89,8 +89,8 @@ class Container(unittest.TestCase):
 
     def is_ready(self):
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{PORT + 2}/ready", timeout=1) as answer:
-                return answer.status == 200
+            with urllib.request.urlopen(f"http://127.0.0.1:{PORT + 2}/ready", timeout=1) as response:
+                return response.status == 200
         except (urllib.error.URLError, OSError):
             return False
 

@@ -375,7 +375,7 @@ class Corruption(unittest.TestCase):
             self.assertEqual(node.process.wait(20), 1)
             self.assertIn(f"{path} is damaged from byte", node.tail(5))
             self.assertEqual(os.path.getsize(path), len(whole))
-        said = re.search(r"\((truncate -s \d+ .*?)\)", node.tail(5)).group(1)
+        output = re.search(r"\((truncate -s \d+ .*?)\)", node.tail(5)).group(1)
         topics = ("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
         # Restore a backup whose last write is torn.
         with open(path, "wb") as file:
@@ -386,7 +386,7 @@ class Corruption(unittest.TestCase):
         self.assertEqual(node.terminate(), 0)
         # Without a backup, run the truncate command from the error message.
         flip(path, whole.index(b"orders"))
-        subprocess.run(said.split(), check=True)
+        subprocess.run(output.split(), check=True)
         node.start()
         node.wait_ready()
         self.assertEqual(run(*topics).stdout.split(), [])

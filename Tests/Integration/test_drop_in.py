@@ -71,10 +71,10 @@ class KafkaQuickstart(Page):
                 return "[KafkaRaftServer nodeId=1] Kafka Server started" in file.read()
 
         self.wait_for("start", process, output, serves)
-        said = self.shell(USE)
-        self.assertIn("PartitionCount: 1\tReplicationFactor: 1", said)
-        self.assertIn("This is my first event\nThis is my second event\n", said)
-        self.assertTrue(said.endswith("quickstart-events:0:2\n"), said)
+        printed = self.shell(USE)
+        self.assertIn("PartitionCount: 1\tReplicationFactor: 1", printed)
+        self.assertIn("This is my first event\nThis is my second event\n", printed)
+        self.assertTrue(printed.endswith("quickstart-events:0:2\n"), printed)
         process.terminate()
         self.assertEqual(process.wait(LIMIT), 0)
 
@@ -127,7 +127,7 @@ class Background(unittest.TestCase):
         cluster.format()
         log = os.path.join(cluster.directory, "logs", "kafkaServer.out")
 
-        def said():
+        def printed():
             with open(log) as file:
                 return file.read()
 
@@ -136,9 +136,9 @@ class Background(unittest.TestCase):
                 [BINARY, "server-start", "-daemon", node.config, *words], capture_output=True, text=True,
                 timeout=LIMIT, env={**os.environ, "LOG_DIR": os.path.dirname(log)})
 
-        refused = start("--override", "num.partitions=none")
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("none", refused.stderr)
+        rejected = start("--override", "num.partitions=none")
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("none", rejected.stderr)
         self.assertFalse(os.path.exists(log))
         piped = subprocess.run(
             ["bash", "-c", '"$0" server-start -daemon <(cat "$1")', BINARY, node.config], capture_output=True,
@@ -149,14 +149,14 @@ class Background(unittest.TestCase):
         done = start("--override", "num.partitions=7")
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "", ""))
         deadline = time.monotonic() + LIMIT
-        while not (os.path.exists(log) and " started " in said()):
+        while not (os.path.exists(log) and " started " in printed()):
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.02)
         server = ["--bootstrap-server", cluster.bootstrap]
         run("topics", *server, "--create", "--topic", "t")
         self.assertIn("PartitionCount: 7", run("topics", *server, "--describe").stdout)
         run("server-stop", "--node-id", str(identity))
-        while " stopped " not in said():
+        while " stopped " not in printed():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.02)
 
@@ -224,9 +224,9 @@ class OnACluster(unittest.TestCase):
                 ("client-metrics", "interval.ms=60000")):
             for server in controller, ["--bootstrap-server", self.cluster.bootstrap]:
                 with self.subTest(type=words, server=server):
-                    said = run("configs", "--describe", "--entity-type", words, *server).stdout
-                    self.assertIn(f" {topic} are:\n", said)
-                    self.assertIn(f"  {setting} sensitive=false", said)
+                    printed = run("configs", "--describe", "--entity-type", words, *server).stdout
+                    self.assertIn(f" {topic} are:\n", printed)
+                    self.assertIn(f"  {setting} sensitive=false", printed)
 
     def test_console_consumer_waits_for_a_topic_that_does_not_exist_yet(self):
         for words in [], ["--group", "early"]:
@@ -252,10 +252,10 @@ class OnACluster(unittest.TestCase):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "3")
         self.tool("verifiable-consumer", "--topic", topic, "--group-id", topic, "--max-messages", "3")
-        said = self.tool(
+        printed = self.tool(
             "console-consumer", "--topic", "__consumer_offsets", "--from-beginning", "--timeout-ms", "2000",
             "--formatter", "org.apache.kafka.tools.consumer.OffsetsMessageFormatter").stdout
-        found = [record for record in map(json.loads, said.splitlines()) if record["key"]["data"]["group"] == topic]
+        found = [record for record in map(json.loads, printed.splitlines()) if record["key"]["data"]["group"] == topic]
         self.assertEqual(found[0]["key"], {"type": 1, "data": {"group": topic, "topic": topic, "partition": 0}})
         self.assertEqual(found[0]["value"]["data"]["offset"], 3)
         files = glob.glob(os.path.join(self.cluster.directory, "node-1", "data", "__consumer_offsets-*", "*.log"))

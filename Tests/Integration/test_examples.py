@@ -87,26 +87,26 @@ class Examples(ExamplePage):
     def test_every_command_in_the_examples_readme_works(self):
         found = blocks("docs/examples/README.md")
         self.up(BASE)
-        said = self.shell(self.commands(found, "Start", "Go", "Python"), timeout=LIMIT)
+        printed = self.shell(self.commands(found, "Start", "Go", "Python"), timeout=LIMIT)
         # Each producer prints its three records once they are acknowledged. The consumers print 3, 6, 6 and 6 records.
         times = 4 + 1 + 2 + 2 + 2
         if reason := java_client.missing_prerequisite():
             print(f"without Java: {reason}")
             del found["Java"]
         else:
-            said += self.shell(self.commands(found, "Java"), timeout=LIMIT)
+            printed += self.shell(self.commands(found, "Java"), timeout=LIMIT)
             times += 1 + 5
         self.assertEqual(found, {})
-        self.assertEqual(said.count("\tann\thello\n"), times)
-        self.assertEqual(said.count("\tbob\tgood morning\n"), times)
-        self.assertRegex(said, r"readers-a\s+greetings\s+\d\s")
+        self.assertEqual(printed.count("\tann\thello\n"), times)
+        self.assertEqual(printed.count("\tbob\tgood morning\n"), times)
+        self.assertRegex(printed, r"readers-a\s+greetings\s+\d\s")
 
 
 class OrdersPage(ExamplePage):
     def test_every_command_in_the_orders_example_readme_works(self):
         found = blocks("docs/examples/orders/README.md")
         self.up(BASE)
-        make, start, ask = found.pop("Run it")
+        make, start, send_request = found.pop("Run it")
         self.assertEqual(found, {})
         # Skip the build commands, because the programs are already built.
         self.shell(self.commands({"make": [make.split("export GO111MODULE")[0]]}, "make"))
@@ -115,10 +115,10 @@ class OrdersPage(ExamplePage):
             ["bash", "-euo", "pipefail", "-c", f"export PATH=$PWD/.venv/bin:$PATH\nexec {start}"],
             env={**os.environ, "BOOTSTRAP": servers, "LISTEN": f"127.0.0.1:{BASE + 95}"})
         self.wait_for("order service", process, output, lambda: is_served(BASE + 95))
-        said = self.shell("export PATH=$PWD/.build/release:$PATH\n" + on_our_ports(ask))
-        self.assertIn('"order": "a-1", "verdict": "confirmed"', said)
-        self.assertIn('"order": "a-2", "verdict": "refused"', said)
-        self.assertRegex(said, r"confirmations\s+payment-status\s+\d\s")
+        printed = self.shell("export PATH=$PWD/.build/release:$PATH\n" + on_our_ports(send_request))
+        self.assertIn('"order": "a-1", "verdict": "confirmed"', printed)
+        self.assertIn('"order": "a-2", "verdict": "refused"', printed)
+        self.assertRegex(printed, r"confirmations\s+payment-status\s+\d\s")
         # Use SIGTERM, because a background process may have inherited an ignored SIGINT.
         process.terminate()
         process.wait(LIMIT)
@@ -272,8 +272,8 @@ class Orders(unittest.TestCase):
             request = urllib.request.Request(
                 f"http://127.0.0.1:{self.PORT}/orders/o-{number}", body.encode(), method="PUT")
             try:
-                with urllib.request.urlopen(request, timeout=30) as answer:
-                    assert answer.status == 202
+                with urllib.request.urlopen(request, timeout=30) as response:
+                    assert response.status == 202
                     self.taken.append(number)
                     return
             except OSError:
@@ -293,24 +293,25 @@ class Orders(unittest.TestCase):
             for _, value in read_all(self.cluster.bootstrap, "order-confirmations", partition)]
 
     def confirmed(self):
-        said = run(
+        printed = run(
             "get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "order-confirmations",
             check=False)
         # A partition's offset may be missing during a leader change.
-        return sum(int(line.split(":")[2] or 0) for line in said.stdout.splitlines()) if said.returncode == 0 else 0
+        return sum(
+            int(line.split(":")[2] or 0) for line in printed.stdout.splitlines()) if printed.returncode == 0 else 0
 
     def verdict(self, number):
         """Returns the order service's verdict, or None if the service has not consumed it yet."""
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.PORT}/orders/o-{number}", timeout=10) as answer:
-                return json.load(answer)["verdict"]
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.PORT}/orders/o-{number}", timeout=10) as response:
+                return json.load(response)["verdict"]
         except urllib.error.HTTPError:
             return None
 
     def expected(self, number):
-        refused = [service for service, divisor in (("inventory", 5), ("payment", 7), ("shipping", 11))
+        rejected = [service for service, divisor in (("inventory", 5), ("payment", 7), ("shipping", 11))
                    if number % divisor == 0]
-        return ("refused" if refused else "confirmed", refused)
+        return ("refused" if rejected else "confirmed", rejected)
 
     def inject_fault(self):
         """Kills a partition leader and one member each of two groups. Restarts the members and returns the broker."""

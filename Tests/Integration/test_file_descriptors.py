@@ -165,20 +165,20 @@ class FileDescriptors(unittest.TestCase):
         self.send([{"value": b"first", "partition": 0}])
         address, pid = ("127.0.0.1", self.node.port), self.node.process.pid
         connection = self.enterContext(socket.create_connection(address, timeout=30))
-        answers = self.enterContext(connection.makefile("rb"))
+        responses = self.enterContext(connection.makefile("rb"))
         records = batch(b"\x0c\0\0\0\1\1\0", 1)
 
         def error_of_produce(version):
             request = struct.pack(">hhih", 0, version, 1, -1) + struct.pack(">hhi", -1, 1, 30_000)
             request += struct.pack(">ih4siii", 1, 4, b"many", 1, 0, len(records)) + records
             connection.sendall(struct.pack(">i", len(request)) + request)
-            return decode_binary_at(">h", answers.read(int.from_bytes(answers.read(4))), 22)[0]
+            return decode_binary_at(">h", responses.read(int.from_bytes(responses.read(4))), 22)[0]
 
         self.assertEqual(error_of_produce(3), 0)
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{pid}/fd")) + 8, ENOUGH))
         # The node notices the new limit when it accepts a connection.
-        with socket.create_connection(address, timeout=30) as refused:
-            self.assertEqual(refused.recv(1), b"")
+        with socket.create_connection(address, timeout=30) as rejected:
+            self.assertEqual(rejected.recv(1), b"")
         not_leader, storage_error = 6, 56
         self.assertEqual([error_of_produce(3), error_of_produce(4)], [not_leader, storage_error])
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (ENOUGH, ENOUGH))

@@ -62,9 +62,9 @@ class IdleFollowers(unittest.TestCase):
         path = os.path.join(self.cluster.directory, "offsets.json")
         with open(path, "w") as file:
             file.write('{"partitions": [{"topic": "many", "partition": 7, "offset": 2}], "version": 1}')
-        answer = run("delete-records", "--bootstrap-server", self.cluster.bootstrap,
+        response = run("delete-records", "--bootstrap-server", self.cluster.bootstrap,
                      "--offset-json-file", path)
-        self.assertIn("low_watermark: 2", answer.stdout)
+        self.assertIn("low_watermark: 2", response.stdout)
         self.assertLess(time.monotonic() - began, 10)
         self.wait_for(lambda: self.partitions_read_per_fetch(60) < 1, "fetches do not become idle again")
 

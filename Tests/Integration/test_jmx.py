@@ -39,9 +39,9 @@ class Jmx(unittest.TestCase):
     def test_jmx_tool_reports_metrics_under_kafka_mbean_names(self):
         header, values = self.jmx(
             "--one-time", "--object-name", f"{REPLICAS}*", "--attributes", "Value").stdout.splitlines()
-        told = dict(zip(header.strip('"').split('","'), values.split(",")))
-        self.assertGreaterEqual(int(told[f"{REPLICAS}LeaderCount:Value"]), 3)
-        self.assertEqual(told[f"{REPLICAS}UnderReplicatedPartitions:Value"], "0")
+        reported = dict(zip(header.strip('"').split('","'), values.split(",")))
+        self.assertGreaterEqual(int(reported[f"{REPLICAS}LeaderCount:Value"]), 3)
+        self.assertEqual(reported[f"{REPLICAS}UnderReplicatedPartitions:Value"], "0")
         lines = self.jmx("--reporting-interval", "-1", "--report-format", "csv", "--date-format", "yyyy",
                          "--object-name", "kafka.log:type=Log,name=Size,topic=letters,partition=?").stdout.splitlines()
         self.assertRegex(lines[0], r'^time,"20\d\d"$')
@@ -64,7 +64,7 @@ class Jmx(unittest.TestCase):
         self.assertGreater(float(rate), 0)
 
     def test_jmx_tool_reports_invalid_arguments_in_a_one_line_error(self):
-        for words, said in (
+        for words, output in (
                 (["--object-name", f"{REPLICAS}Nothing"],
                  f"No matched attributes for the queried objects [{REPLICAS}Nothing]."),
                 (["--jmx-url", f"{self.url}/x"], f"{self.url}/x: the answer is '404 Not Found'"),
@@ -73,7 +73,7 @@ class Jmx(unittest.TestCase):
                 done = run("jmx", "--one-time", *([] if "--jmx-url" in words else ["--jmx-url", self.url]), *words,
                            check=False)
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1), done.stderr)
-                self.assertIn(said, done.stderr)
+                self.assertIn(output, done.stderr)
 
     def test_jmx_tool_reports_an_unreachable_node_in_a_one_line_error(self):
         with socket.socket() as closed:

@@ -137,14 +137,14 @@ class Directories(unittest.TestCase):
         try:
             body = struct.pack(">i", 1) + text(path) + struct.pack(">i", 1) + text(topic)
             body += struct.pack(f">i{len(partitions)}i", len(partitions), *partitions)
-            answer = connection.ask(34, 1, body)
+            response = connection.ask(34, 1, body)
         finally:
             connection.close()
         # The response holds the throttle time, one topic name, and then each partition's index and error code.
         start = 4 + 4 + 2 + len(topic) + 4
         found = {}
         for index in range(len(partitions)):
-            number, error = decode_binary_at(">ih", answer, start + 6 * index)
+            number, error = decode_binary_at(">ih", response, start + 6 * index)
             found[number] = error
         return found
 

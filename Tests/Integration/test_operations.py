@@ -52,20 +52,20 @@ class Operations(Page):
 
     def play(self, page):
         """Runs the page's commands, and returns their output by heading."""
-        said = {}
+        output = {}
         for block in play(page):
             script = self.ours(block.script)
-            answer = self.shell(f"exec 2>&1\n{self.path}{script}", timeout=LIMIT)
+            response = self.shell(f"exec 2>&1\n{self.path}{script}", timeout=LIMIT)
             for line in block.output:
-                self.assertRegex(answer, masked(self.ours(line)), f"{page}, of\n{block.script}")
-            said[block.heading] = said.get(block.heading, "") + answer
-        return said
+                self.assertRegex(response, masked(self.ours(line)), f"{page}, of\n{block.script}")
+            output[block.heading] = output.get(block.heading, "") + response
+        return output
 
     def test_commands_in_the_operations_overview_work(self):
         self.nodes()
-        said = self.play("docs/operations/README.md")
-        self.assertIn("0 errors", said["Troubleshooting"])
-        self.assertRegex(said["Monitoring"], r"process_open_fds \d+")
+        output = self.play("docs/operations/README.md")
+        self.assertIn("0 errors", output["Troubleshooting"])
+        self.assertRegex(output["Monitoring"], r"process_open_fds \d+")
 
     def test_every_metric_named_in_the_operations_overview_exists(self):
         self.nodes()
@@ -92,52 +92,52 @@ class Operations(Page):
 
     def test_commands_in_the_security_guide_work(self):
         self.configs()
-        said = self.play("docs/operations/security.md")
-        self.assertIn("certificatesRenewed", said["Rotate a certificate"])
+        output = self.play("docs/operations/security.md")
+        self.assertIn("certificatesRenewed", output["Rotate a certificate"])
 
     def test_commands_in_the_deployment_guide_work(self):
         self.configs()
-        said = self.play("docs/operations/deploy.md")
-        self.assertEqual(said["Start"].count("Leader: "), 6)
-        self.assertIn("stopped node=1", said["Stop"])
+        output = self.play("docs/operations/deploy.md")
+        self.assertEqual(output["Start"].count("Leader: "), 6)
+        self.assertIn("stopped node=1", output["Stop"])
 
     def test_commands_in_the_authentication_guide_work(self):
-        said = self.play("docs/operations/authentication.md")
-        self.assertIn("User:ann", said["Clients"])
+        output = self.play("docs/operations/authentication.md")
+        self.assertIn("User:ann", output["Clients"])
 
     def test_commands_in_the_reassignment_guide_work(self):
         self.nodes(4)
-        said = self.play("docs/operations/reassign.md")
-        self.assertNotRegex(said["Execute the plan"], r"Replicas: \S*1")
-        self.assertIn('"partitions":[]', said["Decommission a broker"])
+        output = self.play("docs/operations/reassign.md")
+        self.assertNotRegex(output["Execute the plan"], r"Replicas: \S*1")
+        self.assertIn('"partitions":[]', output["Decommission a broker"])
 
     def test_commands_in_the_upgrade_guide_work(self):
         self.nodes()
-        said = self.play("docs/operations/upgrade.md")
-        self.assertRegex(said["Rolling restart"], r"(?m)^3$")
+        output = self.play("docs/operations/upgrade.md")
+        self.assertRegex(output["Rolling restart"], r"(?m)^3$")
 
     def test_commands_in_the_backup_guide_work(self):
         self.nodes()
-        said = self.play("docs/operations/backup.md")
+        output = self.play("docs/operations/backup.md")
         for heading in ("A topic", "The whole cluster"):
-            counts = re.findall(r"(?m)^orders\S*:\d:(\d+)$", said[heading])
-            self.assertEqual(sum(map(int, counts)), 3, said[heading])
+            counts = re.findall(r"(?m)^orders\S*:\d:(\d+)$", output[heading])
+            self.assertEqual(sum(map(int, counts)), 3, output[heading])
 
     def test_commands_in_the_disk_guide_work(self):
         self.nodes()
-        said = self.play("docs/operations/disks.md")
-        self.assertIn("orders-0", said["Failed disk"])
+        output = self.play("docs/operations/disks.md")
+        self.assertIn("orders-0", output["Failed disk"])
 
     def test_commands_in_the_quorum_resize_guide_work(self):
         self.nodes()
-        said = self.play("docs/operations/resize-quorum.md")
-        voters = re.findall(r"CurrentVoters: .*", "".join(said.values()))
+        output = self.play("docs/operations/resize-quorum.md")
+        voters = re.findall(r"CurrentVoters: .*", "".join(output.values()))
         self.assertEqual([line.count("directoryId") for line in voters], [3, 4, 3, 3])
 
     def test_commands_in_the_tuning_guide_work(self):
         self.nodes()
-        said = self.play("docs/operations/tuning.md")
-        first = said["Tuning"] if "Tuning" in said else said[""]
+        output = self.play("docs/operations/tuning.md")
+        first = output["Tuning"] if "Tuning" in output else output[""]
         self.assertIn("50000 records sent", first)
 
     def test_commands_in_the_failure_drills_guide_work(self):

@@ -72,12 +72,12 @@ class PowerLoss(unittest.TestCase):
         for victim in victims:
             self.cluster.nodes[victim].wait_ready()
 
-    def victims(self, turn, chance):
+    def victims(self, turn, rng):
         """Picks one, two or all three nodes, cycling with `turn`."""
-        return sorted(chance.sample([1, 2, 3], 1 + turn % 3))
+        return sorted(rng.sample([1, 2, 3], 1 + turn % 3))
 
     def test_acknowledged_records_survive_power_loss(self):
-        chance = random.Random(17)
+        rng = random.Random(17)
         self.begin(log_segment_bytes=1 << 20)
         self.cluster.create_topic("orders", 1, 3)
         # The long name makes the records large enough to roll segments often.
@@ -87,11 +87,11 @@ class PowerLoss(unittest.TestCase):
         load.start()
         for turn in range(12):
             load.wait_acknowledged(200, timeout=60)
-            victims = self.victims(turn, chance)
+            victims = self.victims(turn, rng)
             if turn % 2:
                 self.wait_for_roll(victims[0], "orders")
             else:
-                time.sleep(chance.uniform(0, 0.2))
+                time.sleep(rng.uniform(0, 0.2))
             self.lose_power(victims)
         load.wait_acknowledged(200, timeout=60)
         load.stop()
@@ -188,14 +188,14 @@ class PowerLoss(unittest.TestCase):
             time.sleep(0.05)
 
     def test_power_loss_during_compaction_loses_no_acknowledged_record(self):
-        chance = random.Random(3)
+        rng = random.Random(3)
         self.begin()
         self.cluster.create_topic(
             "states", 1, 3, cleanup_policy="compact", segment_bytes=1 << 20,
             min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
         load = KeyedLoad(self.cluster.bootstrap, "states")
         for turn in range(9):
-            victims = self.victims(turn, chance)
+            victims = self.victims(turn, rng)
             name = ("*.cleaned", "*.swap", "*.deleted")[turn // 3]
             wait_for_name(os.path.join(self.directory(victims[0], "states"), name), 60)
             self.lose_power(victims)

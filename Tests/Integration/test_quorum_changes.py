@@ -330,8 +330,8 @@ class StaticToDynamic(UnderLoad):
         def upgraded():
             done = run("features", "--bootstrap-server", cluster.bootstrap, "upgrade",
                        "--feature", "kraft.version=1", check=False)
-            said = done.stdout + done.stderr
-            return done if done.returncode == 0 or "have not told" not in said else None
+            output = done.stdout + done.stderr
+            return done if done.returncode == 0 or "have not told" not in output else None
         done = poll_until("every voter has reported its directory ID", upgraded)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])

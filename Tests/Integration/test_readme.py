@@ -43,13 +43,13 @@ class Readme(Page):
         self.assertEqual(plan.splitlines()[-1], ".build/release/martlet up")
 
         process = self.up(BASE)
-        said = self.shell(on_our_ports(second))
-        self.assertIn("Created topic orders.", said)
-        self.assertIn("\nhello\n", said)
-        self.assertRegex(said, r"Topic: orders\s.*PartitionCount: 6\s+ReplicationFactor: 3")
-        self.assertEqual(len(re.findall(r"Partition: \d+\s+Leader: [123]\s", said)), 6)
-        self.assertRegex(said, r"LeaderId:\s+[123]\n")
-        self.assertEqual(len(re.findall(r"\b(?:Leader|Follower)\b\s*$", said, re.MULTILINE)), 3)
+        printed = self.shell(on_our_ports(second))
+        self.assertIn("Created topic orders.", printed)
+        self.assertIn("\nhello\n", printed)
+        self.assertRegex(printed, r"Topic: orders\s.*PartitionCount: 6\s+ReplicationFactor: 3")
+        self.assertEqual(len(re.findall(r"Partition: \d+\s+Leader: [123]\s", printed)), 6)
+        self.assertRegex(printed, r"LeaderId:\s+[123]\n")
+        self.assertEqual(len(re.findall(r"\b(?:Leader|Follower)\b\s*$", printed, re.MULTILINE)), 3)
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(LIMIT), 0)
 
@@ -67,15 +67,15 @@ class Readme(Page):
         script = "export PATH=$PWD/.build/release:$PATH\n" + block
         process, output = self.background(["bash", "-euo", "pipefail", "-c", script])
 
-        def answers(path):
+        def responses(path):
             try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{BASE + 552}{path}", timeout=1) as answer:
-                    return answer.status == 200 and answer.read()
+                with urllib.request.urlopen(f"http://127.0.0.1:{BASE + 552}{path}", timeout=1) as response:
+                    return response.status == 200 and response.read()
             except (urllib.error.URLError, OSError):
                 return False
 
-        self.wait_for("readiness", process, output, lambda: answers("/ready") is not False)
-        self.assertIn(b"# TYPE ", answers("/metrics"))
+        self.wait_for("readiness", process, output, lambda: responses("/ready") is not False)
+        self.assertIn(b"# TYPE ", responses("/metrics"))
 
     def test_every_documented_make_target_exists(self):
         for page in ("README.md", "docs/testing.md", "docs/performance.md"):
@@ -105,16 +105,16 @@ class Quickstart(Page):
         found = blocks("docs/quickstart.md")
         self.assertEqual(found.pop("Start"), ["martlet up"])
         self.up(BASE, directory="martlet-data")
-        said = {}
+        printed = {}
         for heading, scripts in found.items():
             for script in scripts:
-                said[heading] = said.get(heading, "") + self.shell(self.path + on_our_ports(script))
-        self.assertIn("ann\thello\n", said["Write and read"])
-        self.assertRegex(said["Write and read"], r"readers\s+greetings\s+\d\s")
-        self.assertIn("The replicas of all 3 partitions agree.", said["Look around"])
-        self.assertIn("0 errors", said["Look around"])
-        self.assertIn('"sent":2000,"acked":2000', said["Break it"])
-        self.assertIn("Node 2 is started.", said["Break it"])
+                printed[heading] = printed.get(heading, "") + self.shell(self.path + on_our_ports(script))
+        self.assertIn("ann\thello\n", printed["Write and read"])
+        self.assertRegex(printed["Write and read"], r"readers\s+greetings\s+\d\s")
+        self.assertIn("The replicas of all 3 partitions agree.", printed["Look around"])
+        self.assertIn("0 errors", printed["Look around"])
+        self.assertIn('"sent":2000,"acked":2000', printed["Break it"])
+        self.assertIn("Node 2 is started.", printed["Break it"])
 
 
 class FromKafka(Page):
@@ -137,10 +137,10 @@ class FromKafka(Page):
         (before,) = found["What to check first"]
         # Accept exit status 2, because a warning about the open file limit depends on the machine.
         self.assertIn("0 errors", shell(before + " || [ $? -eq 2 ]"))
-        said = "".join(shell(script) for script in found["Moving topics"])
-        self.assertIn("Created topic orders.", said)
-        self.assertIn("orders:0:2\n", said)
-        self.assertRegex(said, r"billing\s+orders\s+0\s+0")
+        printed = "".join(shell(script) for script in found["Moving topics"])
+        self.assertIn("Created topic orders.", printed)
+        self.assertIn("orders:0:2\n", printed)
+        self.assertRegex(printed, r"billing\s+orders\s+0\s+0")
         (after,) = found["Afterwards"]
         # Accept exit status 2, because a quorum with one controller causes a warning.
         self.assertIn("agree on offsets 0 to 1", shell(after + " || [ $? -eq 2 ]"))

@@ -146,10 +146,10 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(shown[1], "Reassignment of partition orders-0 is still in progress.")
         # The throttle does not affect the existing replicas, so an acks=all write is still fast.
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all"})
-        asked = time.monotonic()
+        requested = time.monotonic()
         producer.produce("orders", b"x", partition=0)
         self.assertEqual(producer.flush(10), 0)
-        self.assertLess(time.monotonic() - asked, 1.5)
+        self.assertLess(time.monotonic() - requested, 1.5)
         self.wait_until("the replica has moved", lambda: self.replicas("orders")[0] == ([1, 2, 4], {1, 2, 4}), 30)
         took = time.monotonic() - began
         print(f"12 MB at 2 MB/s: {took:.1f} s", flush=True)

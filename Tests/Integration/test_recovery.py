@@ -35,8 +35,8 @@ def http_get(node, path):
     """Returns the status and body of an HTTP probe, or None if the node does not respond."""
     url = f"http://127.0.0.1:{node.cluster.http_port(node.number)}{path}"
     try:
-        with urllib.request.urlopen(url, timeout=1) as answer:
-            return answer.status, answer.read().decode()
+        with urllib.request.urlopen(url, timeout=1) as response:
+            return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
     except (OSError, http.client.HTTPException):
@@ -79,29 +79,29 @@ class Recovery(unittest.TestCase):
         self.node.kill()
         self.node.write_config(**{"num.recovery.threads.per.data.dir": threads})
         self.start_with_slow_directories()
-        answers = []
+        responses = []
         deadline = time.monotonic() + 60
-        while not answers or answers[-1][1] != (200, "ready\n"):
+        while not responses or responses[-1][1] != (200, "ready\n"):
             self.assertLess(time.monotonic(), deadline, self.node.tail())
-            answers.append(
+            responses.append(
                 (http_get(self.node, "/live"), http_get(self.node, "/ready"), http_get(self.node, "/metrics")))
             time.sleep(0.02)
         began, _ = self.event_time("logsFound")
         ended, line = self.event_time("logsRecovered")
         self.assertIn(f"checked={LOGS}", line)
-        return (ended - began).total_seconds(), answers
+        return (ended - began).total_seconds(), responses
 
     @unittest.skipIf(SKIP_REASON, SKIP_REASON)
     def test_logs_are_recovered_in_parallel_while_health_probes_are_served(self):
         self.begin(LOGS, LOGS * 20_000)
-        alone, answers = self.reopen(1)
-        waiting = [ready for live, ready, _ in answers if live and ready and ready[0] == 503 and live[0] == 200]
+        alone, responses = self.reopen(1)
+        waiting = [ready for live, ready, _ in responses if live and ready and ready[0] == 503 and live[0] == 200]
         left = [int(re.search(r"opening logs, (\d+) left", text).group(1))
                 for _, text in waiting if "opening logs" in text]
         self.assertGreater(len(set(left)), 3, f"the remaining log count did not decrease: {waiting}")
         self.assertEqual(left, sorted(left, reverse=True))
         gauge = "kafka_log_logmanager_remaininglogstorecover{"
-        shown = [line for _, _, metrics in answers if metrics for line in metrics[1].splitlines()
+        shown = [line for _, _, metrics in responses if metrics for line in metrics[1].splitlines()
                  if line.startswith(gauge)]
         self.assertTrue(any(float(line.split()[-1]) > 0 for line in shown), shown[:3])
         self.assertEqual(float(shown[-1].split()[-1]), 0)
@@ -123,13 +123,13 @@ class Recovery(unittest.TestCase):
             self.node.start()
             self.node.wait_ready()
             self.assertIn(" ERROR logNotOpened partition=orders-0 ", self.node.tail(200))
-            answers = []
+            responses = []
             producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 2_000})
             for partition in range(2):
                 producer.produce("orders", b"v", partition=partition, on_delivery=lambda error, message:
-                                 answers.append((message.partition(), error is None)))
+                                 responses.append((message.partition(), error is None)))
             producer.flush(10)
-            self.assertEqual(sorted(answers), [(0, False), (1, True)])
+            self.assertEqual(sorted(responses), [(0, False), (1, True)])
             stop()
             with open(path, "rb") as file:
                 self.assertEqual(file.read(), old)

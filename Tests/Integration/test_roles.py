@@ -124,9 +124,9 @@ class Isolated(unittest.TestCase):
         self.assertIn("Completed updating default config", run(
             "configs", *at, "--alter", "--broker-defaults", "--add-config",
             "log.retention.ms=7000").stdout)
-        said = run("configs", *at, "--describe", "--all", "--broker", "1").stdout
-        self.assertIn("  log.retention.ms=7000 ", said)
-        self.assertIn("STATIC_BROKER_CONFIG:node.id=1", said)
+        output = run("configs", *at, "--describe", "--all", "--broker", "1").stdout
+        self.assertIn("  log.retention.ms=7000 ", output)
+        self.assertIn("STATIC_BROKER_CONFIG:node.id=1", output)
         lost = run("configs", *at, "--describe", "--topic", "nowhere", check=False)
         self.assertEqual((lost.returncode, lost.stdout), (1, ""))
         self.assertIn(f"Cluster ID: {self.cluster.cluster_id}\n", run(

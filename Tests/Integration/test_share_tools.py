@@ -101,12 +101,12 @@ class ShareTools(unittest.TestCase):
         for member, reader, output in zip(members, readers, outputs):
             self.assertEqual(member.wait(LIMIT), 0, member.stderr.read())
             reader.join(LIMIT)
-            told = events("".join(output))
-            self.assertEqual(told[-1]["name"], "shutdown_complete")
-            mine = [event["value"] for event in told if event["name"] == "record_data"]
+            reported = events("".join(output))
+            self.assertEqual(reported[-1]["name"], "shutdown_complete")
+            mine = [event["value"] for event in reported if event["name"] == "record_data"]
             self.assertGreater(len(mine), 0)
             seen += mine
-            acknowledged += sum(event["count"] for event in told
+            acknowledged += sum(event["count"] for event in reported
                                 if event["name"] == "offsets_acknowledged" and event["success"])
         # Each record was delivered to exactly one member.
         self.assertEqual(sorted(seen, key=int), [str(n) for n in range(400)])
@@ -141,12 +141,12 @@ class ShareTools(unittest.TestCase):
         self.wait_for_members(topic, 1)
         leader = self.cluster.nodes[self.cluster.leader(topic, 0)]
         writer = self.started("verifiable-producer", "--topic", topic, "--max-messages", "600", "--throughput", "200")
-        told = []
-        while not told or told[-1].get("value") != "100":
-            told.append(json.loads(member.stdout.readline()))
+        reported = []
+        while not reported or reported[-1].get("value") != "100":
+            reported.append(json.loads(member.stdout.readline()))
         leader.kill()
         # Drain the output, so that the consumer does not block on a full pipe.
-        rest = threading.Thread(target=lambda: told.extend(events(member.stdout.read())))
+        rest = threading.Thread(target=lambda: reported.extend(events(member.stdout.read())))
         rest.start()
         writer.communicate(timeout=LIMIT)
         self.wait_until_read(topic, 600)
@@ -156,16 +156,16 @@ class ShareTools(unittest.TestCase):
         rest.join(LIMIT)
         self.assertEqual((member.wait(LIMIT), writer.returncode), (0, 0), member.stderr.read())
         # Records that were being acknowledged when the leader died may be redelivered.
-        seen = {event["value"] for event in told if event["name"] == "record_data"}
+        seen = {event["value"] for event in reported if event["name"] == "record_data"}
         self.assertEqual(seen, {str(n) for n in range(600)})
 
     def test_verifiable_share_consumer_acknowledges_according_to_ack_pattern(self):
         topic = self.topic(40)
-        told = events(self.tool(
+        reported = events(self.tool(
             "verifiable-share-consumer", "--topic", topic, "--group-id", topic, "--acknowledgement-mode", "sync",
             "--ack-pattern", "accept,renew,reject,accept", "--max-messages", "50").stdout)
         counts = {}
-        for event in told:
+        for event in reported:
             if event["name"] == "offsets_acknowledged":
                 self.assertTrue(event["success"], event)
                 for name, count in event["ackTypeCounts"].items():
@@ -178,14 +178,14 @@ class ShareTools(unittest.TestCase):
         topic = self.topic(partitions=3)
         self.tool("producer-perf-test", "--topic", topic, "--num-records", "30000", "--record-size", "100",
                   "--throughput", "-1")
-        said = self.tool("share-consumer-perf-test", "--topic", topic, "--group", topic, "--num-records", "30000",
+        printed = self.tool("share-consumer-perf-test", "--topic", topic, "--group", topic, "--num-records", "30000",
                          "--threads", "3", "--show-consumer-stats").stdout.splitlines()
-        self.assertEqual(said[0], "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, "
+        self.assertEqual(printed[0], "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, "
                                   "data.consumed.in.nMsg, fetch.time.ms")
-        self.assertEqual(len(said), 5, said)
-        self.assertRegex(said[1], r"^Share consumer 1 having client id perf-share-consumer-client-1 "
+        self.assertEqual(len(printed), 5, printed)
+        self.assertRegex(printed[1], r"^Share consumer 1 having client id perf-share-consumer-client-1 "
                                   r"consumption metrics- ")
-        self.assertEqual(said[-1].split(", ")[5], "30000")
+        self.assertEqual(printed[-1].split(", ")[5], "30000")
 
     def test_interrupted_console_share_consumer_leaves_its_group(self):
         topic = self.topic(3)
@@ -193,9 +193,9 @@ class ShareTools(unittest.TestCase):
         self.assertEqual([process.stdout.readline() for _ in range(3)], ["0\n", "1\n", "2\n"])
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(LIMIT), 130)
-        said = self.groups("--describe", "--group", topic, "--state")
-        self.assertEqual(said.stderr, f"\nShare group '{topic}' has no active members.\n")
-        self.assertEqual(said.stdout.split()[-1], "0")
+        printed = self.groups("--describe", "--group", topic, "--state")
+        self.assertEqual(printed.stderr, f"\nShare group '{topic}' has no active members.\n")
+        self.assertEqual(printed.stdout.split()[-1], "0")
 
     # Groups
 
@@ -235,7 +235,7 @@ class ShareTools(unittest.TestCase):
         topic = self.topic(1)
         process = self.started("console-share-consumer", "--topic", topic, "--group", topic)
         self.assertEqual(process.stdout.readline(), "0\n")
-        for words, said in (
+        for words, printed in (
                 (["--delete", "--group", topic], f"Share group '{topic}' is not EMPTY."),
                 (["--delete", "--group", "nowhere"], "Group 'nowhere' is not a share group."),
                 (["--reset-offsets", "--to-latest", "--all-topics", "--execute", "--group", topic],
@@ -247,7 +247,7 @@ class ShareTools(unittest.TestCase):
             with self.subTest(words):
                 done = self.groups(*words, check=False)
                 self.assertEqual(done.returncode, 1)
-                self.assertIn(said, done.stdout + done.stderr)
+                self.assertIn(printed, done.stdout + done.stderr)
 
 
 class WithoutShareGroups(unittest.TestCase):

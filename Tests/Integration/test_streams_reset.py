@@ -94,9 +94,9 @@ class StreamsReset(unittest.TestCase):
                 self.assertEqual(self.offsets(), offsets)
 
     def test_streams_reset_seeks_intermediate_topics_to_the_end(self):
-        said = self.tool("streams-application-reset", "--application-id", self.application,
+        output = self.tool("streams-application-reset", "--application-id", self.application,
                          "--intermediate-topics", self.input).stdout
-        self.assertIn(f"Seek-to-end for intermediate topics [{self.input}]\n", said)
+        self.assertIn(f"Seek-to-end for intermediate topics [{self.input}]\n", output)
         self.assertEqual(self.offsets(), self.ends())
 
     def test_streams_reset_fails_with_active_members_unless_forced(self):
@@ -110,9 +110,9 @@ class StreamsReset(unittest.TestCase):
             self.assertIsNone(process.poll())
         # Pause the consumer. It remains a group member until its session expires.
         process.send_signal(signal.SIGSTOP)
-        refused = self.reset(check=False)
-        self.assertEqual((refused.returncode, refused.stdout), (1, ""))
-        self.assertIn(f"ERROR: Consumer group '{self.application}' is still active", refused.stderr)
+        rejected = self.reset(check=False)
+        self.assertEqual((rejected.returncode, rejected.stdout), (1, ""))
+        self.assertIn(f"ERROR: Consumer group '{self.application}' is still active", rejected.stderr)
         forced = self.reset("--force").stdout
         self.assertTrue(forced.startswith(
             f"Force deleting all active members in the group: {self.application}\n"), forced)
@@ -125,8 +125,8 @@ class StreamsReset(unittest.TestCase):
         for words in (["--internal-topics", self.input], ["--from-file", "/nowhere"],
                       ["--to-datetime", "soon"], ["--by-duration", "long"]):
             with self.subTest(words):
-                refused = self.reset(*words, check=False)
-                self.assertEqual((refused.returncode, refused.stderr.count("\n")), (1, 1), refused.stderr)
+                rejected = self.reset(*words, check=False)
+                self.assertEqual((rejected.returncode, rejected.stderr.count("\n")), (1, 1), rejected.stderr)
         self.assertEqual(self.offsets(), self.ends())
         both = self.reset("--to-earliest", "--to-latest", check=False)
         self.assertEqual(both.returncode, 1)

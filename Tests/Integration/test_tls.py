@@ -110,9 +110,9 @@ class Nodes(TlsCase):
             self.wait_for(lambda: self.shown(1) != before, "another certificate")
         kept = self.shown(1)
         self.certificates.make("node-1", subject="/CN=somebody")
-        refused = self.tool("configs", *alter, check=False)
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertIn("ssl.allow.dn.changes", refused.stdout + refused.stderr)
+        rejected = self.tool("configs", *alter, check=False)
+        self.assertNotEqual(rejected.returncode, 0)
+        self.assertIn("ssl.allow.dn.changes", rejected.stdout + rejected.stderr)
         with open(self.certificates.path("node-1.pem"), "w") as file:
             file.write("nothing")
         self.assertNotEqual(self.tool("configs", *alter, check=False).returncode, 0)
@@ -121,19 +121,19 @@ class Nodes(TlsCase):
         self.finish(load)
 
     def test_untrusted_certificates_are_rejected_with_a_clear_error(self):
-        def refused(*words, servers=None, **more):
+        def rejected(*words, servers=None, **more):
             done = run("topics", "--bootstrap-server", servers or self.cluster.bootstrap, "--list", "--command-config",
                        self.certificates.properties(**more), check=False)
             self.assertEqual(done.returncode, 1, done.stdout)
             for word in words:
                 self.assertIn(word, done.stderr)
 
-        refused("certificate required")
+        rejected("certificate required")
         self.certificates.make("old", days=-1)
-        refused("certificate expired", name="old")
+        rejected("certificate expired", name="old")
         stranger = Certificates(self.certificates.path("stranger"))
-        refused("ssl.truststore", name="admin", ssl_truststore_location=stranger.authority)
-        refused("password", name="admin", ssl_keystore_location=self.certificates.path("none.p12"),
+        rejected("ssl.truststore", name="admin", ssl_truststore_location=stranger.authority)
+        rejected("password", name="admin", ssl_keystore_location=self.certificates.path("none.p12"),
                 ssl_keystore_type="PKCS12")
         self.assertIn("notEncrypted", self.log() + self.log(2) + self.log(3))
 
@@ -192,8 +192,8 @@ class Principals(TlsCase):
         topic = self.topic(1)
         self.certificates.make("ann")
         ann = self.certificates.properties("ann")
-        refused = self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False)
-        self.assertNotEqual(refused.returncode, 0)
+        rejected = self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False)
+        self.assertNotEqual(rejected.returncode, 0)
         for operation in ("delete", "describe"):
             self.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", operation, "--topic", topic)
 
@@ -275,9 +275,9 @@ class OneNode(unittest.TestCase):
         certificates.make("node-1", names="IP:127.0.0.1")
         cluster.start()
         server = ["topics", "--list", "--bootstrap-server", f"localhost:{cluster.port(1)}", "--command-config"]
-        refused = run(*server, certificates.properties(), check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("hostname mismatch", refused.stderr)
+        rejected = run(*server, certificates.properties(), check=False)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("hostname mismatch", rejected.stderr)
         run(*server, certificates.properties(ssl_endpoint_identification_algorithm=""))
 
     def test_java_keystores_and_per_listener_tls_configs_are_supported(self):

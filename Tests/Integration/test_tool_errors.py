@@ -130,10 +130,10 @@ class ToolErrors(unittest.TestCase):
             with self.subTest(tool=name, words=words):
                 began = time.monotonic()
                 done = self.tool(name, words)
-                said = done.stdout + done.stderr
-                self.assertEqual(done.returncode, 1, said)
-                self.assertIn(sentence, said)
-                self.assertNotIn("Fatal error", said)
+                output = done.stdout + done.stderr
+                self.assertEqual(done.returncode, 1, output)
+                self.assertIn(sentence, output)
+                self.assertNotIn("Fatal error", output)
                 self.assertLess(time.monotonic() - began, LIMIT)
         self.assertEqual(before, self.state())
 

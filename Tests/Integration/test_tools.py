@@ -105,8 +105,8 @@ class OnACluster(unittest.TestCase):
                       ["--user-defaults", "--add-config", "SCRAM-SHA-256=[password=x]"],
                       ["--client", "c", "--add-config", "SCRAM-SHA-256=[password=x]"]):
             with self.subTest(words):
-                refused = alter(*words, check=False)
-                self.assertEqual((refused.returncode, refused.stdout), (1, ""))
+                rejected = alter(*words, check=False)
+                self.assertEqual((rejected.returncode, rejected.stdout), (1, ""))
         alter("--user", "ann", "--delete-config", "SCRAM-SHA-512")
         alter("--user", "ann", "--delete-config", "producer_byte_rate")
         alter("--user", "ben", "--delete-config", "SCRAM-SHA-256")
@@ -131,10 +131,10 @@ class OnACluster(unittest.TestCase):
 
     def test_producer_perf_test_writes_records_in_transactions(self):
         topic = self.topic(2)
-        said = self.tool("producer-perf-test", "--topic", topic, "--num-records", "900", "--record-size", "10",
+        output = self.tool("producer-perf-test", "--topic", topic, "--num-records", "900", "--record-size", "10",
                          "--throughput", "600", "--transactional-id", topic, "--transaction-duration-ms", "300",
                          check=True).stdout
-        self.assertIn("900 records sent", said)
+        self.assertIn("900 records sent", output)
         described = self.tool("transactions", "describe", "--transactional-id", topic, check=True).stdout
         self.assertIn("CompleteCommit", described)
         read = self.tool("console-consumer", "--topic", topic, "--from-beginning", "--isolation-level",
@@ -144,24 +144,24 @@ class OnACluster(unittest.TestCase):
         ends = self.tool("get-offsets", "--topic", topic, check=True).stdout
         self.assertGreater(sum(int(line.split(":")[2]) for line in ends.splitlines()), 903)
         self.tool("transactions", "forceTerminateTransaction", "--transactionalId", topic, check=True)
-        refused = self.tool("transactions", "forceTerminateTransaction", "--transactionalId", "nope", check=False)
-        self.assertEqual((refused.returncode, refused.stderr), (1, "TRANSACTIONAL_ID_NOT_FOUND\n"))
+        rejected = self.tool("transactions", "forceTerminateTransaction", "--transactionalId", "nope", check=False)
+        self.assertEqual((rejected.returncode, rejected.stderr), (1, "TRANSACTIONAL_ID_NOT_FOUND\n"))
 
     # Verifiable clients
 
     def test_verifiable_producer_reports_every_acknowledged_record(self):
         topic = self.topic(2)
-        told = events(self.tool(
+        reported = events(self.tool(
             "verifiable-producer", "--topic", topic, "--max-messages", "300", "--value-prefix", "7",
             "--repeating-keys", "5").stdout)
-        self.assertEqual(told[0]["name"], "startup_complete")
-        self.assertEqual([event["name"] for event in told[-2:]], ["shutdown_complete", "tool_data"])
-        sent = told[1:-2]
+        self.assertEqual(reported[0]["name"], "startup_complete")
+        self.assertEqual([event["name"] for event in reported[-2:]], ["shutdown_complete", "tool_data"])
+        sent = reported[1:-2]
         self.assertEqual({event["name"] for event in sent}, {"producer_send_success"})
         self.assertEqual(
             sorted(event["value"] for event in sent), sorted(f"7.{n}" for n in range(300)))
         self.assertEqual({event["key"] for event in sent}, set("01234"))
-        total = told[-1]
+        total = reported[-1]
         self.assertEqual(
             (total["sent"], total["acked"], total["target_throughput"]), (300, 300, -1))
 
@@ -181,27 +181,27 @@ class OnACluster(unittest.TestCase):
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "100")
         for protocol in "classic", "consumer":
             with self.subTest(protocol=protocol):
-                told = events(self.tool(
+                reported = events(self.tool(
                     "verifiable-consumer", "--topic", topic, "--group-id", f"{topic}-{protocol}",
                     "--group-protocol", protocol, "--max-messages", "100", "--verbose").stdout)
-                names = [event["name"] for event in told]
+                names = [event["name"] for event in reported]
                 self.assertEqual((names[0], names[-1]), ("startup_complete", "shutdown_complete"))
                 self.assertEqual(
-                    told[names.index("partitions_assigned")]["partitions"],
+                    reported[names.index("partitions_assigned")]["partitions"],
                     [{"topic": topic, "partition": 0}])
-                records = [event for event in told if event["name"] == "record_data"]
+                records = [event for event in reported if event["name"] == "record_data"]
                 self.assertEqual([event["value"] for event in records], [str(n) for n in range(100)])
-                consumed = [event for event in told if event["name"] == "records_consumed"]
+                consumed = [event for event in reported if event["name"] == "records_consumed"]
                 self.assertEqual(sum(event["count"] for event in consumed), 100)
-                commits = [event for event in told if event["name"] == "offsets_committed"]
+                commits = [event for event in reported if event["name"] == "offsets_committed"]
                 self.assertTrue(all(event["success"] for event in commits))
                 self.assertEqual(
                     commits[-1]["offsets"], [{"topic": topic, "partition": 0, "offset": 100}])
 
     def left(self, group):
         """Returns whether the group has no active members."""
-        said = self.tool("consumer-groups", "--describe", "--group", group, "--members", check=False)
-        return "has no active members" in said.stdout + said.stderr
+        output = self.tool("consumer-groups", "--describe", "--group", group, "--members", check=False)
+        return "has no active members" in output.stdout + output.stderr
 
     def test_verifiable_consumer_leaves_its_group_on_sigterm(self):
         topic = self.topic()
@@ -235,11 +235,11 @@ class OnACluster(unittest.TestCase):
                 "--max-messages", "3").stdout.split() for _ in range(2)]
         self.assertEqual(printed, [["0", "1", "2"], ["3", "4", "5"]])
         for first in 6, 9:
-            told = events(self.tool(
+            reported = events(self.tool(
                 "verifiable-consumer", "--topic", topic, "--group-id", topic, "--enable-autocommit",
                 "--verbose", "--max-messages", "3").stdout)
             self.assertEqual(
-                [event["value"] for event in told if event["name"] == "record_data"],
+                [event["value"] for event in reported if event["name"] == "record_data"],
                 [str(first + index) for index in range(3)])
 
     def test_console_consumer_with_a_pattern_reads_topics_created_later(self):
@@ -293,12 +293,12 @@ class OnACluster(unittest.TestCase):
     def test_e2e_latency_tool_reports_latency(self):
         topic = self.topic(2)
         for name in "e2e-latency", "end-to-end-latency":
-            said = self.tool(
+            output = self.tool(
                 name, "--topic", topic, "--num-records", "20", "--producer-acks", "all",
                 "--record-size", "10", "--record-key-size", "4", "--num-headers", "2",
                 "--record-header-key-size", "3", "--record-header-size", "-1").stdout
             self.assertRegex(
-                said, r"\A0\t[\d.]+\nAvg latency: \d+\.\d{4} ms\n"
+                output, r"\A0\t[\d.]+\nAvg latency: \d+\.\d{4} ms\n"
                 r"Percentiles: 50th = \d+, 99th = \d+, 99.9th = \d+\n\Z")
         older = run("e2e-latency", self.cluster.bootstrap, topic + "-made", "5", "1", "10")
         self.assertIn("Will create topic with 1 partition(s)", older.stdout)
@@ -393,11 +393,11 @@ class DroppingProxy(threading.Thread):
             while True:
                 request = self.frame(client)
                 node.sendall(request)
-                answer = self.frame(node)
+                response = self.frame(node)
                 if int.from_bytes(request[4:6], "big") == self.api and not self.lost:
                     self.lost += 1
                     return
-                client.sendall(answer)
+                client.sendall(response)
 
 
 class LostResponse(unittest.TestCase):
@@ -457,9 +457,9 @@ class NodeDown(unittest.TestCase):
                 break
             self.assertLess(time.monotonic(), deadline, done.stdout)
         self.assertEqual(done.returncode, 3)
-        said = run("doctor", "--bootstrap-server", others, check=False).stdout
-        self.assertIn(f"because broker {away.number} is down or starting", said)
-        self.assertIn(f"alone-0 wait for broker {away.number}", said)
+        output = run("doctor", "--bootstrap-server", others, check=False).stdout
+        self.assertIn(f"because broker {away.number} is down or starting", output)
+        self.assertIn(f"alone-0 wait for broker {away.number}", output)
         done = run("verify", "--bootstrap-server", others, "--topic", "orders", check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn(f"replica {away.number} cannot be read", done.stdout)
@@ -643,8 +643,8 @@ class Installed(unittest.TestCase):
 
     def test_every_tool_has_a_manual_page(self):
         pages = set(os.listdir(self.path("share", "man", "man1")))
-        said = run("help").stdout
-        for name in set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", said, re.MULTILINE)):
+        output = run("help").stdout
+        for name in set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", output, re.MULTILINE)):
             if name not in ("help", "version"):
                 self.assertIn(f"martlet-{name}.1", pages)
         with open(self.path("share", "man", "man1", "martlet-topics.1")) as file:
@@ -732,8 +732,8 @@ class WithoutACluster(unittest.TestCase):
             file.write("default.api.timeout.ms=700\nrequest.timeout.ms=500\n")
 
     def test_every_tool_listed_by_help_has_test_cases(self):
-        said = run("help").stdout
-        names = set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", said, re.MULTILINE))
+        output = run("help").stdout
+        names = set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", output, re.MULTILINE))
         self.assertEqual(names, set(CLUSTER_TOOLS) | OFFLINE_TOOLS)
         self.assertEqual(set(WRONG), (set(CLUSTER_TOOLS) | OFFLINE_TOOLS) - {
             "container-start", "version", "help"})

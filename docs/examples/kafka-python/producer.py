@@ -16,7 +16,7 @@ for line in sys.stdin:
     if not colon:
         sys.exit(f"not KEY:VALUE: {line}")
     written.append((key, value, producer.send(topic, key=key.encode(), value=value.encode())))
-for key, value, answer in written:
-    where = answer.get(timeout=60)  # raises on failure
+for key, value, response in written:
+    where = response.get(timeout=60)  # raises on failure
     print(where.partition, where.offset, key, value, sep="\t")
 producer.close()

@@ -22,11 +22,11 @@ STATUSES = ("inventory-status", "payment-status", "shipping-status")
 CONFIRMED = "order-confirmations"
 
 
-def verdict(key, answers):
+def verdict(key, responses):
     """Confirmed if all three accept."""
     reasons = [
-        f"{topic.removesuffix('-status')}: {answers[topic]['reason']}"
-        for topic in STATUSES if answers[topic]["status"] != "accepted"]
+        f"{topic.removesuffix('-status')}: {responses[topic]['reason']}"
+        for topic in STATUSES if responses[topic]["status"] != "accepted"]
     return {"order": key.decode(), "verdict": "refused" if reasons else "confirmed", "reasons": reasons}
 
 
@@ -44,20 +44,20 @@ class Join:
         self.next[topic] = record.offset() + 1
         if key in self.confirmed:
             return None
-        answers = self.waiting.setdefault(key, {})
+        responses = self.waiting.setdefault(key, {})
         # The first result wins, so a duplicate from a service has no effect.
-        answers.setdefault(topic, (record.offset(), json.loads(record.value())))
-        if len(answers) < len(STATUSES):
+        responses.setdefault(topic, (record.offset(), json.loads(record.value())))
+        if len(responses) < len(STATUSES):
             return None
         del self.waiting[key]
         self.confirmed.add(key)
-        return {topic: answer for topic, (_, answer) in answers.items()}
+        return {topic: response for topic, (_, response) in responses.items()}
 
     def committable(self):
         """Returns the offset that is safe to commit for each topic."""
         return {
             topic: min(
-                (answers[topic][0] for answers in self.waiting.values() if topic in answers),
+                (responses[topic][0] for responses in self.waiting.values() if topic in responses),
                 default=following)
             for topic, following in self.next.items()}
 
@@ -91,9 +91,9 @@ class Confirmations:
         partition = record.partition()
         if partition not in self.joins:
             return  # the partition has been reassigned
-        answers = self.joins[partition].add(record)
-        if answers is not None:
-            value = json.dumps(verdict(record.key(), answers))
+        responses = self.joins[partition].add(record)
+        if responses is not None:
+            value = json.dumps(verdict(record.key(), responses))
             self.writer.write(CONFIRMED, partition, record.key(), value)
 
     def finish(self):

@@ -54,9 +54,9 @@ class Inventory:
         if partition not in self.processed:
             return  # the partition has been reassigned
         if record.key() not in self.processed[partition]:
-            answer = json.dumps(reserve(json.loads(record.value())))
+            response = json.dumps(reserve(json.loads(record.value())))
             # Uses the order's partition number, so that the result topics are co-partitioned for the join.
-            self.writer.write(RESULTS, partition, record.key(), answer)
+            self.writer.write(RESULTS, partition, record.key(), response)
             self.processed[partition].add(record.key())
         self.next[partition] = record.offset() + 1
 

@@ -83,11 +83,11 @@ def commit(consumer, offsets):
 
 def run(consumer, take, finish, batch=500):
     """Consumes until Ctrl-C or SIGTERM. Calls `finish` when a poll is empty or enough records are in flight."""
-    told = []
+    reported = []
     for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: told.append(True))
+        signal.signal(number, lambda *_: reported.append(True))
     taken = 0
-    while not told:
+    while not reported:
         record = consumer.poll(0 if taken else 0.2)
         if record is not None and record.error() is not None:
             print(record.error(), file=sys.stderr)

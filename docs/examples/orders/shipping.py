@@ -46,14 +46,14 @@ class Shipping(ConsumerRebalanceListener):
 
     def past(self, partition):
         """Returns the keys of all results in a partition."""
-        answers = TopicPartition(RESULTS, partition)
+        responses = TopicPartition(RESULTS, partition)
         reader = KafkaConsumer(bootstrap_servers=self.servers, group_id=None)
         try:
-            reader.assign([answers])
-            reader.seek_to_beginning(answers)
-            end = reader.end_offsets([answers])[answers]
+            reader.assign([responses])
+            reader.seek_to_beginning(responses)
+            end = reader.end_offsets([responses])[responses]
             found = set()
-            while reader.position(answers) < end:
+            while reader.position(responses) < end:
                 for records in reader.poll(timeout_ms=500).values():
                     found.update(record.key for record in records)
             return found
@@ -67,20 +67,20 @@ class Shipping(ConsumerRebalanceListener):
             done = self.processed[record.partition]
             if record.key in done:
                 continue
-            answer = json.dumps(send(json.loads(record.value))).encode()
+            response = json.dumps(send(json.loads(record.value))).encode()
             # Uses the order's partition number, so that the result topics are co-partitioned for the join.
             written.append(self.producer.send(
-                RESULTS, key=record.key, value=answer, partition=record.partition))
+                RESULTS, key=record.key, value=response, partition=record.partition))
             done.add(record.key)
-        for answer in written:
-            answer.get(timeout=120)  # raises on failure, so that no offset is committed
+        for response in written:
+            response.get(timeout=120)  # raises on failure, so that no offset is committed
 
     def run(self):
-        told = []
+        reported = []
         for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, lambda *_: told.append(True))
+            signal.signal(number, lambda *_: reported.append(True))
         self.consumer.subscribe([REQUESTS], listener=self)
-        while not told:
+        while not reported:
             try:
                 batches = self.consumer.poll(timeout_ms=200)
             except KafkaError as error:
