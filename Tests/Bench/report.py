@@ -62,15 +62,15 @@ class Report:
             print("".ljust(WIDE) + "".join(text.rjust(NARROW) for text in spread))
         stolen = median([run.get("stolen", 0) for run in runs])
         if stolen > STOLEN_MAX:
-            print(f"  the host took {stolen:.0%} of the processors' time meanwhile")
+            print(f"  CPU steal time was {stolen:.0%} during the run")
         row = {"what": cell.name, "side": side, "median": middle, "runs": runs,
                "is_drawn": cell.is_drawn, "is_steady": cell.load.rate > 0}
         if side == "martlet":
             self.known[cell.name] = middle
-            row["asked"] = [self._judge(target, middle) for target in cell.targets]
+            row["asked"] = [self._check_target(target, middle) for target in cell.targets]
         self.rows.append(row)
 
-    def _judge(self, target, middle):
+    def _check_target(self, target, middle):
         try:
             most = target.most(self.known)
             is_met = middle[target.column] <= most
@@ -78,7 +78,7 @@ class Report:
             verdict = "not known in this run"
         else:
             verdict = f"{short(middle[target.column])} of {short(most)}, " + ("met" if is_met else "missed")
-        print(f"  asked: {target.text}: {verdict}", flush=True)
+        print(f"  target: {target.text}: {verdict}", flush=True)
         return {"what": target.text, "verdict": verdict}
 
     def ratio(self, name, ours, theirs):

@@ -30,12 +30,12 @@ class Clients(unittest.TestCase):
     def eventually(self, condition, what, timeout=15):
         deadline = time.monotonic() + timeout
         while not condition():
-            self.assertLess(time.monotonic(), deadline, f"never came true: {what}")
+            self.assertLess(time.monotonic(), deadline, f"timed out waiting until {what}")
             time.sleep(0.05)
 
     # confluent-kafka (librdkafka)
 
-    def test_librdkafka_reads_what_it_wrote_in_every_codec(self):
+    def test_librdkafka_produces_and_consumes_with_every_compression_codec(self):
         from confluent_kafka import Consumer, Producer, TopicPartition
 
         topic = self.topic(1)
@@ -60,13 +60,13 @@ class Clients(unittest.TestCase):
         read = []
         while len(read) < len(expected):
             message = consumer.poll(10)
-            self.assertIsNotNone(message, f"only {len(read)} records came")
+            self.assertIsNotNone(message, f"only {len(read)} records were received")
             self.assertIsNone(message.error())
             read.append((message.key(), message.value(), message.headers()))
         consumer.close()
         self.assertEqual(read, expected)
 
-    def test_librdkafka_admin_makes_describes_and_deletes_topics(self):
+    def test_librdkafka_admin_creates_describes_and_deletes_topics(self):
         from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
         from confluent_kafka import KafkaException
 
@@ -87,7 +87,7 @@ class Clients(unittest.TestCase):
         admin.delete_topics([name])[name].result(15)
         self.assertNotIn(name, admin.list_topics(timeout=10).topics)
 
-    def test_librdkafka_is_told_what_is_wrong_when_it_does_not_wait(self):
+    def test_librdkafka_create_topics_without_waiting_still_returns_validation_errors(self):
         from confluent_kafka.admin import AdminClient, NewTopic
         from confluent_kafka import KafkaException
 
@@ -97,14 +97,14 @@ class Clients(unittest.TestCase):
              NewTopic("not-made", 1, 3, config={"no.such.setting": "1"})], operation_timeout=0)
         # With an operation timeout of 0, librdkafka hides REQUEST_TIMED_OUT, because the creation is in progress.
         made["not-waited-for"].result(15)
-        with self.assertRaises(KafkaException) as refused:
+        with self.assertRaises(KafkaException) as rejected:
             made["not-made"].result(15)
-        self.assertEqual(refused.exception.args[0].name(), "INVALID_CONFIG")
-        self.assertIn("Unknown topic config name", refused.exception.args[0].str())
+        self.assertEqual(rejected.exception.args[0].name(), "INVALID_CONFIG")
+        self.assertIn("Unknown topic config name", rejected.exception.args[0].str())
         self.eventually(
-            lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic is there")
+            lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic exists")
 
-    def test_librdkafka_is_not_shown_internal_settings(self):
+    def test_describe_configs_omits_internal_configs(self):
         from confluent_kafka.admin import AdminClient, ConfigResource
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
@@ -114,7 +114,7 @@ class Clients(unittest.TestCase):
             self.assertEqual([n for n in names if n.startswith("internal.")], [], kind)
             self.assertGreater(len(names), 25, kind)
 
-    def test_librdkafka_finds_offsets_by_time(self):
+    def test_librdkafka_looks_up_offsets_by_timestamp(self):
         from confluent_kafka import Consumer, Producer, TopicPartition
 
         topic = self.topic(1)
@@ -133,7 +133,7 @@ class Clients(unittest.TestCase):
 
     # kafka-python
 
-    def test_kafka_python_reads_what_it_wrote(self):
+    def test_kafka_python_consumes_the_records_it_produced(self):
         from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 
         topic = self.topic(1)
@@ -160,7 +160,7 @@ class Clients(unittest.TestCase):
 
     # aiokafka
 
-    def test_aiokafka_reads_what_it_wrote(self):
+    def test_aiokafka_consumes_the_records_it_produced(self):
         from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
         topic = self.topic(1)
@@ -191,7 +191,7 @@ class Clients(unittest.TestCase):
     # kcat
 
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
-    def test_kcat_reads_what_it_wrote(self):
+    def test_kcat_consumes_the_records_it_produced(self):
         topic = self.topic(1)
         lines = "".join(f"line {n}\n" for n in range(300))
         broker = self.cluster.bootstrap
@@ -208,7 +208,7 @@ class Clients(unittest.TestCase):
         self.assertIn("3 brokers", listed.stdout)
 
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
-    def test_kcat_makes_a_topic_by_writing_to_it(self):
+    def test_kcat_auto_creates_a_topic_by_producing_to_it(self):
         broker = self.cluster.bootstrap
         subprocess.run(
             ["kcat", "-b", broker, "-t", "on-demand", "-P"], input="hello\n", text=True,
@@ -235,7 +235,7 @@ class Clients(unittest.TestCase):
         self.assertEqual(producer.flush(15), 0)
         return errors
 
-    def test_librdkafka_is_told_of_a_message_too_large(self):
+    def test_librdkafka_gets_message_too_large_above_max_message_bytes(self):
         topic = self.topic(1, **{"max.message.bytes": 100_000})
         for idempotence in [False, True]:
             errors = self.produced(
@@ -243,12 +243,12 @@ class Clients(unittest.TestCase):
                 **{"enable.idempotence": idempotence, "batch.num.messages": 1})
             self.assertEqual(errors, ["MSG_SIZE_TOO_LARGE", None])
 
-    def test_librdkafka_is_told_of_a_timestamp_too_far_ahead(self):
+    def test_librdkafka_gets_invalid_timestamp_for_a_record_too_far_in_the_future(self):
         ahead = int(time.time() * 1000) + 7_200_000
         errors = self.produced(self.topic(1), {"value": b"v", "timestamp": ahead})
         self.assertEqual(errors, ["INVALID_TIMESTAMP"])
 
-    def test_kafka_python_is_told_which_record_of_a_compacted_topic_has_no_key(self):
+    def test_kafka_python_gets_invalid_record_for_a_null_key_on_a_compacted_topic(self):
         from kafka import KafkaProducer
         from kafka.errors import InvalidRecordError, KafkaError
 
@@ -258,13 +258,13 @@ class Clients(unittest.TestCase):
         sent = [producer.send(topic, b"v", key=key, partition=0) for key in [b"k", None, b"k"]]
         kinds = []
         for future in sent:
-            with self.assertRaises(KafkaError) as refused:
+            with self.assertRaises(KafkaError) as rejected:
                 future.get(10)
-            kinds.append(isinstance(refused.exception, InvalidRecordError))
+            kinds.append(isinstance(rejected.exception, InvalidRecordError))
         producer.close()
         self.assertEqual(kinds, [False, True, False])
 
-    def test_librdkafka_starts_anew_beyond_the_end(self):
+    def test_librdkafka_applies_auto_offset_reset_when_the_offset_is_out_of_range(self):
         from confluent_kafka import Consumer, TopicPartition
 
         topic = self.topic(1)
@@ -276,26 +276,26 @@ class Clients(unittest.TestCase):
             consumer.assign([TopicPartition(topic, 0, 1000)])
             message = consumer.poll(15)
             error = message.error()
-            told = (error.name(), None) if error else (None, message.offset())
+            reported = (error.name(), None) if error else (None, message.offset())
             consumer.close()
-            self.assertEqual(told, expected)
+            self.assertEqual(reported, expected)
 
     # Every version of a request
 
-    def test_kafka_python_asks_in_every_version_it_may(self):
-        from wire import Connection, questions
+    def test_kafka_python_requests_succeed_in_every_supported_api_version(self):
+        from wire import Connection, request_specs
 
         topic = self.topic(1)
         self.assertEqual(self.produced(topic, {"value": b"v"}), [None])
         connection = Connection(self.cluster.bootstrap.split(",")[0])
         self.addCleanup(connection.close)
         versions = connection.versions()
-        for question in questions(topic):
-            served = versions[question.request.API_KEY]
+        for request in request_specs(topic):
+            served = versions[request.request.API_KEY]
             for version in served:
-                with self.subTest(request=question.request.__name__, version=version):
-                    answer = connection.call(question, version)
-                    self.assertTrue(question.is_answered(answer, version), answer)
+                with self.subTest(request=request.request.__name__, version=version):
+                    response = connection.call(request, version)
+                    self.assertTrue(request.is_successful(response, version), response)
 
 
 if __name__ == "__main__":

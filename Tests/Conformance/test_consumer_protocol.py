@@ -53,7 +53,7 @@ class ConsumerProtocol(GroupCase):
     # Groups that use only the consumer protocol
 
     def share(self, **more):
-        topic = self.filled()
+        topic = self.filled_topic()
         first = self.consumer(topic, topic, **more)
         self.shared([first], 4)
         second = self.consumer(topic, topic, **more)
@@ -64,14 +64,14 @@ class ConsumerProtocol(GroupCase):
         self.shared([second], 4)
         second.close()
 
-    def test_members_share_by_the_uniform_assignor(self):
+    def test_uniform_assignor_distributes_partitions_among_members(self):
         self.share()
 
-    def test_members_share_by_the_range_assignor(self):
+    def test_range_assignor_distributes_partitions_among_members(self):
         self.share(**{"group.remote.assignor": "range"})
 
-    def test_it_goes_on_where_it_committed(self):
-        topic = self.filled()
+    def test_restarted_consumer_resumes_from_committed_offsets(self):
+        topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
         got = self.read([consumer], RECORDS)
         self.assertEqual(len({(p, o) for p, o, _ in got}), RECORDS)
@@ -84,8 +84,8 @@ class ConsumerProtocol(GroupCase):
         self.assertEqual([p.offset for p in committed], [RECORDS // 4] * 4)
         again.close()
 
-    def test_members_outlive_their_coordinator(self):
-        topic = self.filled()
+    def test_members_keep_their_assignment_after_coordinator_failover(self):
+        topic = self.filled_topic()
         members = [self.consumer(topic, topic) for _ in range(2)]
         before = self.shared(members, 4)
         node = self.cluster.nodes[self.coordinator(topic)]
@@ -99,8 +99,8 @@ class ConsumerProtocol(GroupCase):
         for member in members:
             member.close()
 
-    def test_a_static_member_comes_back_to_what_it_had(self):
-        topic = self.filled()
+    def test_restarted_static_member_gets_its_previous_assignment(self):
+        topic = self.filled_topic()
         names = {"group.instance.id": "one"}, {"group.instance.id": "two"}
         first, second = [self.consumer(topic, topic, **name) for name in names]
         parts = self.shared([first, second], 4)
@@ -110,8 +110,8 @@ class ConsumerProtocol(GroupCase):
         again.close()
         second.close()
 
-    def test_new_partitions_are_taken_up(self):
-        topic = self.filled()
+    def test_partitions_added_to_a_subscribed_topic_are_assigned(self):
+        topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
         self.shared([consumer], 4)
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", topic,
@@ -119,15 +119,15 @@ class ConsumerProtocol(GroupCase):
         self.shared([consumer], 6)
         consumer.close()
 
-    def test_epochs_and_targets_are_described(self):
-        topic = self.filled()
+    def test_describe_group_shows_epochs_and_target_assignments(self):
+        topic = self.filled_topic()
         members = [self.consumer(topic, topic) for _ in range(2)]
         self.shared(members, 4)
 
         def rows(*options):
-            told = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
+            reported = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
                        "--group", topic, "--verbose", *options).stdout
-            header, *lines = [line.split() for line in told.splitlines() if line.strip()]
+            header, *lines = [line.split() for line in reported.splitlines() if line.strip()]
             return [dict(zip(header, line)) for line in lines]
 
         def has_settled():
@@ -138,7 +138,7 @@ class ConsumerProtocol(GroupCase):
                 row["CURRENT-EPOCH"] == row["TARGET-EPOCH"] == state["GROUP-EPOCH"]
                 for row in rows("--members"))
 
-        self.until(has_settled, "every member has come to the group's epoch")
+        self.until(has_settled, "every member has reached the group epoch")
         shown = rows("--members")
         self.assertEqual(len(shown), 2)
         for row in shown:
@@ -147,8 +147,8 @@ class ConsumerProtocol(GroupCase):
         for member in members:
             member.close()
 
-    def test_who_subscribes_to_what_is_not_there_harms_nobody(self):
-        topic = self.filled()
+    def test_member_subscribed_to_a_missing_topic_does_not_disrupt_its_group(self):
+        topic = self.filled_topic()
         first = self.consumer(topic, topic)
         self.shared([first], 4)
         # The second consumer joins the group, but has no partitions until its topic exists.
@@ -161,12 +161,12 @@ class ConsumerProtocol(GroupCase):
         second.close()
 
     def members(self, group):
-        told = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
+        reported = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
                    "--members", "--group", group, check=False).stdout
-        return sum(line.startswith(group) for line in told.splitlines())
+        return sum(line.startswith(group) for line in reported.splitlines())
 
-    def test_a_pattern_is_matched_on_the_broker(self):
-        topic = self.filled()
+    def test_regex_subscription_is_resolved_by_the_broker(self):
+        topic = self.filled_topic()
         consumer = self.consumer(topic, f"^{topic}(_more)?")
         self.shared([consumer], 4)
         self.cluster.create_topic(topic + "_more", 3, 3)
@@ -177,21 +177,21 @@ class ConsumerProtocol(GroupCase):
         wrong = self.consumer(topic + "-wrong", "^a{1001}")
         errors = []
 
-        def refused():
+        def rejected():
             message = wrong.poll(0.1)
             if message is not None and message.error():
                 errors.append(message.error().str())
             return errors
 
-        self.until(refused, "the pattern is refused")
+        self.until(rejected, "the pattern is rejected")
         # librdkafka treats the error as fatal and identifies it only in the message text.
         self.assertIn("regular expression is not valid", errors[0])
         wrong.close()
 
     # Groups with members of both protocols
 
-    def test_a_group_moves_to_the_new_protocol_and_back_while_it_reads(self):
-        topic = self.filled()
+    def test_group_migrates_online_from_classic_to_consumer_protocol_and_back(self):
+        topic = self.filled_topic()
         old = self.librdkafka(topic, topic)
         self.read([old], RECORDS)
         self.assertEqual(self.type_of(topic), "classic")
@@ -203,7 +203,7 @@ class ConsumerProtocol(GroupCase):
         self.assertTrue(self.commits(new))
         new.close()
         self.shared([old], 4)
-        self.until(lambda: old.poll(0.05) is None and self.type_of(topic) == "classic", "it is classic")
+        self.until(lambda: old.poll(0.05) is None and self.type_of(topic) == "classic", "the group is classic")
         self.assertTrue(self.commits(old))
         another = self.consumer(topic, topic)
         self.shared([old, another], 4)
@@ -211,38 +211,38 @@ class ConsumerProtocol(GroupCase):
         self.shared([another], 4)
         self.assertEqual(self.type_of(topic), "consumer")
         another.close()
-        told = run(
+        reported = run(
             "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
             "--history", "--group", topic).stdout
-        self.assertIn("the group changed its protocol", told)
-        self.assertIn("a member left", told)
+        self.assertIn("the group changed its protocol", reported)
+        self.assertIn("a member left", reported)
 
-    def test_a_group_has_settings_of_its_own(self):
+    def test_group_configs_can_be_set_described_and_deleted(self):
         tool = ["configs", "--bootstrap-server", self.cluster.bootstrap, "--entity-type", "groups",
                 "--entity-name", "tuned"]
         run(*tool, "--alter", "--add-config",
             "consumer.session.timeout.ms=4000,consumer.heartbeat.interval.ms=1000")
-        told = run(*tool, "--describe").stdout
-        self.assertIn("consumer.session.timeout.ms=4000", told)
-        self.assertIn("consumer.heartbeat.interval.ms=1000", told)
-        self.assertNotIn("share.", told)
-        told = run(*tool, "--describe", "--all").stdout
-        self.assertIn("share.session.timeout.ms=45000", told)
-        refused = run(*tool, "--alter", "--add-config", "consumer.session.timeout.ms=100", check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("group.consumer.min.session.timeout.ms", refused.stdout + refused.stderr)
+        reported = run(*tool, "--describe").stdout
+        self.assertIn("consumer.session.timeout.ms=4000", reported)
+        self.assertIn("consumer.heartbeat.interval.ms=1000", reported)
+        self.assertNotIn("share.", reported)
+        reported = run(*tool, "--describe", "--all").stdout
+        self.assertIn("share.session.timeout.ms=45000", reported)
+        rejected = run(*tool, "--alter", "--add-config", "consumer.session.timeout.ms=100", check=False)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("group.consumer.min.session.timeout.ms", rejected.stdout + rejected.stderr)
         run(*tool, "--alter", "--delete-config", "consumer.session.timeout.ms")
         self.assertNotIn("consumer.session.timeout.ms", run(*tool, "--describe").stdout)
 
-    def test_a_group_without_a_name_is_an_error(self):
+    def test_describing_an_empty_group_id_fails_with_invalid_group_id(self):
         done = run(
             "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
             "--group", "", check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("groupId is invalid", done.stdout + done.stderr)
 
-    def test_cooperative_members_keep_what_does_not_move(self):
-        topic = self.filled()
+    def test_cooperative_classic_member_rebalances_with_a_consumer_protocol_member(self):
+        topic = self.filled_topic()
         old = self.librdkafka(
             topic, topic, **{"partition.assignment.strategy": "cooperative-sticky"})
         self.shared([old], 4)

@@ -14,7 +14,7 @@ from wire import Connection  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, LOADING, NOT_AVAILABLE, NOT_COORDINATOR = 0, 3, 14, 15, 16
 INVALID_REQUEST, FENCED_LEADER, FENCED_STATE = 42, 74, 124
-PASSING = (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
+RETRIABLE_ERRORS = (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
 GROUP = "share: one"
 STATE_TOPIC = "__share_group_state"
 
@@ -60,20 +60,20 @@ class ShareState(GroupCase):
             place = {"NodeId": at} if at else self.found(partition)
             if place["NodeId"] >= 0:
                 try:
-                    answer = self.call(place["NodeId"], api, version, GroupId=GROUP, Topics=[
+                    response = self.call(place["NodeId"], api, version, GroupId=GROUP, Topics=[
                         {"TopicId": self.topic, "Partitions": [{"Partition": partition, **fields}]}])
-                    result, = answer["Results"]
+                    result, = response["Results"]
                     self.assertEqual(result["TopicId"], self.topic)
                     result, = result["Partitions"]
                     self.assertEqual(result["Partition"], partition)
                     # A broker may receive the topic's metadata later than the broker that created the topic.
-                    if at or result["ErrorCode"] not in (*PASSING, UNKNOWN_TOPIC):
+                    if at or result["ErrorCode"] not in (*RETRIABLE_ERRORS, UNKNOWN_TOPIC):
                         return result
                 except (OSError, AssertionError):
                     # The coordinator was killed, and the other brokers have not detected that yet.
                     if at:
                         raise
-            self.assertLess(time.monotonic(), deadline, f"{api} is not answered")
+            self.assertLess(time.monotonic(), deadline, f"{api} did not succeed")
 
     def initialize(self, partition=0, epoch=1, start=-1):
         return self.ask("InitializeShareGroupState", partition, StateEpoch=epoch, StartOffset=start)["ErrorCode"]
@@ -95,7 +95,7 @@ class ShareState(GroupCase):
         return tuple(result[name] for name in (
             "ErrorCode", "StateEpoch", "LeaderEpoch", "StartOffset", "DeliveryCompleteCount"))
 
-    def test_state_outlives_its_coordinator(self):
+    def test_share_partition_state_survives_coordinator_failover(self):
         self.assertEqual(self.read(1), (INVALID_REQUEST, 0, 0, []))
         for partition in range(4):
             self.assertEqual(self.initialize(partition), NONE)
@@ -103,8 +103,8 @@ class ShareState(GroupCase):
             self.assertEqual(self.write(1, 10, (12, 13, 2, 1), (14, 20, 0, 1), partition=partition, complete=2), NONE)
         killed = self.found(0)["NodeId"]
         other = next(n for n in self.cluster.nodes if n != killed)
-        asked = self.ask("ReadShareGroupState", at=other, LeaderEpoch=1)
-        self.assertEqual(asked["ErrorCode"], NOT_COORDINATOR)
+        requested = self.ask("ReadShareGroupState", at=other, LeaderEpoch=1)
+        self.assertEqual(requested["ErrorCode"], NOT_COORDINATOR)
         self.cluster.nodes[killed].kill()
         kept = (NONE, 1, 10, [(12, 13, 2, 1), (14, 20, 0, 1)])
         for partition in range(4):
@@ -122,19 +122,19 @@ class ShareState(GroupCase):
         self.assertEqual(self.ask("DeleteShareGroupState")["ErrorCode"], NONE)
         self.assertEqual(self.summary(), (NONE, 0, 0, -1, -1))
 
-    def test_the_log_is_cut_and_forgets_nothing(self):
+    def test_share_state_log_is_pruned_without_losing_state(self):
         for partition in range(4):
             self.assertEqual(self.initialize(partition), NONE)
         for offset in range(40):
             self.assertEqual(self.write(0, offset, (offset + 5, offset + 5, 2, 1)), NONE)
-        self.until(lambda: sum(self.starts().values()) > 30, "the log is cut")
+        self.until(lambda: sum(self.starts().values()) > 30, "the log is pruned")
         self.cluster.kill_and_restart()
         self.assertEqual(self.read(0), (NONE, 1, 39, [(39, 44, 2, 1)]))
         for partition in range(1, 4):
             self.assertEqual(self.read(0, partition), (NONE, 1, -1, []))
         self.assertRegex(self.dump(), r'(?s)"type":"0".*"groupId":"share: one".*"startOffset":39')
         self.delete()
-        self.until(lambda: self.states() == 0, "the state of a deleted topic is forgotten")
+        self.until(lambda: self.states() == 0, "the state of a deleted topic is removed")
 
     def starts(self):
         """Returns the log start offset of each partition of the share state topic."""
@@ -154,13 +154,13 @@ class ShareState(GroupCase):
             float(line.split()[-1]) for node in self.cluster.nodes.values()
             for line in node.metrics().splitlines() if line.startswith("martlet_share_states"))
 
-    def test_a_share_partition_has_a_coordinator_and_nothing_else_has(self):
+    def test_find_coordinator_accepts_only_valid_share_partition_keys(self):
         self.assertEqual(self.found(0, key="group")["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.found(0, version=5)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.found(0, kind=3)["ErrorCode"], INVALID_REQUEST)
         places = {self.found(0, node)["NodeId"] for node in self.cluster.nodes}
         self.assertEqual(len(places), 1)
-        answer = self.ask(
+        response = self.ask(
             "InitializeShareGroupState", 7, at=self.found(7)["NodeId"], StateEpoch=1, StartOffset=0)
-        self.assertEqual(answer["ErrorCode"], UNKNOWN_TOPIC)
+        self.assertEqual(response["ErrorCode"], UNKNOWN_TOPIC)
         self.assertEqual(self.ask("DeleteShareGroupState", 7)["ErrorCode"], NONE)

@@ -1,10 +1,10 @@
-"""The shipping service: answers each record of order-events with one in shipping-status.
+"""The shipping service: writes a result to shipping-status for each record of order-events.
 
 A member of the group shipping, on kafka-python. No parcel is sent twice: the offset of an order is committed after
-its answer is written, and an order that comes again, because this service or a broker died in between, is known by
-its answer, which is looked for in shipping-status whenever a partition is taken over.
+its result is written. An order may be redelivered if this service or a broker fails in between. To detect that,
+the service loads the existing results from shipping-status whenever it is assigned a partition.
 
-BOOTSTRAP says where the cluster is.
+BOOTSTRAP sets the bootstrap servers.
 """
 
 import json
@@ -15,12 +15,12 @@ import sys
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.errors import KafkaError
 
-ASKED, ANSWERED = "order-events", "shipping-status"
+REQUESTS, RESULTS = "order-events", "shipping-status"
 COUNTRIES = {"CH", "DE", "FR", "IT"}
 
 
 def send(order):
-    """Where a real service asks a carrier."""
+    """A real service would call a carrier here."""
     if order["country"] not in COUNTRIES:
         return {"order": order["order"], "status": "refused", "reason": "nobody goes there"}
     return {"order": order["order"], "status": "accepted"}
@@ -29,7 +29,7 @@ def send(order):
 class Shipping(ConsumerRebalanceListener):
     def __init__(self, bootstrap):
         self.servers = bootstrap.split(",")
-        self.answered = {}  # partition -> keys of orders that have their answer
+        self.processed = {}  # partition -> keys of orders that have a result
         self.producer = KafkaProducer(bootstrap_servers=self.servers, enable_idempotence=True)
         self.consumer = KafkaConsumer(
             bootstrap_servers=self.servers, group_id="shipping", auto_offset_reset="earliest",
@@ -37,23 +37,23 @@ class Shipping(ConsumerRebalanceListener):
 
     def on_partitions_assigned(self, assigned):
         for each in assigned:
-            self.answered[each.partition] = self.past(each.partition)
+            self.processed[each.partition] = self.past(each.partition)
 
     def on_partitions_revoked(self, revoked):
-        # Between two polls all that was read is answered and committed.
+        # All consumed records are processed and committed before the next poll.
         for each in revoked:
-            self.answered.pop(each.partition, None)
+            self.processed.pop(each.partition, None)
 
     def past(self, partition):
-        """The keys of all answers in a partition."""
-        answers = TopicPartition(ANSWERED, partition)
+        """Returns the keys of all results in a partition."""
+        responses = TopicPartition(RESULTS, partition)
         reader = KafkaConsumer(bootstrap_servers=self.servers, group_id=None)
         try:
-            reader.assign([answers])
-            reader.seek_to_beginning(answers)
-            end = reader.end_offsets([answers])[answers]
+            reader.assign([responses])
+            reader.seek_to_beginning(responses)
+            end = reader.end_offsets([responses])[responses]
             found = set()
-            while reader.position(answers) < end:
+            while reader.position(responses) < end:
                 for records in reader.poll(timeout_ms=500).values():
                     found.update(record.key for record in records)
             return found
@@ -61,32 +61,32 @@ class Shipping(ConsumerRebalanceListener):
             reader.close()
 
     def take(self, records):
-        """Answers, and returns once the answers are written."""
+        """Processes the orders, and returns once their results are acknowledged."""
         written = []
         for record in records:
-            done = self.answered[record.partition]
+            done = self.processed[record.partition]
             if record.key in done:
                 continue
-            answer = json.dumps(send(json.loads(record.value))).encode()
-            # The order's own partition, by number: whoever joins the answers finds them together.
+            response = json.dumps(send(json.loads(record.value))).encode()
+            # Uses the order's partition number, so that the result topics are co-partitioned for the join.
             written.append(self.producer.send(
-                ANSWERED, key=record.key, value=answer, partition=record.partition))
+                RESULTS, key=record.key, value=response, partition=record.partition))
             done.add(record.key)
-        for answer in written:
-            answer.get(timeout=120)  # raises what went wrong, and nothing is committed then
+        for response in written:
+            response.get(timeout=120)  # raises on failure, so that no offset is committed
 
     def run(self):
-        told = []
+        reported = []
         for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, lambda *_: told.append(True))
-        self.consumer.subscribe([ASKED], listener=self)
-        while not told:
+            signal.signal(number, lambda *_: reported.append(True))
+        self.consumer.subscribe([REQUESTS], listener=self)
+        while not reported:
             try:
                 batches = self.consumer.poll(timeout_ms=200)
             except KafkaError as error:
                 if not error.retriable:
                     raise
-                print(error, file=sys.stderr)  # a broker is gone: the next poll asks another
+                print(error, file=sys.stderr)  # a broker is unavailable; the next poll uses another
                 continue
             for records in batches.values():
                 self.take(records)
@@ -94,7 +94,7 @@ class Shipping(ConsumerRebalanceListener):
                 try:
                     self.consumer.commit()
                 except KafkaError as error:
-                    print(error, file=sys.stderr)  # read again, by this member or the next, and known
+                    print(error, file=sys.stderr)  # the orders are redelivered and deduplicated
         self.consumer.close()
         self.producer.close()
 

@@ -11,7 +11,7 @@ import zlib
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster, batch, run  # noqa: E402
+from cluster import Cluster, batch, decode_binary, decode_binary_at, run  # noqa: E402
 
 MIB = 1 << 20
 
@@ -42,12 +42,12 @@ def produce_raw(port, topic, batch):
     body += struct.pack(">ih", 1, len(name)) + name + struct.pack(">iii", 1, 0, len(batch)) + batch
     with socket.create_connection(("127.0.0.1", port), 60) as connection:
         connection.sendall(struct.pack(">i", len(body)) + body)
-        with connection.makefile("rb") as answers:
-            answer = answers.read(struct.unpack(">i", answers.read(4))[0])
-    return struct.unpack_from(">h", answer, 4 + 4 + 2 + len(name) + 4 + 4)[0]
+        with connection.makefile("rb") as responses:
+            response = responses.read(decode_binary(">i", responses.read(4))[0])
+    return decode_binary_at(">h", response, 4 + 4 + 2 + len(name) + 4 + 4)[0]
 
 
-class LogLife(unittest.TestCase):
+class LogRetention(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(
@@ -96,7 +96,7 @@ class LogLife(unittest.TestCase):
         try:
             while True:
                 message = consumer.poll(20)
-                self.assertIsNotNone(message, "nothing came")
+                self.assertIsNotNone(message, "no record was received")
                 if message.error() is None:
                     found.append((message.offset(), message.key(), message.value()))
                 elif message.error().code() == KafkaError._PARTITION_EOF:
@@ -109,7 +109,7 @@ class LogLife(unittest.TestCase):
     def wait_for(self, condition, timeout=30):
         deadline = time.monotonic() + timeout
         while not condition():
-            self.assertLess(time.monotonic(), deadline, "it did not happen in time")
+            self.assertLess(time.monotonic(), deadline, "timed out waiting for the condition")
             time.sleep(0.1)
 
     def replica_file(self, number, topic, name):
@@ -118,7 +118,7 @@ class LogLife(unittest.TestCase):
 
     # DeleteRecords
 
-    def test_delete_records_moves_the_start_on_every_replica(self):
+    def test_delete_records_advances_the_log_start_offset_on_every_replica(self):
         from confluent_kafka import KafkaError, TopicPartition
         from confluent_kafka.admin import AdminClient
 
@@ -127,8 +127,8 @@ class LogLife(unittest.TestCase):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
 
         def delete(offset):
-            asked = TopicPartition(topic, 0, offset)
-            return list(admin.delete_records([asked], request_timeout=20).values())[0]
+            requested = TopicPartition(topic, 0, offset)
+            return list(admin.delete_records([requested], request_timeout=20).values())[0]
 
         self.assertEqual(delete(40).result(20).low_watermark, 40)
         self.assertEqual(self.offsets(topic), (40, 100))
@@ -158,32 +158,32 @@ class LogLife(unittest.TestCase):
         self.write(topic, [b"x"] * 10)
         admin = KafkaAdminClient(bootstrap_servers=self.cluster.bootstrap)
         try:
-            answer = admin.delete_records({TopicPartition(topic, 0): 7}, timeout_ms=20_000)
-            self.assertEqual(answer[TopicPartition(topic, 0)]["low_watermark"], 7)
+            response = admin.delete_records({TopicPartition(topic, 0): 7}, timeout_ms=20_000)
+            self.assertEqual(response[TopicPartition(topic, 0)]["low_watermark"], 7)
         finally:
             admin.close()
         self.assertEqual(self.offsets(topic), (7, 10))
 
-    def test_records_of_a_compacted_topic_are_not_deleted(self):
+    def test_delete_records_on_a_compacted_topic_fails_with_policy_violation(self):
         from confluent_kafka import KafkaError, TopicPartition
         from confluent_kafka.admin import AdminClient
 
         topic = self.topic(cleanup_policy="compact")
         self.write(topic, [b"x"], keys=[b"k"])
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
-        answer = list(admin.delete_records([TopicPartition(topic, 0, 1)]).values())[0]
-        self.assertEqual(answer.exception(20).args[0].code(), KafkaError.POLICY_VIOLATION)
+        response = list(admin.delete_records([TopicPartition(topic, 0, 1)]).values())[0]
+        self.assertEqual(response.exception(20).args[0].code(), KafkaError.POLICY_VIOLATION)
 
     # Retention
 
-    def test_retention_by_time(self):
+    def test_records_older_than_retention_ms_are_deleted(self):
         topic = self.topic(retention_ms=1000, file_delete_delay_ms=100)
         self.write(topic, [b"old"] * 10)
         self.wait_for(lambda: self.offsets(topic) == (10, 10))
         self.write(topic, [b"new"])
         self.assertEqual([value for _, _, value in self.read(topic, 10)], [b"new"])
 
-    def test_retention_by_size_changed_while_it_runs(self):
+    def test_setting_retention_bytes_at_runtime_deletes_old_segments(self):
         topic = self.topic(segment_bytes=MIB, file_delete_delay_ms=100)
         self.write(topic, [os.urandom(50_000) for _ in range(120)])
         self.assertEqual(self.offsets(topic), (0, 120))
@@ -200,7 +200,7 @@ class LogLife(unittest.TestCase):
             self.wait_for(lambda: not os.path.exists(first))
             self.wait_for(lambda: not os.path.exists(first + ".deleted"))
 
-    def test_no_policy_keeps_for_ever(self):
+    def test_empty_cleanup_policy_disables_retention(self):
         topic = self.topic(retention_ms=500)
         self.alter(topic, "cleanup.policy=")
         self.write(topic, [b"kept"] * 10)
@@ -212,7 +212,7 @@ class LogLife(unittest.TestCase):
 
     # Compaction
 
-    def test_compaction_in_every_codec(self):
+    def test_compaction_keeps_the_latest_value_per_key_with_every_compression_codec(self):
         topic = self.topic(
             cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01,
             file_delete_delay_ms=100)
@@ -247,7 +247,7 @@ class LogLife(unittest.TestCase):
         self.cluster.nodes[leader].start()
         self.cluster.nodes[leader].wait_ready()
 
-    def test_tombstones_go_after_their_time(self):
+    def test_tombstones_are_removed_after_delete_retention_ms(self):
         topic = self.topic(
             cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01,
             delete_retention_ms=200, file_delete_delay_ms=100)
@@ -266,7 +266,7 @@ class LogLife(unittest.TestCase):
 
         self.wait_for(is_gone, 60)
 
-    def test_compact_and_delete_together(self):
+    def test_retention_applies_when_cleanup_policy_is_compact_and_delete(self):
         topic = self.topic(
             cleanup_policy="compact,delete", segment_ms=50, min_cleanable_dirty_ratio=0.01,
             retention_ms=3000, file_delete_delay_ms=100)
@@ -277,7 +277,7 @@ class LogLife(unittest.TestCase):
 
     # Codecs
 
-    def test_a_topic_s_codec_is_that_of_its_files(self):
+    def test_segments_are_stored_with_the_topic_compression_type(self):
         codecs = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4, "uncompressed": 0}
         for name, number in codecs.items():
             topic = f"stored-as-{name}"
@@ -292,10 +292,10 @@ class LogLife(unittest.TestCase):
                     header = file.read(61)
                 self.assertEqual(header[22] & 7, number, f"{name} on node {node}")
 
-    def test_a_topic_s_level_is_that_of_its_files(self):
-        chance = random.Random(1)
-        words = [bytes(chance.choices(b"abcdefghijklmnop", k=chance.randint(2, 9))) for _ in range(500)]
-        values = [b" ".join(chance.choices(words, k=60)) for _ in range(1000)]
+    def test_higher_topic_compression_level_produces_smaller_segments(self):
+        rng = random.Random(1)
+        words = [bytes(rng.choices(b"abcdefghijklmnop", k=rng.randint(2, 9))) for _ in range(500)]
+        values = [b" ".join(rng.choices(words, k=60)) for _ in range(1000)]
         for codec, low, high in (("gzip", 1, 9), ("lz4", 9, 12), ("zstd", -50, 19)):
             sizes = []
             for level in (low, high):
@@ -310,7 +310,7 @@ class LogLife(unittest.TestCase):
                 sizes.append(os.path.getsize(log))
             self.assertLess(sizes[1], sizes[0] * 0.95, f"{codec}: {sizes}")
 
-    def test_bombs_are_refused_within_bounds(self):
+    def test_decompression_bombs_are_rejected_with_bounded_memory(self):
         """A small batch that decompresses to 900 MiB is rejected, and the broker's memory use stays bounded."""
         topics = {
             "bomb": self.topic(), "bomb-repacked": "bomb-repacked", "bomb-compacted": "bomb-compacted"}
