@@ -1,5 +1,6 @@
 """Tests compaction of live logs: kills during compaction, the offsets topic, and the cleaner's I/O throttle."""
 
+import glob
 import os
 import re
 import time
@@ -171,9 +172,13 @@ class Compaction(unittest.TestCase):
             while self.load.count < before + 200:
                 self.assertLess(time.monotonic(), deadline, "acknowledgements have stopped")
                 time.sleep(0.01)
+        # The active segment is never compacted, so write until most records are in older segments.
+        self.wait_on_all_replicas(
+            "segment roll", lambda number: self.active_base_offset(number) > 0.6 * max(self.load.sent.values()))
         self.load.stop()
         self.assertEqual(self.load.failed, [])
         self.wait_until_in_sync()
+        self.wait_on_all_replicas("compaction", lambda number: self.cleaned_offset(number) > 0.55 * self.load.count)
         for node in self.cluster.nodes.values():
             self.assertEqual(node.terminate(), 0)
         written = self.load.count
@@ -183,6 +188,21 @@ class Compaction(unittest.TestCase):
             self.assertLess(count, written / 2, f"node {number} compacted little")
             self.assertIn("logCompacted partition=states-0", node.tail(100_000))
         print(f"{written} records acknowledged, {count} left ... ", end="", flush=True)
+
+    def active_base_offset(self, number):
+        segments = glob.glob("*.log", root_dir=self.directory(number))
+        return max((int(name.removesuffix(".log")) for name in segments), default=0)
+
+    def cleaned_offset(self, number):
+        """Returns the offset up to which a node has compacted its replica, according to its server log."""
+        log = self.cluster.nodes[number].tail(100_000)
+        return max(map(int, re.findall(r"logCompacted partition=states-0 .*\bupTo=(\d+)", log)), default=0)
+
+    def wait_on_all_replicas(self, what, condition):
+        deadline = time.monotonic() + 300
+        while behind := [number for number in self.cluster.nodes if not condition(number)]:
+            self.assertLess(time.monotonic(), deadline, f"timed out waiting for {what} on nodes {behind}")
+            time.sleep(0.1)
 
     def wait_until_in_sync(self):
         from confluent_kafka.admin import AdminClient
