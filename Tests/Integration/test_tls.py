@@ -3,13 +3,14 @@
 import hashlib
 import socket
 import ssl
+import struct
 import subprocess
 import time
 import unittest
 
 from certificates import Certificates, encrypt
 from checker import Load, check
-from cluster import BINARY, Cluster, run
+from cluster import BINARY, Cluster, many_descriptors, run
 
 WAIT_LIMIT = 20
 
@@ -149,34 +150,38 @@ class Nodes(TlsCase):
         lines = [line for node in self.cluster.nodes.values() for line in node.metrics().splitlines()]
         return sum(float(line.split()[-1]) for line in lines if line.startswith(name))
 
-    def test_tls_cpu_cost_per_gigabyte_is_measured(self):
+    def test_perf_tools_produce_and_consume_200_megabytes_without_loss(self):
         topic = self.id().split(".")[-1]
         self.tool("topics", "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "1")
         count, size = 200_000, 1000
-        work = {
-            "produced": ["producer-perf-test", "--num-records", str(count), "--record-size", str(size), "--throughput",
-                         "-1", "--command-property", "acks=1"],
-            "fetched": ["consumer-perf-test", "--num-records", str(count)]}
-        for what, arguments in work.items():
-            before = self.metric("process_cpu_seconds_total")
-            self.tool(*arguments, "--topic", topic, timeout=120)
-            spent = (self.metric("process_cpu_seconds_total") - before) * 1e9 / (count * size)
-            print(f"\na GB {what} over TLS: {spent:.2f} s of CPU of the nodes")
+        records = ["--topic", topic, "--num-records", str(count)]
+        self.tool("producer-perf-test", *records, "--record-size", str(size), "--throughput", "-1",
+                  "--command-property", "acks=1", timeout=120)
+        end_offsets = self.tool("get-offsets", "--topic", topic).stdout.split()
+        self.assertEqual(sum(int(line.split(":")[-1]) for line in end_offsets), count)
+        header, values = self.tool("consumer-perf-test", *records, timeout=120).stdout.splitlines()[-2:]
+        consumed = dict(zip(header.split(", "), values.split(", ")))
+        self.assertEqual(int(consumed["data.consumed.in.nMsg"]), count)
+        self.assertAlmostEqual(float(consumed["data.consumed.in.MB"]), count * size / (1 << 20), places=2)
 
-    def test_broker_stays_responsive_with_a_thousand_idle_tls_connections(self):
-        def memory():
-            return self.metric("process_resident_memory_bytes")
-
+    @many_descriptors()
+    def test_a_thousand_idle_tls_connections_use_bounded_memory_and_stay_usable(self):
         context = ssl.create_default_context(cafile=self.certificates.authority)
         context.load_cert_chain(self.certificates.path("admin.pem"))
-        before = memory()
+        before = self.metric("process_resident_memory_bytes")
         streams = []
         for _ in range(1000):
             plain = socket.create_connection(("127.0.0.1", self.cluster.port(1)), timeout=10)
             streams.append(context.wrap_socket(plain, server_hostname="localhost"))
             self.addCleanup(streams[-1].close)
-        print(f"\n1,000 idle connections over mutual TLS: {(memory() - before) / 1e6:.1f} MB")
+        # An idle connection takes about 30 kB.
+        self.assertLess((self.metric("process_resident_memory_bytes") - before) / len(streams), 100_000)
         self.tool("topics", "--list")
+        for correlation_id, stream in enumerate(streams):
+            # An ApiVersions v0 request without a client ID.
+            stream.sendall(struct.pack(">ihhih", 10, 18, 0, correlation_id, -1))
+            with stream.makefile("rb") as response:
+                self.assertEqual(struct.unpack(">4xih", response.read(10)), (correlation_id, 0))
 
 
 class Principals(TlsCase):
