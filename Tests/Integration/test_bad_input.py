@@ -115,7 +115,7 @@ class MalformedInput(BadInputCase):
             self.assertEqual(self.refused(GARBAGE, struct.pack(">i", size) + body), b"")
         self.one_line(GARBAGE, "requestRefused")
 
-    def test_random_request_bodies_for_every_api_do_not_crash_the_broker(self):
+    def test_random_request_bodies_for_every_api_do_not_crash_or_hang_the_broker(self):
         rng = random.Random(2)
         for key in range(0, 83):
             for version in (0, 3, 9, 12):
@@ -124,10 +124,13 @@ class MalformedInput(BadInputCase):
                 with contextlib.closing(self.connect(VERSION)) as peer:
                     peer.settimeout(10)
                     peer.sendall(struct.pack(">i", len(body)) + body)
-                    # However the node parses the request, it should respond or close the connection.
-                    with contextlib.suppress(ConnectionResetError, TimeoutError):
+                    try:
                         peer.shutdown(socket.SHUT_WR)
                         peer.recv(4)
+                    except ConnectionResetError:
+                        pass
+                    except TimeoutError:
+                        self.fail(f"API {key} version {version}: the broker neither responded nor disconnected")
         self.assertIsNone(self.node.process.poll())
 
     def test_tls_handshake_on_a_plaintext_listener_is_logged_and_disconnected(self):
