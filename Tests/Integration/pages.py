@@ -1,5 +1,7 @@
 """Runs the commands in documentation pages verbatim, except for ports and directories."""
 
+import contextlib
+import glob
 import os
 import re
 import signal
@@ -65,6 +67,18 @@ def on_our_ports(text):
     return re.sub(r"\b(9[0-6]\d\d|1009\d)\b", lambda port: str(BASE + int(port[0]) - 9092), text)
 
 
+def group_is_running(group):
+    """Whether a process group has a thread that has not exited. Unlike signal 0, this ignores zombies."""
+    for path in glob.glob("/proc/[0-9]*/stat"):
+        with contextlib.suppress(OSError, IndexError), open(path, errors="replace") as file:
+            # The fields after the command name: see proc_pid_stat(5).
+            fields = file.read().rpartition(")")[2].split()
+            state, process_group, threads = fields[0], int(fields[2]), int(fields[17])
+            if process_group == group and (state != "Z" or threads > 1):
+                return True
+    return False
+
+
 class Page(unittest.TestCase):
     """A base class for tests that run a page's commands in a temporary directory."""
 
@@ -95,6 +109,11 @@ class Page(unittest.TestCase):
             except ProcessLookupError:
                 pass
             process.wait()
+            # The nodes of `martlet up` can outlive it, and keep their ports until their last thread has exited.
+            deadline = time.monotonic() + LIMIT
+            while group_is_running(process.pid):
+                self.assertLess(time.monotonic(), deadline, f"process group {process.pid} survived SIGKILL")
+                time.sleep(0.01)
 
         self.addCleanup(end)
         return process, output
