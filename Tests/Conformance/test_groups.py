@@ -38,7 +38,8 @@ class Groups(GroupCase):
         self.until(
             lambda: second.poll(0.05) is not None or len(second.assignment()) == 4,
             "the remaining member owns all partitions")
-        self.until(lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four partitions are assigned")
+        self.until(
+            lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four partitions are assigned")
         second.close()
 
     def test_librdkafka_members_split_partitions_with_the_range_assignor(self):

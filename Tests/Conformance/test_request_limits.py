@@ -59,7 +59,8 @@ class RequestLimits(unittest.TestCase):
         self.client.call("FindCoordinator", 1, Key=self.name)
         member = until(lambda: (response := self.client.call(
             "JoinGroup", 3, GroupId=self.name, SessionTimeoutMs=300000, RebalanceTimeoutMs=60000, ProtocolType="raw",
-            Protocols=[{"Name": "raw", "Metadata": bytes(500_000)}]))["ErrorCode"] == 0 and response, "the member has joined")
+            Protocols=[{"Name": "raw", "Metadata": bytes(500_000)}]))["ErrorCode"] == 0 and response,
+                "the member has joined")
         synced = self.client.call(
             "SyncGroup", 2, GroupId=self.name, GenerationId=member["GenerationId"], MemberId=member["MemberId"])
         self.assertEqual(synced["ErrorCode"], 0)
@@ -74,7 +75,8 @@ class RequestLimits(unittest.TestCase):
         self.client.create_topic(self.name)
         until(lambda: self.client.call("FindCoordinator", 1, Key=self.name)["ErrorCode"] == 0 and self.client.call(
             "OffsetCommit", 8, GroupId=self.name, Topics=[{"Name": self.name, "Partitions": [
-                {"CommittedMetadata": "m" * 4000}]}])["Topics"][0]["Partitions"][0]["ErrorCode"] == 0, "the commit succeeds")
+                {"CommittedMetadata": "m" * 4000}]}])["Topics"][0]["Partitions"][0]["ErrorCode"] == 0,
+                    "the commit succeeds")
         self.assertIsNone(self.client.exchange(frame(
             "OffsetFetch", 6, GroupId=self.name, Topics=[{"Name": self.name, "PartitionIndexes": [0] * 30_000}])))
         self.assertEqual(self.reached("response_size"), 1)
@@ -93,7 +95,8 @@ class RequestLimits(unittest.TestCase):
     def test_fetches_of_slow_consumers_are_served_from_files_instead_of_memory(self):
         count, data = 300, batch(record(bytes(15_000)), 1)
         self.client.create_topic(self.name, count)
-        self.assertEqual({p["ErrorCode"] for p in self.client.produce(self.name, [(n, data) for n in range(count)])}, {0})
+        self.assertEqual(
+            {p["ErrorCode"] for p in self.client.produce(self.name, [(n, data) for n in range(count)])}, {0})
         # Each partition is named twice, and is returned once.
         request = frame("Fetch", 4, MaxBytes=50 << 20, MinBytes=1, Topics=[{"Topic": self.name, "Partitions": [
             {"Partition": n % count, "PartitionMaxBytes": 1 << 20} for n in range(2 * count)]}])

@@ -234,7 +234,8 @@ class Reassignment(unittest.TestCase):
         # The directory move can complete before the records are replicated, so wait for both messages.
         done = {"Reassignment of replica orders-0-3 completed successfully.",
                 "Reassignment of partition orders-0 is completed."}
-        self.wait_until("the replica is in place", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
+        self.wait_until(
+            "the replica is in place", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
         # The replica may have moved while it was empty. Its directory is created with the first records.
         self.wait_until("the log is in the new directory", lambda: os.path.isdir(os.path.join(place, "orders-0")))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 10)
