@@ -23,7 +23,7 @@ def machine_times():
 
 
 def status(pid, field):
-    """Returns a field of /proc/PID/status in megabytes: VmRSS, or VmHWM (the peak since `forget_peak`)."""
+    """Returns a field of /proc/PID/status in megabytes: VmRSS, or VmHWM (the peak since `reset_peak`)."""
     with open(f"/proc/{pid}/status") as file:
         for line in file:
             if line.startswith(field):
@@ -41,12 +41,12 @@ def read_from_disk(pid):
         return next(int(line.split()[1]) for line in file if line.startswith("read_bytes")) / 1e9
 
 
-def forget_peak(pid):
+def reset_peak(pid):
     with open(f"/proc/{pid}/clear_refs", "w") as file:
         file.write("5")
 
 
-def take_memory(gigabytes):
+def prefault_memory(gigabytes):
     """Touches and frees memory, so that the hypervisor has backed it before the measurement starts.
 
     A hypervisor reclaims memory that has been free for two seconds (free page reporting). Faulting it back in costs up
@@ -83,23 +83,23 @@ def system_calls(pids):
     if not shutil.which("perf"):
         yield counted
         return
-    ask, asked = os.pipe()
-    answer, answered = os.pipe()
+    control, requested = os.pipe()
+    response, answered = os.pipe()
     perf = subprocess.Popen(
         ["perf", "stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "--delay=-1",
-         "--control", f"fd:{ask},{answered}", "-p", ",".join(map(str, pids))],
-        pass_fds=(ask, answered), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-    os.close(ask)
+         "--control", f"fd:{control},{answered}", "-p", ",".join(map(str, pids))],
+        pass_fds=(control, answered), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    os.close(control)
     os.close(answered)
     try:
         with contextlib.suppress(BrokenPipeError):
-            os.write(asked, b"enable\n")
-        os.read(answer, 16)
+            os.write(requested, b"enable\n")
+        os.read(response, 16)
         yield counted
     finally:
         with contextlib.suppress(ProcessLookupError):
             perf.send_signal(signal.SIGINT)
-        told = perf.communicate(timeout=30)[1]
-        os.close(asked)
-        os.close(answer)
-    counted += [int(line.split(",")[0]) for line in told.splitlines() if line.split(",")[0].isdigit()]
+        reported = perf.communicate(timeout=30)[1]
+        os.close(requested)
+        os.close(response)
+    counted += [int(line.split(",")[0]) for line in reported.splitlines() if line.split(",")[0].isdigit()]

@@ -9,7 +9,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, decode_binary  # noqa: E402
 
 RECORDS = 200
 
@@ -25,7 +25,7 @@ class GroupCase(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
-    def filled(self, partitions=4):
+    def filled_topic(self, partitions=4):
         """Creates a topic with RECORDS records, named after the test, and returns its name."""
         name = self.id().split(".")[-1].replace("test_", "")
         self.fill(name, partitions)
@@ -58,7 +58,7 @@ class GroupCase(unittest.TestCase):
         got = []
         deadline = time.monotonic() + seconds
         while len(got) < count:
-            self.assertLess(time.monotonic(), deadline, f"only {len(got)} of {count} records came")
+            self.assertLess(time.monotonic(), deadline, f"only {len(got)} of {count} records were received")
             for consumer in consumers:
                 message = consumer.poll(0.05)
                 if message is not None:
@@ -76,8 +76,8 @@ class GroupCase(unittest.TestCase):
         body = struct.pack(">hhih4s", 10, 0, 1, 4, b"test") + self.string(group)
         with socket.create_connection(("127.0.0.1", self.live_port()), 10) as connection:
             connection.sendall(struct.pack(">i", len(body)) + body)
-            answer = connection.recv(4096)
-        error, node = struct.unpack(">hi", answer[8:14])
+            response = connection.recv(4096)
+        error, node = decode_binary(">hi", response[8:14])
         self.assertEqual(error, 0)
         return node
 
@@ -85,7 +85,7 @@ class GroupCase(unittest.TestCase):
         for node in self.cluster.nodes.values():
             if node.process.poll() is None:
                 return node.port
-        self.fail("no node runs")
+        self.fail("no node is running")
 
     @staticmethod
     def string(text):

@@ -16,7 +16,7 @@ COUNT = 10
 
 
 class GroupTools(GroupCase):
-    def timed(self):
+    def timestamped_topic(self):
         """Creates a topic whose records have known timestamps and returns its name."""
         from confluent_kafka import Producer
 
@@ -43,15 +43,15 @@ class GroupTools(GroupCase):
         finally:
             probe.close()
 
-    def test_offsets_are_reset_by_every_method(self):
-        topic = self.timed()
+    def test_reset_offsets_supports_every_reset_option(self):
+        topic = self.timestamped_topic()
 
         def reset(*method, scope=topic, more=("--execute",)):
             return self.tool("--reset-offsets", "--group", topic, "--topic", scope, *method, *more).stdout
 
         # Without --execute, the tool only prints the planned offsets.
-        told = reset("--to-latest", more=())
-        self.assertIn(topic, told)
+        reported = reset("--to-latest", more=())
+        self.assertIn(topic, reported)
         self.assertEqual(self.offsets(topic, topic), [-1, -1])
         for method, wanted in (
                 (["--to-earliest"], [0, 0]),
@@ -76,8 +76,8 @@ class GroupTools(GroupCase):
             self.tool("--reset-offsets", "--group", topic, "--from-file", file.name, "--execute")
         self.assertEqual(self.offsets(topic, topic), [0, 7])
 
-    def test_a_group_with_members_is_left_alone_until_they_are_removed(self):
-        topic = self.timed()
+    def test_group_cannot_be_reset_or_deleted_while_it_has_members(self):
+        topic = self.timestamped_topic()
         member = self.librdkafka(topic, topic, **{"group.instance.id": "one"})
         self.read([member], 2 * COUNT)
         member.commit(asynchronous=False)
@@ -89,8 +89,8 @@ class GroupTools(GroupCase):
         # A static member stays in the group after its consumer closes. An operator removes it by instance id.
         member.close()
         self.assertIn("one", self.tool("--describe", "--members", "--group", topic).stdout)
-        said = self.tool("--remove-members", "--group", topic, "--instance", "one").stdout
-        self.assertIn("Removed", said)
+        output = self.tool("--remove-members", "--group", topic, "--instance", "one").stdout
+        self.assertIn("Removed", output)
         self.tool("--delete-offsets", "--group", topic, "--topic", f"{topic}:0")
         self.assertEqual(self.offsets(topic, topic), [-1, COUNT])
         # A comma is part of the group id, not a separator.
@@ -99,8 +99,8 @@ class GroupTools(GroupCase):
         self.tool("--delete", "--group", topic)
         self.assertNotIn(topic, self.tool("--list").stdout.split())
 
-    def test_lag_and_states_are_told(self):
-        topic = self.timed()
+    def test_consumer_groups_tool_shows_lag_and_group_state(self):
+        topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
         rows = [line.split() for line in self.tool("--describe", "--group", topic).stdout.splitlines()
                 if line.startswith(topic)]
@@ -110,10 +110,10 @@ class GroupTools(GroupCase):
         self.assertIn([topic, "Empty"], listed)
         self.assertNotIn(topic, self.tool("--list", "--state", "Stable").stdout)
 
-    def test_a_file_that_cannot_be_used_changes_nothing(self):
-        topic = self.timed()
+    def test_reset_offsets_from_an_invalid_file_fails_and_keeps_the_offsets(self):
+        topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
-        for text, said in (
+        for text, output in (
                 (f"{topic},0\n", "is not topic,partition,offset"), (f"{topic},x,3\n", "is not topic,partition,offset"),
                 ("nowhere,0,3\n", '"nowhere" do not exist'), (f"{topic},0,3\n{topic},77,3\n", f'"{topic}-77" do not exist'),
                 ("", "No reset plan")):
@@ -122,12 +122,12 @@ class GroupTools(GroupCase):
                 file.flush()
                 done = self.tool("--reset-offsets", "--group", topic, "--from-file", file.name, "--execute", check=False)
             self.assertNotEqual(done.returncode, 0, text)
-            self.assertIn(said, done.stdout + done.stderr)
+            self.assertIn(output, done.stdout + done.stderr)
             self.assertEqual(self.offsets(topic, topic), [4, 4])
 
-    def test_patterns_are_judged_as_the_broker_does(self):
-        said = self.tool("--validate-regex", "orders-[0-9]+").stdout
-        self.assertEqual(said.strip(), "The regular expression `orders-[0-9]+` is valid.")
+    def test_validate_regex_accepts_only_patterns_that_the_broker_supports(self):
+        output = self.tool("--validate-regex", "orders-[0-9]+").stdout
+        self.assertEqual(output.strip(), "The regular expression `orders-[0-9]+` is valid.")
         # RE2 does not support lookahead. The second pattern is invalid in every regex syntax.
         for pattern in ("(?=a)b", "(a"):
             done = self.tool("--validate-regex", pattern, check=False)

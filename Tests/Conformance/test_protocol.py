@@ -18,7 +18,7 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 from cluster import Cluster, run  # noqa: E402
-from wire import Connection, Question  # noqa: E402
+from wire import Connection, RequestSpec  # noqa: E402
 
 NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 35
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75
@@ -40,7 +40,7 @@ class Protocol(unittest.TestCase):
         return connection
 
     def call(self, connection, request, response, version):
-        return connection.call(Question(type(request), response, lambda _: request, None), version)
+        return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
 
     def topic(self, partitions=1, **configs):
         name = self.id().split(".")[-1].replace("test_", "")
@@ -70,8 +70,8 @@ class Protocol(unittest.TestCase):
         request = metadata.MetadataRequest(
             topics=[metadata.MetadataRequest.MetadataRequestTopic(name=topic, topic_id=NO_TOPIC)],
             allow_auto_topic_creation=False)
-        answer = self.call(connection or self.connect(1), request, metadata.MetadataResponse, 12)
-        return answer.topics[0]
+        reply = self.call(connection or self.connect(1), request, metadata.MetadataResponse, 12)
+        return reply.topics[0]
 
     def leader(self, topic, partition=0):
         """Returns the partition's leader and leader epoch.
@@ -120,10 +120,10 @@ class Protocol(unittest.TestCase):
             frame = request.encode(header=True)
             connection.socket.sendall(struct.pack(">i", len(frame)) + frame)
             return None
-        answer = self.call(connection, request, producing.ProduceResponse, version)
-        return answer, answer.responses[0].partition_responses[0]
+        reply = self.call(connection, request, producing.ProduceResponse, version)
+        return reply, reply.responses[0].partition_responses[0]
 
-    def test_acks_0_1_and_all_with_too_few_replicas(self):
+    def test_only_acks_all_fails_when_the_isr_is_below_min_insync_replicas(self):
         topic = self.topic(min_insync_replicas=3)
         leader, _ = self.leader(topic)
         connection = self.connect(leader)
@@ -138,19 +138,19 @@ class Protocol(unittest.TestCase):
         self.produce(connection, topic, 0)
         self.assertEqual(self.offsets(connection, topic, -1).error_code, NONE)
 
-    def test_a_produce_to_a_follower_names_the_leader_and_its_endpoint(self):
+    def test_produce_to_a_follower_returns_not_leader_with_the_leader_endpoint(self):
         topic = self.topic()
         leader, epoch = self.leader(topic)
         follower = next(n for n in self.cluster.nodes if n != leader)
-        answer, part = self.produce(self.connect(follower), topic, -1, version=10)
+        reply, part = self.produce(self.connect(follower), topic, -1, version=10)
         self.assertEqual(part.error_code, NOT_LEADER)
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
         self.assertEqual(
-            [(node.node_id, node.host, node.port) for node in answer.node_endpoints],
+            [(node.node_id, node.host, node.port) for node in reply.node_endpoints],
             [(leader, "127.0.0.1", self.cluster.port(leader))])
 
-    def test_a_repeated_batch_has_the_time_of_the_first(self):
+    def test_duplicate_batch_returns_the_original_offset_and_log_append_time(self):
         topic = self.topic(message_timestamp_type="LogAppendTime")
         connection = self.connect(self.leader(topic)[0])
         first, again = (self.produce(connection, topic, -1, producer=(4_711, 0))[1] for _ in range(2))
@@ -158,7 +158,7 @@ class Protocol(unittest.TestCase):
         self.assertGreater(first.log_append_time_ms, 0)
         self.assertEqual(again.log_append_time_ms, first.log_append_time_ms)
 
-    def test_a_producer_whose_first_batch_was_refused_begins_with_it(self):
+    def test_producer_whose_first_batch_was_rejected_must_retry_it_before_later_batches(self):
         topic = "first_batch"
         connections = {node: self.connect(node) for node in self.cluster.nodes}
 
@@ -182,7 +182,7 @@ class Protocol(unittest.TestCase):
         end = self.offsets(connection, topic, -1).offset
         self.assertEqual(end, 4)
 
-    def test_what_was_sent_behind_a_batch_that_is_refused_for_a_moment_is_refused_alike(self):
+    def test_batches_pipelined_after_a_retriable_error_get_the_same_error(self):
         """After a sequence error, librdkafka would duplicate records that other leaders could not acknowledge."""
         topic = self.topic(min_insync_replicas=3)
         leader, _ = self.leader(topic)
@@ -211,14 +211,14 @@ class Protocol(unittest.TestCase):
     def fetching(self, topic, partitions, session=(0, -1), forget=(), **more):
         """Builds a Fetch request. `partitions` maps each partition to the fields that override the defaults."""
         parts = consumer.FetchRequest.FetchTopic.FetchPartition
-        asked = [
+        requested = [
             parts(**{
                 "partition": number, "current_leader_epoch": -1, "fetch_offset": 0,
                 "last_fetched_epoch": -1, "log_start_offset": -1,
                 "partition_max_bytes": 1 << 20, **fields})
             for number, fields in partitions.items()]
         topics = [consumer.FetchRequest.FetchTopic(
-            topic=topic, topic_id=self.ids.get(topic, NO_TOPIC), partitions=asked)] if asked else []
+            topic=topic, topic_id=self.ids.get(topic, NO_TOPIC), partitions=requested)] if requested else []
         forgotten = [consumer.FetchRequest.ForgottenTopic(
             topic=topic, topic_id=NO_TOPIC, partitions=list(forget))] if forget else []
         return consumer.FetchRequest(**{
@@ -229,11 +229,11 @@ class Protocol(unittest.TestCase):
     ids = {}
 
     @staticmethod
-    def parts(answer):
+    def parts(reply):
         return {
-            part.partition_index: part for topic in answer.responses for part in topic.partitions}
+            part.partition_index: part for topic in reply.responses for part in topic.partitions}
 
-    def test_a_fetch_keeps_to_its_limit_over_all_partitions(self):
+    def test_fetch_respects_max_bytes_across_all_partitions(self):
         topic = self.topic(3)
         # One request fetches all partitions that have the same leader as partition 0.
         leaders = [self.leader(topic, number)[0] for number in range(3)]
@@ -243,47 +243,47 @@ class Protocol(unittest.TestCase):
         led = [number for number in range(3) if leaders[number] == leaders[0]]
         connection = self.connect(leaders[0])
         for limit, most in ((2500, 2500), (4000, 4000), (1, 1200)):
-            answer = self.fetch(
+            reply = self.fetch(
                 connection, topic, {number: {} for number in led}, max_bytes=limit)
-            sizes = {n: len(part.records or b"") for n, part in self.parts(answer).items()}
+            sizes = {n: len(part.records or b"") for n, part in self.parts(reply).items()}
             # The first batch is returned in full even if it exceeds the limit (KIP-74).
             self.assertGreater(sum(sizes.values()), 1000, sizes)
             self.assertLessEqual(sum(sizes.values()), most, sizes)
 
-    def test_a_fetch_does_not_wait_for_more_than_fits(self):
+    def test_fetch_returns_immediately_when_max_bytes_is_reached_before_min_bytes(self):
         topic = self.topic()
         self.write(topic, 4, size=1000)
         connection = self.connect(self.leader(topic)[0])
         began = time.monotonic()
-        answer = self.fetch(
+        reply = self.fetch(
             connection, topic, {0: {}}, max_bytes=2500, min_bytes=1 << 20, max_wait_ms=10_000)
-        self.assertGreater(len(self.parts(answer)[0].records), 2000)
+        self.assertGreater(len(self.parts(reply)[0].records), 2000)
         self.assertLess(time.monotonic() - began, 5)
 
-    def test_a_partition_beyond_the_limit_is_answered_empty_and_has_its_turn_next(self):
+    def test_fetch_session_rotates_partitions_that_exceeded_max_bytes(self):
         name = "turns"
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
             "--replica-assignment", "1:2:3,1:2:3,1:2:3")
         for number in range(3):
             self.write(name, 1, size=1000, partition=number)
         connection = self.connect(1)
-        answer = self.fetch(
+        reply = self.fetch(
             connection, name, {number: {} for number in range(3)}, session=(0, 0), max_bytes=1100)
-        self.assertNotEqual(answer.session_id, 0)
-        sizes = [len(self.parts(answer)[n].records or b"") for n in range(3)]
+        self.assertNotEqual(reply.session_id, 0)
+        sizes = [len(self.parts(reply)[n].records or b"") for n in range(3)]
         self.assertGreater(sizes[0], 1000)
         # The response must not contain a partial batch, which makes Java and Python consumers fail.
         self.assertEqual(sizes[1:], [0, 0])
         # A partition that returned data moves to the end of the session's order, so that no partition starves.
         served = {0}
         for epoch in (1, 2):
-            answer = self.fetch(
-                connection, name, {}, session=(answer.session_id, epoch), max_bytes=1100)
-            parts = self.parts(answer)
+            reply = self.fetch(
+                connection, name, {}, session=(reply.session_id, epoch), max_bytes=1100)
+            parts = self.parts(reply)
             served |= {n for n, part in parts.items() if len(part.records or b"") > 1000}
         self.assertEqual(served, {0, 1, 2})
 
-    def test_a_session_ends_when_nothing_is_left_in_it(self):
+    def test_fetch_session_is_closed_when_its_last_partition_is_removed(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         opened = self.fetch(connection, topic, {0: {}}, session=(0, 0))
@@ -297,23 +297,23 @@ class Protocol(unittest.TestCase):
         again = self.fetch(connection, topic, {0: {}}, session=(opened.session_id, 2))
         self.assertEqual(again.error_code, SESSION_NOT_FOUND)
 
-    def test_a_session_refuses_another_epoch(self):
+    def test_fetch_session_rejects_a_wrong_session_epoch(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         opened = self.fetch(connection, topic, {0: {}}, session=(0, 0))
-        answer = self.fetch(connection, topic, {}, session=(opened.session_id, 7))
-        self.assertEqual(answer.error_code, SESSION_EPOCH)
+        reply = self.fetch(connection, topic, {}, session=(opened.session_id, 7))
+        self.assertEqual(reply.error_code, SESSION_EPOCH)
 
-    def test_a_waiting_fetch_makes_way_for_another_request(self):
+    def test_waiting_fetch_completes_early_when_another_request_arrives_on_its_connection(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         session = self.fetch(connection, topic, {0: {}}, session=(0, 0)).session_id
 
         def fetch(epoch, wait):
             request = self.fetching(topic, {}, session=(session, epoch), max_wait_ms=wait, min_bytes=1)
-            return Question(consumer.FetchRequest, consumer.FetchResponse, lambda _: request, None)
+            return RequestSpec(consumer.FetchRequest, consumer.FetchResponse, lambda _: request, None)
 
-        versions = Question(
+        versions = RequestSpec(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(), None)
         # The session's next fetch does not complete a parked fetch early. Otherwise a client with several fetches in
@@ -322,8 +322,8 @@ class Protocol(unittest.TestCase):
                 (fetch(1, 60_000), versions, True), (fetch(2, 300), fetch(3, 0), False),
                 (fetch(4, 60_000), fetch(-1, 60_000), True)):
             began = time.monotonic()
-            for question in (first, second):
-                connection.send(question, 0 if question is versions else 12)
+            for spec in (first, second):
+                connection.send(spec, 0 if spec is versions else 12)
             self.assertEqual(connection.receive(first, 12).error_code, NONE)
             connection.receive(second, 0 if second is versions else 12)
             if is_ended:
@@ -331,7 +331,7 @@ class Protocol(unittest.TestCase):
             else:
                 self.assertGreater(time.monotonic() - began, 0.29)
 
-    def test_a_position_out_of_range_is_told_without_anything_else(self):
+    def test_out_of_range_fetch_returns_the_error_without_watermarks(self):
         topic = self.topic()
         self.write(topic, 2)
         connection = self.connect(self.leader(topic)[0])
@@ -340,7 +340,7 @@ class Protocol(unittest.TestCase):
         self.assertEqual(
             (part.high_watermark, part.last_stable_offset, part.log_start_offset), (-1, -1, -1))
 
-    def test_another_leader_epoch_is_refused(self):
+    def test_requests_with_a_stale_or_future_leader_epoch_are_rejected(self):
         topic = self.topic()
         self.write(topic, 1)
         leader, epoch = self.leader(topic)
@@ -355,17 +355,17 @@ class Protocol(unittest.TestCase):
         found = self.eventually(successor)
         self.assertGreater(found.leader_epoch, epoch)
         connection = self.connect(found.leader_id)
-        for asked, error in (
+        for requested, error in (
                 (found.leader_epoch, NONE), (epoch, FENCED_EPOCH),
                 (found.leader_epoch + 1, UNKNOWN_EPOCH)):
-            part = self.parts(self.fetch(connection, topic, {0: {"current_leader_epoch": asked}}))[0]
+            part = self.parts(self.fetch(connection, topic, {0: {"current_leader_epoch": requested}}))[0]
             self.assertEqual(part.error_code, error)
-            listed = self.offsets(connection, topic, -1, current_leader_epoch=asked)
+            listed = self.offsets(connection, topic, -1, current_leader_epoch=requested)
             self.assertEqual(listed.error_code, error)
-            ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=asked)
+            ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=requested)
             self.assertEqual(ended.error_code, error)
 
-    def test_a_follower_serves_tools_that_look_at_each_replica(self):
+    def test_follower_serves_fetches_with_the_debugging_replica_id(self):
         topic = self.topic()
         self.write(topic, 3)
         leader, epoch = self.leader(topic)
@@ -386,15 +386,15 @@ class Protocol(unittest.TestCase):
         self.assertEqual(fetched(fetch_offset=4).error_code, OFFSET_OUT_OF_RANGE)
         # Without replica.selector.class, a follower redirects consumers to the leader.
         for version in (10, 11):
-            told = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
-            self.assertEqual(told.error_code, NOT_LEADER)
-        answer = self.fetch(follower, topic, {0: {}}, version=16)
-        part = self.parts(answer)[0]
+            reported = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
+            self.assertEqual(reported.error_code, NOT_LEADER)
+        reply = self.fetch(follower, topic, {0: {}}, version=16)
+        part = self.parts(reply)[0]
         self.assertEqual(part.error_code, NOT_LEADER)
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
 
-    def test_who_has_no_replica_names_the_leader_and_its_endpoint(self):
+    def test_broker_without_a_replica_returns_not_leader_with_the_leader_endpoint(self):
         topic = self.id().split(".")[-1]
         self.cluster.create_topic(topic, 1, 2)
         self.write(topic, 1)
@@ -403,16 +403,16 @@ class Protocol(unittest.TestCase):
         self.ids[topic] = described.topic_id
         stranger = next(
             n for n in self.cluster.nodes if n not in described.partitions[0].replica_nodes)
-        answer = self.fetch(self.connect(stranger), topic, {0: {}}, version=16)
-        part = self.parts(answer)[0]
+        reply = self.fetch(self.connect(stranger), topic, {0: {}}, version=16)
+        part = self.parts(reply)[0]
         self.assertEqual(part.error_code, NOT_LEADER)
         self.assertEqual(
             (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
         self.assertEqual(
-            [(node.node_id, node.host, node.port) for node in answer.node_endpoints],
+            [(node.node_id, node.host, node.port) for node in reply.node_endpoints],
             [(leader, "127.0.0.1", self.cluster.port(leader))])
 
-    def test_a_fetch_that_diverged_is_told_where(self):
+    def test_fetch_from_a_diverged_log_returns_the_diverging_epoch(self):
         topic = self.topic()
         self.write(topic, 3)
         leader, epoch = self.leader(topic)
@@ -431,10 +431,10 @@ class Protocol(unittest.TestCase):
                 parts.ListOffsetsPartition(**{
                     "partition_index": 0, "current_leader_epoch": -1, "timestamp": timestamp,
                     **fields})])])
-        answer = self.call(connection, request, consumer.ListOffsetsResponse, version)
-        return answer.topics[0].partitions[0]
+        reply = self.call(connection, request, consumer.ListOffsetsResponse, version)
+        return reply.topics[0].partitions[0]
 
-    def test_special_positions(self):
+    def test_list_offsets_resolves_earliest_latest_and_max_timestamp(self):
         topic = self.topic()
         times = [1_000, 9_000, 5_000, 9_000, 2_000]
         self.write(topic, 5, timestamp=lambda number: times[number])
@@ -454,7 +454,7 @@ class Protocol(unittest.TestCase):
             found = self.offsets(connection, topic, position, version=version)
             self.assertEqual((found.error_code, found.offset, found.leader_epoch), (NONE, -1, -1))
 
-    def test_positions_of_an_empty_partition(self):
+    def test_list_offsets_succeeds_on_an_empty_partition(self):
         topic = self.topic()
         connection = self.connect(self.leader(topic)[0])
         for position, offset in {-1: 0, -2: 0, -3: -1, -4: 0, 6_000: -1}.items():
@@ -471,18 +471,18 @@ class Protocol(unittest.TestCase):
                 parts.OffsetForLeaderPartition(**{
                     "partition": 0, "current_leader_epoch": -1, "leader_epoch": epoch,
                     **fields})])])
-        answer = self.call(connection, request, consumer.OffsetForLeaderEpochResponse, version)
-        return answer.topics[0].partitions[0]
+        reply = self.call(connection, request, consumer.OffsetForLeaderEpochResponse, version)
+        return reply.topics[0].partitions[0]
 
-    def test_the_end_of_an_epoch(self):
+    def test_offset_for_leader_epoch_returns_the_end_offset_of_the_epoch(self):
         topic = self.topic()
         self.write(topic, 4)
         leader, epoch = self.leader(topic)
         connection = self.connect(leader)
-        for asked, told in ((epoch, (epoch, 4)), (epoch + 1, (-1, -1)), (epoch - 1, (-1, -1))):
-            found = self.epoch_end(connection, topic, asked)
+        for requested, reported in ((epoch, (epoch, 4)), (epoch + 1, (-1, -1)), (epoch - 1, (-1, -1))):
+            found = self.epoch_end(connection, topic, requested)
             self.assertEqual(
-                (found.error_code, found.leader_epoch, found.end_offset), (NONE, *told))
+                (found.error_code, found.leader_epoch, found.end_offset), (NONE, *reported))
         follower = next(n for n in self.cluster.nodes if n != leader)
         found = self.epoch_end(self.connect(follower), topic, epoch)
         self.assertEqual(found.error_code, NOT_LEADER)
@@ -491,61 +491,61 @@ class Protocol(unittest.TestCase):
 
     # Duplicate entries in a request
 
-    def test_a_topic_asked_for_twice_is_described_once(self):
+    def test_metadata_returns_a_topic_once_when_it_is_requested_twice(self):
         topic = self.topic()
         named = metadata.MetadataRequest.MetadataRequestTopic
-        answer = self.call(
+        reply = self.call(
             self.connect(1), metadata.MetadataRequest(
                 topics=[named(name=topic, topic_id=NO_TOPIC)] * 2),
             metadata.MetadataResponse, 12)
-        self.assertEqual([found.name for found in answer.topics], [topic])
+        self.assertEqual([found.name for found in reply.topics], [topic])
 
-    def test_a_topic_made_twice_in_a_request_is_refused_once(self):
+    def test_create_topics_returns_one_error_for_a_duplicate_topic_name(self):
         wanted = admin.CreateTopicsRequest.CreatableTopic(
             name="twice", num_partitions=1, replication_factor=1, assignments=[], configs=[])
         other = admin.CreateTopicsRequest.CreatableTopic(
             name="once", num_partitions=1, replication_factor=1, assignments=[], configs=[])
-        answer = self.call(
+        reply = self.call(
             self.connect(1), admin.CreateTopicsRequest(
                 topics=[wanted, other, wanted], timeout_ms=10_000, validate_only=False),
             admin.CreateTopicsResponse, 7)
         self.assertEqual(
-            sorted((found.name, found.error_code) for found in answer.topics),
+            sorted((found.name, found.error_code) for found in reply.topics),
             [("once", NONE), ("twice", INVALID_REQUEST)])
 
     # Administration
 
-    def test_producers_are_described_by_every_replica(self):
+    def test_describe_producers_is_served_by_every_replica(self):
         topic = self.topic()
         producer = Producer({
             "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
         for _ in range(3):
             producer.produce(topic, b"v", partition=0)
         self.assertEqual(producer.flush(10), 0)
-        asked = admin.DescribeProducersRequest.TopicRequest
+        requested = admin.DescribeProducersRequest.TopicRequest
         for node in self.cluster.nodes:
-            answer = self.call(
+            reply = self.call(
                 self.connect(node), admin.DescribeProducersRequest(topics=[
-                    asked(name=topic, partition_indexes=[0, 7])]),
+                    requested(name=topic, partition_indexes=[0, 7])]),
                 admin.DescribeProducersResponse, 0)
-            first, other = answer.topics[0].partitions
+            first, other = reply.topics[0].partitions
             self.assertEqual((first.error_code, other.error_code), (NONE, UNKNOWN_TOPIC))
             states = first.active_producers
             self.assertEqual([state.last_sequence for state in states], [2])
             self.assertEqual(states[0].current_txn_start_offset, -1)
 
-    def test_resources_with_settings_are_listed(self):
+    def test_list_config_resources_filters_by_resource_type(self):
         topic = self.topic()
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--group", "g",
             "--add-config", "consumer.session.timeout.ms=50000")
         connection = self.connect(1)
 
         def listed(version, *types):
-            answer = self.call(
+            reply = self.call(
                 connection, admin.ListConfigResourcesRequest(resource_types=list(types)),
                 admin.ListConfigResourcesResponse, version)
-            return answer.error_code, {
-                (found.resource_type, found.resource_name) for found in answer.config_resources}
+            return reply.error_code, {
+                (found.resource_type, found.resource_name) for found in reply.config_resources}
 
         self.eventually(lambda: (32, "g") in listed(1)[1])
         error, found = listed(1)
@@ -555,17 +555,17 @@ class Protocol(unittest.TestCase):
         self.assertEqual(listed(0), (NONE, set()))
         self.assertEqual(listed(1, 99)[0], UNSUPPORTED)
 
-    def test_topics_are_described_in_pages_with_eligible_leaders(self):
+    def test_describe_topic_partitions_paginates_and_includes_eligible_leader_replicas(self):
         topic = self.topic(5, min_insync_replicas=3)
         self.down(3)
         connection = self.connect(1)
-        asked = admin.DescribeTopicPartitionsRequest
+        requested = admin.DescribeTopicPartitionsRequest
 
         def page(first, limit):
-            cursor = asked.Cursor(topic_name=topic, partition_index=first) if first else None
+            cursor = requested.Cursor(topic_name=topic, partition_index=first) if first else None
             return self.call(
-                connection, asked(
-                    topics=[asked.TopicRequest(name=topic)], response_partition_limit=limit,
+                connection, requested(
+                    topics=[requested.TopicRequest(name=topic)], response_partition_limit=limit,
                     cursor=cursor), admin.DescribeTopicPartitionsResponse, 0)
 
         self.eventually(lambda: all(
@@ -573,15 +573,15 @@ class Protocol(unittest.TestCase):
             for part in page(0, 100).topics[0].partitions))
         numbers, first = [], 0
         while True:
-            answer = page(first, 2)
-            numbers.append([part.partition_index for part in answer.topics[0].partitions])
-            if answer.next_cursor is None:
+            reply = page(first, 2)
+            numbers.append([part.partition_index for part in reply.topics[0].partitions])
+            if reply.next_cursor is None:
                 break
-            self.assertEqual(answer.next_cursor.topic_name, topic)
-            first = answer.next_cursor.partition_index
+            self.assertEqual(reply.next_cursor.topic_name, topic)
+            first = reply.next_cursor.partition_index
         self.assertEqual(numbers, [[0, 1], [2, 3], [4]])
 
-    def test_replicas_are_moved(self):
+    def test_alter_partition_reassignments_moves_replicas(self):
         topic = "moved"
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", topic,
             "--replica-assignment", "1:2")
@@ -589,15 +589,15 @@ class Protocol(unittest.TestCase):
         connection = self.connect(2)
 
         def reassign(*replicas):
-            wished = admin.AlterPartitionReassignmentsRequest.ReassignableTopic
-            answer = self.call(
+            topic_type = admin.AlterPartitionReassignmentsRequest.ReassignableTopic
+            reply = self.call(
                 connection, admin.AlterPartitionReassignmentsRequest(
-                    timeout_ms=10_000, topics=[wished(name=topic, partitions=[
-                        wished.ReassignablePartition(
+                    timeout_ms=10_000, topics=[topic_type(name=topic, partitions=[
+                        topic_type.ReassignablePartition(
                             partition_index=0, replicas=list(replicas) or None)])]),
                 admin.AlterPartitionReassignmentsResponse, 0)
-            self.assertEqual(answer.error_code, NONE)
-            return answer.responses[0].partitions[0].error_code
+            self.assertEqual(reply.error_code, NONE)
+            return reply.responses[0].partitions[0].error_code
 
         self.assertEqual(reassign(), NO_REASSIGNMENT)
         self.assertEqual(reassign(3, 2), NONE)
@@ -619,30 +619,30 @@ class Protocol(unittest.TestCase):
             self.connect(1), topic, -1).error_code == NOT_LEADER)
         self.write(topic, 1)
 
-    def test_settings_are_described_with_documentation(self):
+    def test_describe_configs_includes_documentation_on_request(self):
         topic = self.topic()
         resource = admin.DescribeConfigsRequest.DescribeConfigsResource
         for wanted in (True, False):
-            answer = self.call(
+            reply = self.call(
                 self.connect(1), admin.DescribeConfigsRequest(
                     resources=[resource(
                         resource_type=2, resource_name=topic, configuration_keys=["retention.ms"])],
                     include_synonyms=True, include_documentation=wanted),
                 admin.DescribeConfigsResponse, 4)
-            found = answer.results[0].configs
+            found = reply.results[0].configs
             self.assertEqual([entry.name for entry in found], ["retention.ms"])
             self.assertEqual(bool(found[0].documentation), wanted)
             # 5 is LONG. Kafka lists no synonyms while log.retention.ms is not set.
             self.assertEqual(found[0].config_type, 5)
             self.assertEqual((found[0].value, list(found[0].synonyms)), ("604800000", []))
 
-    def test_fenced_brokers_and_controllers_are_described(self):
+    def test_describe_cluster_lists_controllers_and_fenced_brokers_on_request(self):
         def brokers(connection, version=2, **fields):
-            answer = self.call(
+            reply = self.call(
                 connection, admin.DescribeClusterRequest(**{"endpoint_type": 1, **fields}),
                 admin.DescribeClusterResponse, version)
-            self.assertEqual(answer.error_code, NONE)
-            return {(node.broker_id, node.port, node.is_fenced) for node in answer.brokers}
+            self.assertEqual(reply.error_code, NONE)
+            return {(node.broker_id, node.port, node.is_fenced) for node in reply.brokers}
 
         ports = {number: self.cluster.port(number) for number in (1, 2, 3)}
         connection = self.connect(1)
@@ -658,7 +658,7 @@ class Protocol(unittest.TestCase):
             brokers(connection, include_fenced_brokers=True),
             {(n, ports[n], n == 3) for n in ports})
 
-    def test_features_are_raised_and_lowered(self):
+    def test_update_features_upgrades_and_downgrades_a_feature_level(self):
         keys = admin.UpdateFeaturesRequest.FeatureUpdateKey
 
         def update(version, level, kind):

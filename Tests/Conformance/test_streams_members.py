@@ -45,9 +45,9 @@ class Member:
                 self.lines.append(line)
                 kind, _, rest = line.strip().partition(" ")
                 if kind == "ASSIGNED":
-                    told = dict(word.split("=") for word in rest.split())
-                    self.active = {task for task in told["active"].split(",") if task}
-                    self.standby = {task for task in told["standby"].split(",") if task}
+                    reported = dict(word.split("=") for word in rest.split())
+                    self.active = {task for task in reported["active"].split(",") if task}
+                    self.standby = {task for task in reported["standby"].split(",") if task}
                 elif kind == "LOST":
                     self.active, self.standby = set(), set()
                 elif kind == "COUNTED":
@@ -67,7 +67,7 @@ class Member:
 class StreamsMembers(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        reason = java_client.lack()
+        reason = java_client.missing_prerequisite()
         if reason:
             raise unittest.SkipTest(reason)
         # A short session timeout lets the coordinator detect a killed member quickly.
@@ -116,7 +116,7 @@ class StreamsMembers(unittest.TestCase):
              self.input, self.table], capture_output=True, text=True, timeout=120)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
-    def test_tasks_move_and_nothing_is_missed(self):
+    def test_streams_tasks_are_reassigned_without_data_loss_when_a_member_is_killed(self):
         members = [self.member(f"zone-{n}") for n in range(3)]
         self.wait_for_tasks(*members)
         self.administration("members")
@@ -132,7 +132,7 @@ class StreamsMembers(unittest.TestCase):
         self.assertEqual(members[2].leave(), 0)
         self.administration("empty")
 
-    def test_a_coordinator_dies_and_nobody_else(self):
+    def test_streams_members_keep_their_tasks_after_coordinator_failover(self):
         members = [self.member(f"zone-{n}") for n in range(2)]
         self.wait_for_tasks(*members)
         settled = [len(member.lines) for member in members]
@@ -150,7 +150,7 @@ class StreamsMembers(unittest.TestCase):
             taken = [line for line in member.lines[begin:] if re.match(r"LOST|REVOKED \S", line)]
             self.assertEqual(taken, [])
 
-    def test_each_word_is_passed_on_once(self):
+    def test_exactly_once_streams_application_outputs_each_record_once_when_a_member_is_killed(self):
         members = [self.member(f"zone-{n}", "exactly_once") for n in range(2)]
         self.wait_for_tasks(*members)
         self.write(1, 200)
@@ -167,21 +167,21 @@ class StreamsMembers(unittest.TestCase):
                    "--timeout-ms", "10000").stdout.split()
         self.assertEqual(sorted(read), sorted(words))
 
-    def test_members_know_where_state_is_and_when_to_end(self):
+    def test_streams_members_receive_endpoint_metadata_and_shutdown_requests(self):
         members = [self.member(f"zone-{n}") for n in range(2)]
         self.wait_for_tasks(*members)
         # The counting tasks read three repartition and three table partitions, and also have standbys. The input adds
         # four partitions, which gives ten active and six standby partitions.
         def known(member):
-            told = dict(word.split("=") for word in member.hosts.split())
-            counts = [int(n) for word in told.values() for n in word.split("+")]
-            return set(told) == {"zone-0", "zone-1"} and sum(counts[::2]) == 10 and sum(counts[1::2]) == 6
+            reported = dict(word.split("=") for word in member.hosts.split())
+            counts = [int(n) for word in reported.values() for n in word.split("+")]
+            return set(reported) == {"zone-0", "zone-1"} and sum(counts[::2]) == 10 and sum(counts[1::2]) == 6
         self.wait(lambda: all(known(member) for member in members), members)
         members[0].process.stdin.write("end\n")
         members[0].process.stdin.flush()
         self.wait(lambda: members[1].status.startswith("4 "), members)
 
-    def test_a_topic_that_is_missing_is_waited_for(self):
+    def test_streams_group_is_not_ready_until_its_missing_source_topic_is_created(self):
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", self.table)
         member = self.member("zone-a")
         self.wait(lambda: "1 " in member.status, [member])
@@ -196,7 +196,7 @@ class StreamsMembers(unittest.TestCase):
         return [line.split() for line in self.tool(
             "--describe", "--group", self.group, *arguments).stdout.splitlines()]
 
-    def test_the_tool_shows_resets_and_deletes(self):
+    def test_streams_groups_tool_describes_resets_and_deletes_groups(self):
         self.write(1, 100)
         member = self.member("zone-a")
         self.wait_for_tasks(member)
@@ -215,32 +215,32 @@ class StreamsMembers(unittest.TestCase):
             [{"subtopologyId": "0", "partitions": [0, 1, 2, 3]}, {"subtopologyId": "1", "partitions": [0, 1, 2]}])
         offsets = document(self.tool(*describe))["groups"][0]["offsets"]
         self.assertEqual([row["partition"] for row in offsets if row["topic"] == self.input], [0, 1, 2, 3])
-        refused = self.tool("--delete", "--group", self.group, check=False)
-        self.assertIn(f"Streams group '{self.group}' is not EMPTY.", refused.stdout)
-        refused = self.tool("--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics",
+        rejected = self.tool("--delete", "--group", self.group, check=False)
+        self.assertIn(f"Streams group '{self.group}' is not EMPTY.", rejected.stdout)
+        rejected = self.tool("--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics",
                             "--execute", check=False)
-        self.assertIn("is inactive, but the current state is Stable.", refused.stdout)
+        self.assertIn("is inactive, but the current state is Stable.", rejected.stdout)
         self.assertEqual(member.leave(), 0)
 
-        def stands():
-            told = self.described()
-            self.assertEqual(told[:3], [
+        def group_offsets():
+            reported = self.described()
+            self.assertEqual(reported[:3], [
                 [], f"Error: Streams group '{self.group}' has no active members.".split(),
                 ["GROUP", "TOPIC", "PARTITION", "OFFSET-LAG"]])
-            return {(row[1], int(row[2])): int(row[3]) for row in told[3:]}
+            return {(row[1], int(row[2])): int(row[3]) for row in reported[3:]}
 
-        self.assertEqual(sum(stands().values()), 0)
+        self.assertEqual(sum(group_offsets().values()), 0)
         reset = ["--reset-offsets", "--group", self.group]
         shown = self.tool(*reset, "--to-offset", "1", "--input-topic", f"{self.input}:0", "--dry-run").stdout
         self.assertEqual(shown.split()[4:], [self.group, self.input, "0", "1"])
-        self.assertEqual(sum(stands().values()), 0)
+        self.assertEqual(sum(group_offsets().values()), 0)
         foreign = self.tool(*reset, "--to-earliest", "--execute", "--input-topic", self.input,
                             "--delete-internal-topic", self.table, check=False)
         self.assertIn(f"The internal topic '{self.table}' is not inferred as internal", foreign.stdout)
-        self.assertEqual(sum(stands().values()), 100)
+        self.assertEqual(sum(group_offsets().values()), 100)
         deleted = self.tool("--delete-offsets", "--group", self.group, "--input-topic", f"{self.input}:1").stdout
         self.assertEqual(deleted.split()[-3:], [self.input, "1", "Successful"])
-        self.assertNotIn((self.input, 1), stands())
+        self.assertNotIn((self.input, 1), group_offsets())
         gone = self.tool("--delete", "--group", self.group, "--delete-all-internal-topics").stdout
         self.assertEqual(gone.splitlines(), [
             f"Deletion of requested streams groups ('{self.group}') was successful.",

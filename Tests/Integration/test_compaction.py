@@ -1,5 +1,6 @@
 """Tests compaction of live logs: kills during compaction, the offsets topic, and the cleaner's I/O throttle."""
 
+import glob
 import os
 import re
 import time
@@ -23,7 +24,7 @@ class Compaction(unittest.TestCase):
             min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
         self.load = KeyedLoad(self.cluster.bootstrap, "states")
 
-    def test_a_rate_is_kept_and_told(self):
+    def test_log_cleaner_respects_its_io_throttle_and_reports_metrics(self):
         rate = 1_500_000
         self.cluster = Cluster(
             1, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
@@ -55,17 +56,17 @@ class Compaction(unittest.TestCase):
         self.assertGreater(size, 4_000_000)
         self.assertGreater(seen, (size - 2 * (2 << 20)) / rate)
         print(f"{size / 1e6:.1f} MB in {seen:.1f} s ... ", end="", flush=True)
-        told = {}
+        reported = {}
         for row in node.metrics().splitlines():
             if row.startswith("kafka_log_logcleaner"):
-                told[row.split("{")[0].split()[0]] = float(row.split()[-1])
-        self.assertEqual(told["kafka_log_logcleanermanager_uncleanable_partitions_count"], 0)
-        self.assertGreater(told["kafka_log_logcleaner_cleaner_recopy_percent"], 0)
-        self.assertLessEqual(told["kafka_log_logcleaner_cleaner_recopy_percent"], 100)
-        self.assertGreaterEqual(told["kafka_log_logcleaner_max_clean_time_secs"], 1)
-        self.assertIn("kafka_log_logcleanermanager_max_dirty_percent", told)
+                reported[row.split("{")[0].split()[0]] = float(row.split()[-1])
+        self.assertEqual(reported["kafka_log_logcleanermanager_uncleanable_partitions_count"], 0)
+        self.assertGreater(reported["kafka_log_logcleaner_cleaner_recopy_percent"], 0)
+        self.assertLessEqual(reported["kafka_log_logcleaner_cleaner_recopy_percent"], 100)
+        self.assertGreaterEqual(reported["kafka_log_logcleaner_max_clean_time_secs"], 1)
+        self.assertIn("kafka_log_logcleanermanager_max_dirty_percent", reported)
 
-    def test_the_offsets_of_groups(self):
+    def test_committed_offsets_survive_compaction_of_the_offsets_topic(self):
         """Committed offsets survive compaction of `__consumer_offsets` during commits, and the loss of its leader."""
         self.cluster = Cluster(
             3, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
@@ -129,30 +130,30 @@ class Compaction(unittest.TestCase):
         KafkaError._TRANSPORT, KafkaError._TIMED_OUT, KafkaError._WAIT_COORD, KafkaError.REQUEST_TIMED_OUT,
         KafkaError.NOT_ENOUGH_REPLICAS, KafkaError._DESTROY_BROKER)
 
-    def again(self, ask):
+    def again(self, send_request):
         deadline = time.monotonic() + 60
         while True:
             try:
-                return ask()
+                return send_request()
             except KafkaException as error:
                 if error.args[0].code() not in self.MOVING or time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)
 
     def commit(self, consumer, offsets):
-        answer = self.again(lambda: consumer.commit(offsets=offsets, asynchronous=False))
-        self.assertEqual([each.error for each in answer if each.error], [])
+        response = self.again(lambda: consumer.commit(offsets=offsets, asynchronous=False))
+        self.assertEqual([each.error for each in response if each.error], [])
 
     def committed(self, consumer):
-        asked = [TopicPartition("orders", number) for number in range(100)]
-        answer = self.again(lambda: consumer.committed(asked, timeout=10))
-        self.assertEqual([each.error for each in answer if each.error], [])
-        return {each.partition: each.offset for each in answer}
+        requested = [TopicPartition("orders", number) for number in range(100)]
+        response = self.again(lambda: consumer.committed(requested, timeout=10))
+        self.assertEqual([each.error for each in response if each.error], [])
+        return {each.partition: each.offset for each in response}
 
     def directory(self, number):
         return os.path.join(self.cluster.nodes[number].properties["log.dirs"], "states-0")
 
-    def test_kill_in_the_middle(self):
+    def test_kill_during_compaction_loses_no_acknowledged_record(self):
         self.begin()
         for turn in range(9):
             number = turn % 3 + 1
@@ -169,11 +170,15 @@ class Compaction(unittest.TestCase):
             before = self.load.count
             deadline = time.monotonic() + 30
             while self.load.count < before + 200:
-                self.assertLess(time.monotonic(), deadline, "nothing is acknowledged any more")
+                self.assertLess(time.monotonic(), deadline, "acknowledgements have stopped")
                 time.sleep(0.01)
+        # The active segment is never compacted, so write until most records are in older segments.
+        self.wait_on_all_replicas(
+            "segment roll", lambda number: self.active_base_offset(number) > 0.6 * max(self.load.sent.values()))
         self.load.stop()
         self.assertEqual(self.load.failed, [])
         self.wait_until_in_sync()
+        self.wait_on_all_replicas("compaction", lambda number: self.cleaned_offset(number) > 0.55 * self.load.count)
         for node in self.cluster.nodes.values():
             self.assertEqual(node.terminate(), 0)
         written = self.load.count
@@ -183,6 +188,21 @@ class Compaction(unittest.TestCase):
             self.assertLess(count, written / 2, f"node {number} compacted little")
             self.assertIn("logCompacted partition=states-0", node.tail(100_000))
         print(f"{written} records acknowledged, {count} left ... ", end="", flush=True)
+
+    def active_base_offset(self, number):
+        segments = glob.glob("*.log", root_dir=self.directory(number))
+        return max((int(name.removesuffix(".log")) for name in segments), default=0)
+
+    def cleaned_offset(self, number):
+        """Returns the offset up to which a node has compacted its replica, according to its server log."""
+        log = self.cluster.nodes[number].tail(100_000)
+        return max(map(int, re.findall(r"logCompacted partition=states-0 .*\bupTo=(\d+)", log)), default=0)
+
+    def wait_on_all_replicas(self, what, condition):
+        deadline = time.monotonic() + 300
+        while behind := [number for number in self.cluster.nodes if not condition(number)]:
+            self.assertLess(time.monotonic(), deadline, f"timed out waiting for {what} on nodes {behind}")
+            time.sleep(0.1)
 
     def wait_until_in_sync(self):
         from confluent_kafka.admin import AdminClient

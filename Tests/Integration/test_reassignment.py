@@ -75,7 +75,7 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual([error for error in errors if error], [])
 
-    def test_moves_under_load_with_a_kill_in_the_middle(self):
+    def test_reassignment_under_load_completes_when_a_broker_is_killed(self):
         self.begin()
         old = [(1, 2, 3), (2, 3, 1), (3, 1, 2), (1, 3, 2)]
         new = [(4, 2, 3), (2, 4, 1), (3, 1, 4), (4, 3, 2)]
@@ -94,9 +94,9 @@ class Reassignment(unittest.TestCase):
         load.wait_acknowledged(500)
         self.cluster.nodes[4].start()
         self.cluster.nodes[4].wait_ready()
-        self.wait_until("all have moved", lambda: [r for r, _ in self.replicas("orders")] == [
+        self.wait_until("all replicas have moved", lambda: [r for r, _ in self.replicas("orders")] == [
             list(brokers) for brokers in new])
-        self.wait_until("all is in sync", lambda: all(isr == set(r) for r, isr in self.replicas("orders")))
+        self.wait_until("all replicas are in sync", lambda: all(isr == set(r) for r, isr in self.replicas("orders")))
         load.wait_acknowledged(1000)
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(shown[:5], ["Status of partition reassignment:"] + [
@@ -110,28 +110,28 @@ class Reassignment(unittest.TestCase):
         load.wait_acknowledged(500)
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
-        self.wait_until("all are back", lambda: [r for r, _ in self.replicas("orders")] == [
+        self.wait_until("all replicas have moved back", lambda: [r for r, _ in self.replicas("orders")] == [
             list(brokers) for brokers in old])
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_an_empty_log_goes_on_where_it_ended(self):
+    def test_reassigned_empty_log_keeps_its_end_offset(self):
         self.begin(2)
         self.create("orders", [(1,)])
         self.fill("orders", 1)
         run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", self.file(
             "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": -1}]}))
         self.tool("--execute", "--reassignment-json-file", self.plan("orders", [(2,)]))
-        self.wait_until("it has moved", lambda: self.replicas("orders")[0] == ([2], {2}))
+        self.wait_until("the replica has moved", lambda: self.replicas("orders")[0] == ([2], {2}))
         # The new replica has never appended a record, but must keep its log end offset across a restart.
         self.cluster.nodes[2].kill()
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
-        self.wait_until("it has a leader", lambda: self.cluster.leader("orders", 0) == 2)
+        self.wait_until("the partition has a leader", lambda: self.cluster.leader("orders", 0) == 2)
         shown = run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "orders")
         self.assertEqual(shown.stdout.split(), ["orders:0:10"])
 
-    def test_a_throttle_slows_a_move_and_goes_when_it_is_done(self):
+    def test_throttle_slows_a_reassignment_and_is_removed_on_completion(self):
         self.begin()
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 12)
@@ -146,11 +146,11 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(shown[1], "Reassignment of partition orders-0 is still in progress.")
         # The throttle does not affect the existing replicas, so an acks=all write is still fast.
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all"})
-        asked = time.monotonic()
+        requested = time.monotonic()
         producer.produce("orders", b"x", partition=0)
         self.assertEqual(producer.flush(10), 0)
-        self.assertLess(time.monotonic() - asked, 1.5)
-        self.wait_until("it has moved", lambda: self.replicas("orders")[0] == ([1, 2, 4], {1, 2, 4}), 30)
+        self.assertLess(time.monotonic() - requested, 1.5)
+        self.wait_until("the replica has moved", lambda: self.replicas("orders")[0] == ([1, 2, 4], {1, 2, 4}), 30)
         took = time.monotonic() - began
         print(f"12 MB at 2 MB/s: {took:.1f} s", flush=True)
         self.assertGreater(took, 4)
@@ -161,7 +161,7 @@ class Reassignment(unittest.TestCase):
                         "--entity-type", kind, "--entity-name", name).stdout
             self.assertNotIn("throttled", shown)
 
-    def test_a_move_is_cancelled(self):
+    def test_reassignment_in_progress_can_be_cancelled(self):
         self.begin()
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 10)
@@ -172,7 +172,7 @@ class Reassignment(unittest.TestCase):
         self.assertIn("Cannot execute because there is an existing partition assignment", again.stderr)
         shown = self.tool("--cancel", "--reassignment-json-file", path)
         self.assertEqual(shown[0], "Successfully cancelled partition reassignment for: orders-0")
-        self.wait_until("it is back", lambda: self.replicas("orders")[0] == ([1, 2, 3], {1, 2, 3}), 20)
+        self.wait_until("the replica has moved back", lambda: self.replicas("orders")[0] == ([1, 2, 3], {1, 2, 3}), 20)
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(
             shown[1],
@@ -180,7 +180,7 @@ class Reassignment(unittest.TestCase):
         shown = self.tool("--cancel", "--reassignment-json-file", path)
         self.assertEqual(shown[0], "None of the specified partition reassignments are active.")
 
-    def test_a_plan_leaves_the_limits_of_others(self):
+    def test_reassignment_tool_keeps_the_throttles_of_other_reassignments(self):
         self.begin()
         self.create("orders", [(1, 2), (1, 2)])
         self.create("gone", [(1,)])
@@ -211,7 +211,7 @@ class Reassignment(unittest.TestCase):
         self.tool("--cancel", "--reassignment-json-file", past)
         self.assertLess(time.monotonic() - began, 10)
 
-    def test_a_proposal_is_made_and_replicas_move_between_directories(self):
+    def test_reassignment_tool_generates_a_plan_and_moves_replicas_between_log_directories(self):
         self.begin(3)
         for node in self.cluster.nodes.values():
             node.terminate()
@@ -234,12 +234,13 @@ class Reassignment(unittest.TestCase):
         # The directory move can complete before the records are replicated, so wait for both messages.
         done = {"Reassignment of replica orders-0-3 completed successfully.",
                 "Reassignment of partition orders-0 is completed."}
-        self.wait_until("it is there", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
+        self.wait_until(
+            "the replica is in place", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
         # The replica may have moved while it was empty. Its directory is created with the first records.
-        self.wait_until("its records are there", lambda: os.path.isdir(os.path.join(place, "orders-0")))
+        self.wait_until("the log is in the new directory", lambda: os.path.isdir(os.path.join(place, "orders-0")))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 10)
 
-    def test_wrong_files_are_refused(self):
+    def test_invalid_reassignment_json_files_are_rejected(self):
         self.begin(1)
         self.create("orders", [(1,)])
         for text, sentence in (
@@ -257,7 +258,7 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("can't be used with action", done.stderr)
 
-    def test_records_are_deleted_and_brokers_unregistered(self):
+    def test_tools_delete_records_and_unregister_a_broker(self):
         self.begin(3)
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 1)
@@ -286,7 +287,7 @@ class Reassignment(unittest.TestCase):
             rows[1:], [[str(n), "127.0.0.1", str(self.cluster.port(n)), "null", "unfenced", "broker"]
                        for n in (1, 2, 3)])
         self.cluster.nodes[3].kill()
-        self.wait_until("it is fenced", lambda: any(
+        self.wait_until("the broker is fenced", lambda: any(
             "fenced" in line.split() for line in cluster("list-endpoints", "--include-fenced-brokers")))
         self.assertEqual(cluster("unregister", "--id", "3"), ["Broker 3 is no longer registered."])
         rows = cluster("list-endpoints", "--include-fenced-brokers")

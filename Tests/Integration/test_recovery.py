@@ -20,7 +20,7 @@ LOGS = 24
 PAUSE = 0.1
 
 
-def tracing_is_possible():
+def tracing_skip_reason():
     """Returns the reason why strace cannot delay system calls on this machine, or None if it can."""
     if shutil.which("strace") is None:
         return "strace is not installed"
@@ -28,15 +28,15 @@ def tracing_is_possible():
     return None if tried.returncode == 0 else "strace may not trace here"
 
 
-REFUSED = tracing_is_possible()
+SKIP_REASON = tracing_skip_reason()
 
 
-def ask(node, path):
+def http_get(node, path):
     """Returns the status and body of an HTTP probe, or None if the node does not respond."""
     url = f"http://127.0.0.1:{node.cluster.http_port(node.number)}{path}"
     try:
-        with urllib.request.urlopen(url, timeout=1) as answer:
-            return answer.status, answer.read().decode()
+        with urllib.request.urlopen(url, timeout=1) as response:
+            return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
     except (OSError, http.client.HTTPException):
@@ -70,7 +70,7 @@ class Recovery(unittest.TestCase):
             stdout=output, stderr=output, start_new_session=True)
         output.close()
 
-    def moment(self, event):
+    def event_time(self, event):
         lines = [line for line in self.node.tail(10_000).splitlines() if f" {event} " in line]
         return datetime.fromisoformat(lines[-1].split()[0].replace("Z", "+00:00")), lines[-1]
 
@@ -79,28 +79,29 @@ class Recovery(unittest.TestCase):
         self.node.kill()
         self.node.write_config(**{"num.recovery.threads.per.data.dir": threads})
         self.start_with_slow_directories()
-        answers = []
+        responses = []
         deadline = time.monotonic() + 60
-        while not answers or answers[-1][1] != (200, "ready\n"):
+        while not responses or responses[-1][1] != (200, "ready\n"):
             self.assertLess(time.monotonic(), deadline, self.node.tail())
-            answers.append((ask(self.node, "/live"), ask(self.node, "/ready"), ask(self.node, "/metrics")))
+            responses.append(
+                (http_get(self.node, "/live"), http_get(self.node, "/ready"), http_get(self.node, "/metrics")))
             time.sleep(0.02)
-        began, _ = self.moment("logsFound")
-        ended, line = self.moment("logsRecovered")
+        began, _ = self.event_time("logsFound")
+        ended, line = self.event_time("logsRecovered")
         self.assertIn(f"checked={LOGS}", line)
-        return (ended - began).total_seconds(), answers
+        return (ended - began).total_seconds(), responses
 
-    @unittest.skipIf(REFUSED, REFUSED)
-    def test_threads_open_logs_side_by_side_and_probes_are_answered_meanwhile(self):
+    @unittest.skipIf(SKIP_REASON, SKIP_REASON)
+    def test_logs_are_recovered_in_parallel_while_health_probes_are_served(self):
         self.begin(LOGS, LOGS * 20_000)
-        alone, answers = self.reopen(1)
-        waiting = [ready for live, ready, _ in answers if live and ready and ready[0] == 503 and live[0] == 200]
+        alone, responses = self.reopen(1)
+        waiting = [ready for live, ready, _ in responses if live and ready and ready[0] == 503 and live[0] == 200]
         left = [int(re.search(r"opening logs, (\d+) left", text).group(1))
                 for _, text in waiting if "opening logs" in text]
-        self.assertGreater(len(set(left)), 3, f"the number left is not seen to fall: {waiting}")
+        self.assertGreater(len(set(left)), 3, f"the remaining log count did not decrease: {waiting}")
         self.assertEqual(left, sorted(left, reverse=True))
         gauge = "kafka_log_logmanager_remaininglogstorecover{"
-        shown = [line for _, _, metrics in answers if metrics for line in metrics[1].splitlines()
+        shown = [line for _, _, metrics in responses if metrics for line in metrics[1].splitlines()
                  if line.startswith(gauge)]
         self.assertTrue(any(float(line.split()[-1]) > 0 for line in shown), shown[:3])
         self.assertEqual(float(shown[-1].split()[-1]), 0)
@@ -110,7 +111,7 @@ class Recovery(unittest.TestCase):
         self.assertGreater(alone, LOGS * PAUSE)
         self.assertLess(together, alone / 2)
 
-    def test_a_log_of_an_old_format_stays_offline_alone(self):
+    def test_log_with_an_old_message_format_stays_offline_without_affecting_other_logs(self):
         self.begin(2, 20_000)
         self.node.terminate()
         # A message in format v1, which Kafka used before 0.11, with key `k` and value `v`.
@@ -122,18 +123,18 @@ class Recovery(unittest.TestCase):
             self.node.start()
             self.node.wait_ready()
             self.assertIn(" ERROR logOpenFailed partition=orders-0 ", self.node.tail(200))
-            answers = []
+            responses = []
             producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 2_000})
             for partition in range(2):
                 producer.produce("orders", b"v", partition=partition, on_delivery=lambda error, message:
-                                 answers.append((message.partition(), error is None)))
+                                 responses.append((message.partition(), error is None)))
             producer.flush(10)
-            self.assertEqual(sorted(answers), [(0, False), (1, True)])
+            self.assertEqual(sorted(responses), [(0, False), (1, True)])
             stop()
             with open(path, "rb") as file:
                 self.assertEqual(file.read(), old)
 
-    def test_what_lies_below_the_recovery_point_is_not_read_again(self):
+    def test_recovery_does_not_reread_data_below_the_recovery_point(self):
         self.begin(4, 60_000_000, log_flush_offset_checkpoint_interval_ms=1000)
         point = f"{self.node.directory}/data/recovery-point-offset-checkpoint"
         deadline = time.monotonic() + 30

@@ -3,18 +3,19 @@
 import hashlib
 import socket
 import ssl
+import struct
 import subprocess
 import time
 import unittest
 
 from certificates import Certificates, encrypt
 from checker import Load, check
-from cluster import BINARY, Cluster, run
+from cluster import BINARY, Cluster, many_descriptors, run
 
-NEVER = 20
+WAIT_LIMIT = 20
 
 
-class Encrypted(unittest.TestCase):
+class TlsCase(unittest.TestCase):
     """A base class with three nodes that use mutual TLS, and an admin client certificate."""
 
     settings = {}
@@ -43,7 +44,7 @@ class Encrypted(unittest.TestCase):
         return load
 
     def finish(self, load):
-        load.wait_acknowledged(500, NEVER)
+        load.wait_acknowledged(500, WAIT_LIMIT)
         load.stop()
         self.assertEqual(load.failed, [])
         return check(self.cluster.bootstrap, [load], **self.certificates.librdkafka("admin"))
@@ -53,14 +54,14 @@ class Encrypted(unittest.TestCase):
             return file.read()
 
     def wait_for(self, condition, what):
-        deadline = time.monotonic() + NEVER
+        deadline = time.monotonic() + WAIT_LIMIT
         while not condition():
             self.assertLess(time.monotonic(), deadline, what)
             time.sleep(0.02)
 
 
-class Nodes(Encrypted):
-    def test_tools_write_and_read(self):
+class Nodes(TlsCase):
+    def test_console_tools_produce_and_consume_over_tls(self):
         topic = self.topic()
         lines = [f"{number} {'x' * 100_000}" for number in range(40)]
         self.tool("console-producer", "--topic", topic, input="\n".join(lines))
@@ -72,20 +73,20 @@ class Nodes(Encrypted):
         self.assertIn(old.stdout.strip(), lines)
         self.assertIn("0 errors", self.tool("doctor").stdout)
 
-    def test_a_leader_killed_under_load_loses_nothing(self):
+    def test_tls_cluster_loses_no_record_when_a_leader_is_killed_under_load(self):
         topic = self.topic()
         load = self.load(topic)
         since = time.monotonic()
         for number in (2, 3):
             node = self.cluster.nodes[number]
             node.kill()
-            load.wait_acknowledged(500, NEVER)
+            load.wait_acknowledged(500, WAIT_LIMIT)
             node.start()
             node.wait_ready()
-            load.wait_acknowledged(500, NEVER)
+            load.wait_acknowledged(500, WAIT_LIMIT)
         gap = load.longest_gap(since)
         print(f"\nkill -9 with TLS everywhere: longest gap {gap:.3f} s, {dict(self.finish(load))}")
-        self.assertLess(gap, NEVER)
+        self.assertLess(gap, WAIT_LIMIT)
 
     def shown(self, number):
         """Returns the SHA-256 fingerprint of the certificate that a node presents to a new connection."""
@@ -95,7 +96,7 @@ class Nodes(Encrypted):
             with context.wrap_socket(plain, server_hostname="localhost") as stream:
                 return hashlib.sha256(stream.getpeercert(binary_form=True)).hexdigest()
 
-    def test_a_certificate_is_renewed_under_load(self):
+    def test_certificate_is_rotated_under_load_without_a_restart(self):
         load = self.load(self.topic())
         name = "listener.name.ssl.ssl.keystore.location"
         alter = ["--alter", "--entity-type", "brokers", "--entity-name", "1", "--add-config",
@@ -110,9 +111,9 @@ class Nodes(Encrypted):
             self.wait_for(lambda: self.shown(1) != before, "another certificate")
         kept = self.shown(1)
         self.certificates.make("node-1", subject="/CN=somebody")
-        refused = self.tool("configs", *alter, check=False)
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertIn("ssl.allow.dn.changes", refused.stdout + refused.stderr)
+        rejected = self.tool("configs", *alter, check=False)
+        self.assertNotEqual(rejected.returncode, 0)
+        self.assertIn("ssl.allow.dn.changes", rejected.stdout + rejected.stderr)
         with open(self.certificates.path("node-1.pem"), "w") as file:
             file.write("nothing")
         self.assertNotEqual(self.tool("configs", *alter, check=False).returncode, 0)
@@ -120,24 +121,24 @@ class Nodes(Encrypted):
         self.certificates.make("node-1")
         self.finish(load)
 
-    def test_who_cannot_be_believed_is_refused_with_a_reason(self):
-        def refused(*words, servers=None, **more):
+    def test_untrusted_certificates_are_rejected_with_a_clear_error(self):
+        def rejected(*words, servers=None, **more):
             done = run("topics", "--bootstrap-server", servers or self.cluster.bootstrap, "--list", "--command-config",
                        self.certificates.properties(**more), check=False)
             self.assertEqual(done.returncode, 1, done.stdout)
             for word in words:
                 self.assertIn(word, done.stderr)
 
-        refused("certificate required")
+        rejected("certificate required")
         self.certificates.make("old", days=-1)
-        refused("certificate expired", name="old")
+        rejected("certificate expired", name="old")
         stranger = Certificates(self.certificates.path("stranger"))
-        refused("ssl.truststore", name="admin", ssl_truststore_location=stranger.authority)
-        refused("password", name="admin", ssl_keystore_location=self.certificates.path("none.p12"),
+        rejected("ssl.truststore", name="admin", ssl_truststore_location=stranger.authority)
+        rejected("password", name="admin", ssl_keystore_location=self.certificates.path("none.p12"),
                 ssl_keystore_type="PKCS12")
         self.assertIn("tlsHandshakeFailed", self.log() + self.log(2) + self.log(3))
 
-    def test_plaintext_is_told_what_to_do(self):
+    def test_plaintext_client_on_a_tls_listener_gets_an_error_naming_security_protocol(self):
         for tool, *more in (["topics", "--list"], ["doctor"]):
             done = run(tool, "--bootstrap-server", f"127.0.0.1:{self.cluster.port(1)}", *more, check=False)
             self.assertNotEqual(done.returncode, 0)
@@ -149,37 +150,41 @@ class Nodes(Encrypted):
         lines = [line for node in self.cluster.nodes.values() for line in node.metrics().splitlines()]
         return sum(float(line.split()[-1]) for line in lines if line.startswith(name))
 
-    def test_what_a_gigabyte_costs(self):
+    def test_perf_tools_produce_and_consume_200_megabytes_without_loss(self):
         topic = self.id().split(".")[-1]
         self.tool("topics", "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "1")
         count, size = 200_000, 1000
-        work = {
-            "produced": ["producer-perf-test", "--num-records", str(count), "--record-size", str(size), "--throughput",
-                         "-1", "--command-property", "acks=1"],
-            "fetched": ["consumer-perf-test", "--num-records", str(count)]}
-        for what, arguments in work.items():
-            before = self.metric("process_cpu_seconds_total")
-            self.tool(*arguments, "--topic", topic, timeout=120)
-            spent = (self.metric("process_cpu_seconds_total") - before) * 1e9 / (count * size)
-            print(f"\na GB {what} over TLS: {spent:.2f} s of CPU of the nodes")
+        records = ["--topic", topic, "--num-records", str(count)]
+        self.tool("producer-perf-test", *records, "--record-size", str(size), "--throughput", "-1",
+                  "--command-property", "acks=1", timeout=120)
+        end_offsets = self.tool("get-offsets", "--topic", topic).stdout.split()
+        self.assertEqual(sum(int(line.split(":")[-1]) for line in end_offsets), count)
+        header, values = self.tool("consumer-perf-test", *records, timeout=120).stdout.splitlines()[-2:]
+        consumed = dict(zip(header.split(", "), values.split(", ")))
+        self.assertEqual(int(consumed["data.consumed.in.nMsg"]), count)
+        self.assertAlmostEqual(float(consumed["data.consumed.in.MB"]), count * size / (1 << 20), places=2)
 
-    def test_a_thousand_idle_connections(self):
-        def memory():
-            return self.metric("process_resident_memory_bytes")
-
+    @many_descriptors()
+    def test_a_thousand_idle_tls_connections_use_bounded_memory_and_stay_usable(self):
         context = ssl.create_default_context(cafile=self.certificates.authority)
         context.load_cert_chain(self.certificates.path("admin.pem"))
-        before = memory()
+        before = self.metric("process_resident_memory_bytes")
         streams = []
         for _ in range(1000):
             plain = socket.create_connection(("127.0.0.1", self.cluster.port(1)), timeout=10)
             streams.append(context.wrap_socket(plain, server_hostname="localhost"))
             self.addCleanup(streams[-1].close)
-        print(f"\n1,000 idle connections over mutual TLS: {(memory() - before) / 1e6:.1f} MB")
+        # An idle connection takes about 30 kB.
+        self.assertLess((self.metric("process_resident_memory_bytes") - before) / len(streams), 100_000)
         self.tool("topics", "--list")
+        for correlation_id, stream in enumerate(streams):
+            # An ApiVersions v0 request without a client ID.
+            stream.sendall(struct.pack(">ihhih", 10, 18, 0, correlation_id, -1))
+            with stream.makefile("rb") as response:
+                self.assertEqual(struct.unpack(">4xih", response.read(10)), (correlation_id, 0))
 
 
-class Principals(Encrypted):
+class Principals(TlsCase):
     """Tests ACLs for principals that are derived from client certificates."""
 
     settings = {
@@ -188,23 +193,23 @@ class Principals(Encrypted):
         "super.users": "User:node-1;User:node-2;User:node-3;User:admin",
     }
 
-    def test_have_rights_by_their_certificates(self):
+    def test_acls_apply_to_the_principal_of_the_client_certificate(self):
         topic = self.topic(1)
         self.certificates.make("ann")
         ann = self.certificates.properties("ann")
-        refused = self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False)
-        self.assertNotEqual(refused.returncode, 0)
+        rejected = self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False)
+        self.assertNotEqual(rejected.returncode, 0)
         for operation in ("delete", "describe"):
             self.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", operation, "--topic", topic)
 
-        def may():
+        def can_delete():
             return self.tool("topics", "--delete", "--topic", topic, properties=ann, check=False).returncode == 0
 
-        self.wait_for(may, "the right to delete")
+        self.wait_for(can_delete, "the Delete ACL")
 
 
 class Migration(unittest.TestCase):
-    def test_a_cluster_goes_from_plaintext_to_tls_without_a_stop(self):
+    def test_cluster_migrates_from_plaintext_to_tls_without_downtime(self):
         cluster = Cluster(3)
         self.addCleanup(cluster.stop)
         cluster.start()
@@ -239,7 +244,7 @@ class Migration(unittest.TestCase):
         old.stop()
         roll(lambda number: {
             "listeners": f"{secure(number)},CONTROLLER://127.0.0.1:{cluster.controller_port(number)}"})
-        new.wait_acknowledged(500, NEVER)
+        new.wait_acknowledged(500, WAIT_LIMIT)
         new.stop()
         self.assertEqual(old.failed + new.failed, [])
         print(f"\n{dict(check(servers, [old, new], **certificates.librdkafka()))}")
@@ -259,7 +264,7 @@ class OneNode(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         return done.stderr
 
-    def test_a_node_without_usable_keys_does_not_start(self):
+    def test_node_does_not_start_with_an_unusable_keystore(self):
         cluster, certificates = self.node()
         with open(certificates.path("old.jks"), "wb") as file:
             file.write(bytes.fromhex("feedfeed00000002"))
@@ -270,17 +275,17 @@ class OneNode(unittest.TestCase):
         findings = run("doctor", "--config", node.config, check=False).stdout
         self.assertIn("keytool -importkeystore", findings)
 
-    def test_a_host_that_the_certificate_does_not_name_is_refused(self):
+    def test_hostname_verification_rejects_a_certificate_for_another_host(self):
         cluster, certificates = self.node(ssl_client_auth="none")
         certificates.make("node-1", names="IP:127.0.0.1")
         cluster.start()
         server = ["topics", "--list", "--bootstrap-server", f"localhost:{cluster.port(1)}", "--command-config"]
-        refused = run(*server, certificates.properties(), check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("hostname mismatch", refused.stderr)
+        rejected = run(*server, certificates.properties(), check=False)
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("hostname mismatch", rejected.stderr)
         run(*server, certificates.properties(ssl_endpoint_identification_algorithm=""))
 
-    def test_stores_of_java_and_listeners_of_their_own(self):
+    def test_java_keystores_and_per_listener_tls_configs_are_supported(self):
         cluster, certificates = self.node()
         keys, trusted = certificates.stores("node-1")
         node = cluster.nodes[1]

@@ -13,7 +13,7 @@ from confluent_kafka import KafkaException, Producer
 from checker import Load, check
 from cluster import Cluster
 from compacted import KeyedLoad, newest_on_disk, wait_for_name
-from test_disk import REFUSED, SmallDisk
+from test_disk import SKIP_REASON, SmallDisk
 
 # The EXT4_IOC_SHUTDOWN ioctl, and its flag that skips flushing the journal.
 SHUTDOWN = 0x8004587D
@@ -35,7 +35,7 @@ class Power(SmallDisk):
         subprocess.run(["mount", "-o", "loop", self.image, self.directory], check=True)
 
 
-@unittest.skipIf(REFUSED, REFUSED)
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class PowerLoss(unittest.TestCase):
     def begin(self, **settings):
         self.cluster = Cluster(
@@ -72,12 +72,12 @@ class PowerLoss(unittest.TestCase):
         for victim in victims:
             self.cluster.nodes[victim].wait_ready()
 
-    def victims(self, turn, chance):
+    def victims(self, turn, rng):
         """Picks one, two or all three nodes, cycling with `turn`."""
-        return sorted(chance.sample([1, 2, 3], 1 + turn % 3))
+        return sorted(rng.sample([1, 2, 3], 1 + turn % 3))
 
-    def test_acknowledged_records_survive(self):
-        chance = random.Random(17)
+    def test_acknowledged_records_survive_power_loss(self):
+        rng = random.Random(17)
         self.begin(log_segment_bytes=1 << 20)
         self.cluster.create_topic("orders", 1, 3)
         # The long name makes the records large enough to roll segments often.
@@ -87,11 +87,11 @@ class PowerLoss(unittest.TestCase):
         load.start()
         for turn in range(12):
             load.wait_acknowledged(200, timeout=60)
-            victims = self.victims(turn, chance)
+            victims = self.victims(turn, rng)
             if turn % 2:
                 self.wait_for_roll(victims[0], "orders")
             else:
-                time.sleep(chance.uniform(0, 0.2))
+                time.sleep(rng.uniform(0, 0.2))
             self.lose_power(victims)
         load.wait_acknowledged(200, timeout=60)
         load.stop()
@@ -114,7 +114,7 @@ class PowerLoss(unittest.TestCase):
         while newest() == before:
             self.assertLess(time.monotonic(), deadline, "no segment is rolled")
 
-    def test_truncation(self):
+    def test_power_loss_after_log_truncation_loses_no_acknowledged_record(self):
         """A former leader restarts, truncates its unreplicated records, and loses power right after the truncation."""
         self.begin()
         self.cluster.create_topic("orders", 1, 3)
@@ -145,7 +145,7 @@ class PowerLoss(unittest.TestCase):
             node.start()
             deadline = time.monotonic() + 60
             while node.tail(1_000_000).count(" truncated partition=orders-0") == cuts:
-                self.assertLess(time.monotonic(), deadline, "nothing is cut")
+                self.assertLess(time.monotonic(), deadline, "the log is not truncated")
             self.lose_power([former])
         load.wait_acknowledged(200, timeout=60)
         load.stop()
@@ -187,21 +187,21 @@ class PowerLoss(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, cause)
             time.sleep(0.05)
 
-    def test_compaction(self):
-        chance = random.Random(3)
+    def test_power_loss_during_compaction_loses_no_acknowledged_record(self):
+        rng = random.Random(3)
         self.begin()
         self.cluster.create_topic(
             "states", 1, 3, cleanup_policy="compact", segment_bytes=1 << 20,
             min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
         load = KeyedLoad(self.cluster.bootstrap, "states")
         for turn in range(9):
-            victims = self.victims(turn, chance)
+            victims = self.victims(turn, rng)
             name = ("*.cleaned", "*.swap", "*.deleted")[turn // 3]
             wait_for_name(os.path.join(self.directory(victims[0], "states"), name), 60)
             self.lose_power(victims)
         load.stop()
         self.assertEqual(load.failed, [])
-        self.cluster_is_whole("states")
+        self.cluster_is_in_sync("states")
         for node in self.cluster.nodes.values():
             self.assertEqual(node.terminate(), 0)
         for number in self.cluster.nodes:
@@ -209,7 +209,7 @@ class PowerLoss(unittest.TestCase):
             load.check(found)
         print(f"{load.count} records acknowledged over 9 losses ... ", end="", flush=True)
 
-    def cluster_is_whole(self, topic):
+    def cluster_is_in_sync(self, topic):
         from confluent_kafka.admin import AdminClient
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
