@@ -4,6 +4,12 @@ import Testing
 struct PaperTests {
     private let tree = SourceTree.shared
 
+    /// The statuses in `docs/features.md`, in the order of the summary's columns.
+    private let featureStatuses = [
+        "implemented and tested", "implemented, not tested", "partial", "not implemented",
+        "does not apply",
+    ]
+
     @Test func `every relative link in a Markdown file points to an existing path`() {
         for file in tree.files where file.path.hasSuffix(".md") {
             var isInBlock = false
@@ -32,41 +38,68 @@ struct PaperTests {
     }
 
     @Test func `the feature table lists each feature once, with its status and its tests`() throws {
-        let page = try #require(tree.files.first { $0.path == "docs/features.md" })
         var ids: Set<String> = []
-        for (index, line) in page.lines.enumerated() where line.hasPrefix("| ") {
-            let cells = line.split(separator: "|", omittingEmptySubsequences: false)
-                .dropFirst().dropLast()
-                .map { String($0).trimmedBlanks }
-            guard let id = cells.first, id != "id", !id.hasPrefix("--"), id.contains("-") else {
+        for row in try featurePageRows() where isFeatureID(row[0]) {
+            let place = "docs/features.md, \(row[0])"
+            guard row.count == 5 else {
+                Issue.record("\(place): the row has \(row.count) cells instead of 5")
                 continue
             }
-            let place = "docs/features.md:\(index + 1)"
-            guard cells.count == 5 else {
-                Issue.record("\(place): \(cells.count) cells, not 5")
-                continue
+            let (status, note, tests) = (row[2], row[3], row[4])
+            let isFirst = ids.insert(row[0]).inserted
+            #expect(isFirst, "\(place): the ID is a duplicate")
+            #expect(featureStatuses.contains(status), "\(place): the status is unknown")
+            if status != "implemented and tested" && status != "not implemented" {
+                #expect(!note.isEmpty, "\(place): this status requires a note")
             }
-            #expect(ids.insert(id).inserted, "\(place): \(id) again")
-            #expect(
-                ["yes", "part", "no"].contains(cells[2]), "\(place): served is yes, part or no")
-            if cells[2] == "no" {
-                #expect(
-                    cells[3] == "" && cells[4] == "", "\(place): nothing shows what is not served")
-            } else {
-                #expect(
-                    !cells[3].isEmpty && !cells[4].isEmpty,
-                    "\(place): since when, and shown by what")
-                for name in cells[4].split(separator: ",") {
-                    let path = String(name.filter { $0 != "`" && $0 != " " })
-                    #expect(
-                        tree.files.contains {
-                            $0.path.hasPrefix("Tests/") && $0.path.hasSuffix(path)
-                        },
-                        "\(place): there is no test \(path)")
+            if status == "implemented and tested" {
+                #expect(!tests.isEmpty, "\(place): this status requires a test")
+            } else if status != "partial" {
+                #expect(tests.isEmpty, "\(place): this status cannot list tests")
+            }
+            for name in tests.split(separator: ",") {
+                let path = String(name.filter { $0 != "`" && $0 != " " })
+                let exists = tree.files.contains {
+                    $0.path.hasPrefix("Tests/") && $0.path.hasSuffix(path)
                 }
+                #expect(exists, "\(place): the test \(path) does not exist")
             }
         }
         #expect(ids.count == 317)
+    }
+
+    @Test func `the feature summary has the correct counts for each area`() throws {
+        let rows = try featurePageRows()
+        let features = rows.filter { isFeatureID($0[0]) && $0.count == 5 }
+        let areas = Set(features.map { String($0[0].prefix(2)) })
+        for area in areas.sorted() + ["All"] {
+            let members = features.filter { area == "All" || $0[0].hasPrefix(area) }
+            let actual: [String] = featureStatuses.map { status in
+                let matching = members.filter { $0[2] == status }
+                return String(matching.count)
+            }
+            let summary: [String] = rows.first { $0[0] == area } ?? []
+            let listed = Array(summary.dropFirst(2))
+            #expect(listed == actual, "docs/features.md: the summary of \(area) is out of date")
+        }
+    }
+
+    /// Returns the cells of each table row in `docs/features.md`. Every row has at least one cell.
+    private func featurePageRows() throws -> [[String]] {
+        let page = try #require(tree.files.first { $0.path == "docs/features.md" })
+        var rows: [[String]] = []
+        for line in page.lines where line.hasPrefix("| ") {
+            let cells = line.split(separator: "|", omittingEmptySubsequences: false)
+                .dropFirst().dropLast()
+                .map { String($0).trimmedBlanks }
+            if !cells.isEmpty { rows.append(cells) }
+        }
+        return rows
+    }
+
+    /// Returns true for an ID such as `CL-12`.
+    private func isFeatureID(_ text: String) -> Bool {
+        text.dropFirst(2).hasPrefix("-") && Int(text.dropFirst(3)) != nil
     }
 
     private func links(in line: Substring) -> [String] {
