@@ -19,6 +19,8 @@ import urllib.request
 
 from log_format import offending_lines
 
+decode_binary, decode_binary_at = struct.unpack, struct.unpack_from
+
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BINARY = os.environ.get("MARTLET_BINARY", os.path.join(ROOT, ".build", "release", "martlet"))
 PORT_BASE = int(os.environ.get("MARTLET_TEST_PORT_BASE", "29092"))
@@ -98,7 +100,7 @@ class Node:
                 file.write(f"{key}={value}\n")
 
     def start(self):
-        assert self.process is None or self.process.poll() is not None, "runs already"
+        assert self.process is None or self.process.poll() is not None, "the node is already running"
         output = open(self.log, "ab")
         self.process = subprocess.Popen(
             [*self.prefix, self.binary, "server-start", self.config], stdout=output, stderr=output,
@@ -110,8 +112,8 @@ class Node:
             raise NodeFailed(f"node {self.number} exited {self.process.returncode}\n{self.tail()}")
         url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/ready"
         try:
-            with urllib.request.urlopen(url, timeout=1) as answer:
-                return answer.status == 200
+            with urllib.request.urlopen(url, timeout=1) as response:
+                return response.status == 200
         except (urllib.error.URLError, OSError):
             return False
 
@@ -144,8 +146,8 @@ class Node:
 
     def metrics(self):
         url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/metrics"
-        with urllib.request.urlopen(url, timeout=5) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(url, timeout=5) as response:
+            return response.read().decode()
 
 
 class Cluster:

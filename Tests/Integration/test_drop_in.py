@@ -56,8 +56,8 @@ bin/kafka-run-class.sh kafka.tools.GetOffsetShell --broker-list localhost:{BASE}
 """
 
 
-class KafkasQuickstart(Page):
-    def test_it_works_with_its_own_file_and_scripts(self):
+class KafkaQuickstart(Page):
+    def test_kafka_quickstart_works_with_its_original_config_and_scripts(self):
         for name in "bin", "config":
             os.mkdir(os.path.join(self.directory, name))
         for script in run("reference", "names").stdout.split():
@@ -71,18 +71,18 @@ class KafkasQuickstart(Page):
                 return "[KafkaRaftServer nodeId=1] Kafka Server started" in file.read()
 
         self.wait_for("start", process, output, serves)
-        said = self.shell(USE)
-        self.assertIn("PartitionCount: 1\tReplicationFactor: 1", said)
-        self.assertIn("This is my first event\nThis is my second event\n", said)
-        self.assertTrue(said.endswith("quickstart-events:0:2\n"), said)
+        printed = self.shell(USE)
+        self.assertIn("PartitionCount: 1\tReplicationFactor: 1", printed)
+        self.assertIn("This is my first event\nThis is my second event\n", printed)
+        self.assertTrue(printed.endswith("quickstart-events:0:2\n"), printed)
         process.terminate()
         self.assertEqual(process.wait(LIMIT), 0)
 
 
-class KafkasFiles(unittest.TestCase):
+class KafkaConfigFiles(unittest.TestCase):
     """Tests config files that have no Martlet-specific settings and are still incomplete at format time."""
 
-    def test_nodes_beside_each_other_whose_logins_stand_in_a_file_of_javas(self):
+    def test_nodes_on_one_host_start_with_sasl_credentials_from_a_jaas_file(self):
         cluster = Cluster(2, inter_broker_listener_name="PLAINTEXT")
         self.addCleanup(cluster.stop)
         logins = os.path.join(cluster.directory, "jaas.conf")
@@ -117,7 +117,7 @@ class KafkasFiles(unittest.TestCase):
 
 
 class Background(unittest.TestCase):
-    def test_a_node_in_the_background(self):
+    def test_server_starts_as_a_daemon_and_stops_with_server_stop(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
@@ -127,7 +127,7 @@ class Background(unittest.TestCase):
         cluster.format()
         log = os.path.join(cluster.directory, "logs", "kafkaServer.out")
 
-        def said():
+        def printed():
             with open(log) as file:
                 return file.read()
 
@@ -136,9 +136,9 @@ class Background(unittest.TestCase):
                 [BINARY, "server-start", "-daemon", node.config, *words], capture_output=True, text=True,
                 timeout=LIMIT, env={**os.environ, "LOG_DIR": os.path.dirname(log)})
 
-        refused = start("--override", "num.partitions=none")
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("none", refused.stderr)
+        rejected = start("--override", "num.partitions=none")
+        self.assertEqual(rejected.returncode, 1)
+        self.assertIn("none", rejected.stderr)
         self.assertFalse(os.path.exists(log))
         piped = subprocess.run(
             ["bash", "-c", '"$0" server-start -daemon <(cat "$1")', BINARY, node.config], capture_output=True,
@@ -149,20 +149,20 @@ class Background(unittest.TestCase):
         done = start("--override", "num.partitions=7")
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "", ""))
         deadline = time.monotonic() + LIMIT
-        while not (os.path.exists(log) and " started " in said()):
+        while not (os.path.exists(log) and " started " in printed()):
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.02)
         server = ["--bootstrap-server", cluster.bootstrap]
         run("topics", *server, "--create", "--topic", "t")
         self.assertIn("PartitionCount: 7", run("topics", *server, "--describe").stdout)
         run("server-stop", "--node-id", str(identity))
-        while " stopped " not in said():
+        while " stopped " not in printed():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.02)
 
 
 class Terminal(unittest.TestCase):
-    def test_a_node_of_a_piped_file_stops_in_order_when_its_terminal_goes(self):
+    def test_node_with_a_piped_config_shuts_down_gracefully_on_sighup(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         cluster.format()
@@ -205,7 +205,7 @@ class OnACluster(unittest.TestCase):
 
     # Configs
 
-    def test_levels_of_a_brokers_loggers(self):
+    def test_broker_logger_levels_can_be_described_and_altered(self):
         loggers = ["configs", "--broker-logger", "1"]
         self.assertIn("  network=INFO sensitive=false", self.tool(*loggers, "--describe").stdout)
         changed = self.tool(*loggers, "--alter", "--add-config", "network=DEBUG")
@@ -214,7 +214,7 @@ class OnACluster(unittest.TestCase):
         self.tool(*loggers, "--alter", "--delete-config", "network")
         self.assertIn("  network=INFO sensitive=false", self.tool(*loggers, "--describe").stdout)
 
-    def test_configs_of_all_there_is(self):
+    def test_configs_tool_describes_all_entities_of_a_type(self):
         topic = self.topic(retention_ms="77777")
         self.tool("configs", "--alter", "--group", topic, "--add-config", "consumer.heartbeat.interval.ms=6000")
         self.tool("configs", "--alter", "--client-metrics", topic, "--add-config", "interval.ms=60000")
@@ -224,11 +224,11 @@ class OnACluster(unittest.TestCase):
                 ("client-metrics", "interval.ms=60000")):
             for server in controller, ["--bootstrap-server", self.cluster.bootstrap]:
                 with self.subTest(type=words, server=server):
-                    said = run("configs", "--describe", "--entity-type", words, *server).stdout
-                    self.assertIn(f" {topic} are:\n", said)
-                    self.assertIn(f"  {setting} sensitive=false", said)
+                    printed = run("configs", "--describe", "--entity-type", words, *server).stdout
+                    self.assertIn(f" {topic} are:\n", printed)
+                    self.assertIn(f"  {setting} sensitive=false", printed)
 
-    def test_a_consumer_may_come_before_its_topic(self):
+    def test_console_consumer_waits_for_a_topic_that_does_not_exist_yet(self):
         for words in [], ["--group", "early"]:
             topic = "early" + "".join(words)
             process = subprocess.Popen(
@@ -248,14 +248,14 @@ class OnACluster(unittest.TestCase):
 
     # Coordinator records
 
-    def test_offsets_as_json_from_the_topic_and_from_its_files(self):
+    def test_offsets_topic_is_decoded_as_json_by_console_consumer_and_dump_log(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "3")
         self.tool("verifiable-consumer", "--topic", topic, "--group-id", topic, "--max-messages", "3")
-        said = self.tool(
+        printed = self.tool(
             "console-consumer", "--topic", "__consumer_offsets", "--from-beginning", "--timeout-ms", "2000",
             "--formatter", "org.apache.kafka.tools.consumer.OffsetsMessageFormatter").stdout
-        found = [record for record in map(json.loads, said.splitlines()) if record["key"]["data"]["group"] == topic]
+        found = [record for record in map(json.loads, printed.splitlines()) if record["key"]["data"]["group"] == topic]
         self.assertEqual(found[0]["key"], {"type": 1, "data": {"group": topic, "topic": topic, "partition": 0}})
         self.assertEqual(found[0]["value"]["data"]["offset"], 3)
         files = glob.glob(os.path.join(self.cluster.directory, "node-1", "data", "__consumer_offsets-*", "*.log"))

@@ -84,29 +84,29 @@ class ExamplePage(Page):
 
 
 class Examples(ExamplePage):
-    def test_every_command_works(self):
+    def test_every_command_in_the_examples_readme_works(self):
         found = blocks("docs/examples/README.md")
         self.up(BASE)
-        said = self.shell(self.commands(found, "Start", "Go", "Python"), timeout=LIMIT)
+        printed = self.shell(self.commands(found, "Start", "Go", "Python"), timeout=LIMIT)
         # Each producer prints its three records once they are acknowledged. The consumers print 3, 6, 6 and 6 records.
         times = 4 + 1 + 2 + 2 + 2
-        if reason := java_client.lack():
+        if reason := java_client.missing_prerequisite():
             print(f"without Java: {reason}")
             del found["Java"]
         else:
-            said += self.shell(self.commands(found, "Java"), timeout=LIMIT)
+            printed += self.shell(self.commands(found, "Java"), timeout=LIMIT)
             times += 1 + 5
         self.assertEqual(found, {})
-        self.assertEqual(said.count("\tann\thello\n"), times)
-        self.assertEqual(said.count("\tbob\tgood morning\n"), times)
-        self.assertRegex(said, r"readers-a\s+greetings\s+\d\s")
+        self.assertEqual(printed.count("\tann\thello\n"), times)
+        self.assertEqual(printed.count("\tbob\tgood morning\n"), times)
+        self.assertRegex(printed, r"readers-a\s+greetings\s+\d\s")
 
 
 class OrdersPage(ExamplePage):
-    def test_every_command_works(self):
+    def test_every_command_in_the_orders_example_readme_works(self):
         found = blocks("docs/examples/orders/README.md")
         self.up(BASE)
-        make, start, ask = found.pop("Run it")
+        make, start, send_request = found.pop("Run it")
         self.assertEqual(found, {})
         # Skip the build commands, because the programs are already built.
         self.shell(self.commands({"make": [make.split("export GO111MODULE")[0]]}, "make"))
@@ -115,10 +115,10 @@ class OrdersPage(ExamplePage):
             ["bash", "-euo", "pipefail", "-c", f"export PATH=$PWD/.venv/bin:$PATH\nexec {start}"],
             env={**os.environ, "BOOTSTRAP": servers, "LISTEN": f"127.0.0.1:{BASE + 95}"})
         self.wait_for("order service", process, output, lambda: is_served(BASE + 95))
-        said = self.shell("export PATH=$PWD/.build/release:$PATH\n" + on_our_ports(ask))
-        self.assertIn('"order": "a-1", "verdict": "confirmed"', said)
-        self.assertIn('"order": "a-2", "verdict": "refused"', said)
-        self.assertRegex(said, r"confirmations\s+payment-status\s+\d\s")
+        printed = self.shell("export PATH=$PWD/.build/release:$PATH\n" + on_our_ports(send_request))
+        self.assertIn('"order": "a-1", "verdict": "confirmed"', printed)
+        self.assertIn('"order": "a-2", "verdict": "refused"', printed)
+        self.assertRegex(printed, r"confirmations\s+payment-status\s+\d\s")
         # Use SIGTERM, because a background process may have inherited an ignored SIGINT.
         process.terminate()
         process.wait(LIMIT)
@@ -145,7 +145,7 @@ class Clients(unittest.TestCase):
             cls.clients[name] = tuple(
                 [sys.executable, os.path.join(EXAMPLES, name, f"{program}.py")]
                 for program in ("producer", "consumer"))
-        if not java_client.lack():
+        if not java_client.missing_prerequisite():
             cls.clients["java"] = tuple(
                 java_client.command(os.path.join(EXAMPLES, "java"), program)
                 for program in ("Producer", "Consumer"))
@@ -161,12 +161,12 @@ class Clients(unittest.TestCase):
         self.addCleanup(process.stdin.close)
         return process
 
-    def test_a_group_reads_all_that_was_written_while_a_broker_is_killed(self):
+    def test_example_consumers_read_every_produced_record_while_a_broker_is_killed(self):
         for number, (name, (producer, consumer)) in enumerate(self.clients.items()):
             with self.subTest(client=name):
-                self.play(name, producer, consumer, self.cluster.nodes[number % 3 + 1])
+                self.run_scenario(name, producer, consumer, self.cluster.nodes[number % 3 + 1])
 
-    def play(self, topic, producer, consumer, victim):
+    def run_scenario(self, topic, producer, consumer, victim):
         count, outputs = 600, [os.path.join(self.cluster.directory, f"{topic}-{n}") for n in range(3)]
         self.cluster.create_topic(topic, 6, 3)
         servers = self.cluster.bootstrap
@@ -272,8 +272,8 @@ class Orders(unittest.TestCase):
             request = urllib.request.Request(
                 f"http://127.0.0.1:{self.PORT}/orders/o-{number}", body.encode(), method="PUT")
             try:
-                with urllib.request.urlopen(request, timeout=30) as answer:
-                    assert answer.status == 202
+                with urllib.request.urlopen(request, timeout=30) as response:
+                    assert response.status == 202
                     self.taken.append(number)
                     return
             except OSError:
@@ -293,26 +293,27 @@ class Orders(unittest.TestCase):
             for _, value in read_all(self.cluster.bootstrap, "order-confirmations", partition)]
 
     def confirmed(self):
-        said = run(
+        printed = run(
             "get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "order-confirmations",
             check=False)
         # A partition's offset may be missing during a leader change.
-        return sum(int(line.split(":")[2] or 0) for line in said.stdout.splitlines()) if said.returncode == 0 else 0
+        return sum(
+            int(line.split(":")[2] or 0) for line in printed.stdout.splitlines()) if printed.returncode == 0 else 0
 
     def verdict(self, number):
         """Returns the order service's verdict, or None if the service has not consumed it yet."""
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.PORT}/orders/o-{number}", timeout=10) as answer:
-                return json.load(answer)["verdict"]
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.PORT}/orders/o-{number}", timeout=10) as response:
+                return json.load(response)["verdict"]
         except urllib.error.HTTPError:
             return None
 
     def expected(self, number):
-        refused = [service for service, divisor in (("inventory", 5), ("payment", 7), ("shipping", 11))
+        rejected = [service for service, divisor in (("inventory", 5), ("payment", 7), ("shipping", 11))
                    if number % divisor == 0]
-        return ("refused" if refused else "confirmed", refused)
+        return ("refused" if rejected else "confirmed", rejected)
 
-    def strike(self):
+    def inject_fault(self):
         """Kills a partition leader and one member each of two groups. Restarts the members and returns the broker."""
         victim = self.cluster.nodes[self.cluster.leader("order-confirmations", 0)]
         victim.kill()
@@ -325,7 +326,7 @@ class Orders(unittest.TestCase):
             service.start()
         return victim
 
-    def test_every_order_is_decided_once(self):
+    def test_orders_example_processes_each_order_once_while_a_broker_and_services_are_killed(self):
         self.taken = []
         # The initial rebalances take a few seconds. The first order is decided once all three groups have assignments.
         self.put(0)
@@ -336,7 +337,7 @@ class Orders(unittest.TestCase):
         for customer in customers:
             customer.start()
         wait_until(lambda: len(self.taken) >= self.COUNT // 3, "orders taken")
-        victim = self.strike()
+        victim = self.inject_fault()
         for customer in customers:
             customer.join(LIMIT)
         self.assertEqual(sorted(self.taken), list(range(self.COUNT)))
@@ -353,8 +354,8 @@ class Orders(unittest.TestCase):
             reasons = [reason.split(":")[0] for reason in record["reasons"]]
             self.assertEqual((record["verdict"], reasons), self.expected(number))
         self.assertEqual(decided, collections.Counter(f"o-{n}" for n in range(self.COUNT)))
-        wait_until(lambda: self.verdict(35) == "refused", "answer about a refused order")
-        wait_until(lambda: self.verdict(1) == "confirmed", "answer about a confirmed order")
+        wait_until(lambda: self.verdict(35) == "refused", "status of a rejected order")
+        wait_until(lambda: self.verdict(1) == "confirmed", "status of a confirmed order")
         # The order service needs no clean shutdown. The other services leave their groups on SIGTERM.
         for (name, _), service in self.services.items():
             if name != "order-service":

@@ -36,19 +36,19 @@ class Jmx(unittest.TestCase):
             self.addCleanup(cleanup)
         return process
 
-    def test_figures_have_the_names_of_kafkas_beans(self):
+    def test_jmx_tool_reports_metrics_under_kafka_mbean_names(self):
         header, values = self.jmx(
             "--one-time", "--object-name", f"{REPLICAS}*", "--attributes", "Value").stdout.splitlines()
-        told = dict(zip(header.strip('"').split('","'), values.split(",")))
-        self.assertGreaterEqual(int(told[f"{REPLICAS}LeaderCount:Value"]), 3)
-        self.assertEqual(told[f"{REPLICAS}UnderReplicatedPartitions:Value"], "0")
+        reported = dict(zip(header.strip('"').split('","'), values.split(",")))
+        self.assertGreaterEqual(int(reported[f"{REPLICAS}LeaderCount:Value"]), 3)
+        self.assertEqual(reported[f"{REPLICAS}UnderReplicatedPartitions:Value"], "0")
         lines = self.jmx("--reporting-interval", "-1", "--report-format", "csv", "--date-format", "yyyy",
                          "--object-name", "kafka.log:type=Log,name=Size,topic=letters,partition=?").stdout.splitlines()
         self.assertRegex(lines[0], r'^time,"20\d\d"$')
         self.assertEqual(lines[1:], [
             f'kafka.log:type=Log,name=Size,topic=letters,partition={n}:Value,"0"' for n in range(3)])
 
-    def test_an_object_is_waited_for_and_its_rate_watched(self):
+    def test_jmx_tool_waits_for_an_mbean_and_reports_its_rate(self):
         process = self.started("--wait", "--object-name", f"{TOPICS},topic=late", "--attributes", "Count,OneMinuteRate",
                                "--reporting-interval", "100")
         self.cluster.create_topic("late")
@@ -63,8 +63,8 @@ class Jmx(unittest.TestCase):
                 break
         self.assertGreater(float(rate), 0)
 
-    def test_what_cannot_be_is_said_in_one_sentence(self):
-        for words, said in (
+    def test_jmx_tool_reports_invalid_arguments_in_a_one_line_error(self):
+        for words, output in (
                 (["--object-name", f"{REPLICAS}Nothing"],
                  f"No matched attributes for the queried objects [{REPLICAS}Nothing]."),
                 (["--jmx-url", f"{self.url}/x"], f"{self.url}/x: the answer is '404 Not Found'"),
@@ -73,9 +73,9 @@ class Jmx(unittest.TestCase):
                 done = run("jmx", "--one-time", *([] if "--jmx-url" in words else ["--jmx-url", self.url]), *words,
                            check=False)
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1), done.stderr)
-                self.assertIn(said, done.stderr)
+                self.assertIn(output, done.stderr)
 
-    def test_a_node_that_is_not_there_is_told_in_one_sentence(self):
+    def test_jmx_tool_reports_an_unreachable_node_in_a_one_line_error(self):
         with socket.socket() as closed:
             # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
@@ -84,7 +84,7 @@ class Jmx(unittest.TestCase):
             self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1))
             self.assertIn(f"Could not connect to JMX url {url} after 10000 ms: ", done.stderr)
 
-    def test_programs_for_java_say_how_they_are_started(self):
+    def test_java_only_scripts_fail_and_name_the_kafka_script_to_run_instead(self):
         with tempfile.TemporaryDirectory() as directory:
             for name in ("connect-distributed.sh", "connect-standalone.sh", "connect-mirror-maker.sh",
                          "connect-plugin-path.sh", "trogdor.sh"):
