@@ -19,7 +19,7 @@ def readme_commands():
 
 class Walkthrough(ComposeTest):
     def walk(self, command):
-        up, create, produce, consume, kill, describe, start, down = [line.split() for line in readme_commands()]
+        up, create, produce, kill, describe, consume, start, down = [line.split() for line in readme_commands()]
         self.assertEqual((up, down), (["up", "-d"], ["down", "-v"]))
 
         def typed(words, *more, **options):
