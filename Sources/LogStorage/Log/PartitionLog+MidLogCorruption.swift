@@ -3,16 +3,6 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// The location of corruption in the middle of a log that has no other copy.
-public struct MidLogCorruption: Hashable, Sendable {
-    /// The segment file in which the valid batches end.
-    public let path: String
-    /// The byte position in that file at which the valid batches end.
-    public let position: Int
-    /// The number of segments after that file.
-    public let newerSegments: Int
-}
-
 /// Distinguishes corruption in the middle of a log from a torn write caused by a power failure.
 ///
 /// A power failure can lose any subset of the unsynced sectors, so valid batches may follow a torn one. In that case
