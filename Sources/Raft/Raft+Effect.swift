@@ -2,24 +2,13 @@ public import Bytes
 public import Model
 
 extension Raft {
-    /// The identifier of an outbound request. It is unique for the lifetime of the process.
-    public struct RequestID: Hashable, Sendable {
-        public let rawValue: UInt64
-        public init(rawValue: UInt64) { self.rawValue = rawValue }
-    }
-
-    /// The identifier of an inbound request. The driver assigns it, and the state machine returns it with the response.
-    public struct RequestToken: Hashable, Sendable {
-        public let rawValue: UInt64
-        public init(_ rawValue: UInt64) { self.rawValue = rawValue }
-    }
-
-    /// The destination of a request. Each peer has one connection with at most one request in flight.
-    public enum Peer: Hashable, Comparable, Sendable {
-        case replica(BrokerID)
-        /// A configured bootstrap server, by index. Its node id is unknown.
-        case bootstrap(Int)
-    }
+    // Short names for the types that events and effects carry.
+    public typealias Request = RaftRequest
+    public typealias Response = RaftResponse
+    public typealias RequestID = RaftRequestID
+    public typealias RequestToken = RaftRequestToken
+    public typealias Peer = RaftPeer
+    public typealias VotersRecord = RaftVotersRecord
 
     /// An action that the state machine asks the driver to perform. The driver completes each effect before it starts
     /// the next, and must not deliver an event while any effect is pending.
@@ -74,13 +63,6 @@ extension Raft {
             public let kraftVersion: Int16
             public let voters: VoterSet
         }
-    }
-
-    /// A voter set change, appended to the log as one batch.
-    public struct VotersRecord: Equatable, Sendable {
-        public let voters: VoterSet
-        /// The new `kraft.version` level if the change raises it. It is written before the voter set.
-        public let kraftVersion: Int16?
     }
 
     /// An anomaly or another event that is logged for the operator.

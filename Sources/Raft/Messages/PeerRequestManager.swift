@@ -5,8 +5,8 @@ import Model
 /// from it.
 struct PeerRequestManager: Equatable, Sendable {
     struct InFlightRequest: Equatable, Sendable {
-        let id: Raft.RequestID
-        let request: Raft.Request
+        let id: RaftRequestID
+        let request: RaftRequest
         var sentAt: Instant
         let timeout: Duration
         var deadline: Instant
@@ -21,7 +21,7 @@ struct PeerRequestManager: Equatable, Sendable {
     }
 
     private struct PeerState: Equatable, Sendable {
-        let peer: Raft.Peer
+        let peer: RaftPeer
         var state: State
         /// The number of failed requests since the last message from the peer.
         var failures = 0
@@ -39,7 +39,7 @@ struct PeerRequestManager: Equatable, Sendable {
     private var peers: [PeerState] = []
     private var nextID: UInt64 = 0
 
-    func isReady(_ peer: Raft.Peer, now: Instant) -> Bool {
+    func isReady(_ peer: RaftPeer, now: Instant) -> Bool {
         switch state(of: peer) {
         case .idle: true
         case .awaitingResponse: false
@@ -47,22 +47,22 @@ struct PeerRequestManager: Equatable, Sendable {
         }
     }
 
-    func isBackingOff(_ peer: Raft.Peer, now: Instant) -> Bool {
+    func isBackingOff(_ peer: RaftPeer, now: Instant) -> Bool {
         guard case .backingOff(let until) = state(of: peer) else { return false }
         return until > now
     }
 
-    func inFlight(to peer: Raft.Peer) -> InFlightRequest? {
+    func inFlight(to peer: RaftPeer) -> InFlightRequest? {
         guard case .awaitingResponse(let inFlight) = state(of: peer) else { return nil }
         return inFlight
     }
 
     mutating func requestSent(
-        _ request: Raft.Request, to peer: Raft.Peer, now: Instant, timeout: Duration
+        _ request: RaftRequest, to peer: RaftPeer, now: Instant, timeout: Duration
     )
-        -> Raft.RequestID
+        -> RaftRequestID
     {
-        let id = Raft.RequestID(rawValue: nextID)
+        let id = RaftRequestID(rawValue: nextID)
         nextID += 1
         let timeouts = peers.first { $0.peer == peer }?.timeouts ?? 0
         let timeout = timeout.doubled(timeouts, upTo: max(timeout, Self.timeoutMax))
@@ -73,7 +73,7 @@ struct PeerRequestManager: Equatable, Sendable {
     }
 
     /// Restarts the timeout of the request in flight to `peer` from `instant`.
-    mutating func requestProgressed(_ peer: Raft.Peer, at instant: Instant) {
+    mutating func requestProgressed(_ peer: RaftPeer, at instant: Instant) {
         guard var inFlight = inFlight(to: peer) else { return }
         inFlight.isTransmitted = true
         inFlight.deadline = max(inFlight.deadline, instant + inFlight.timeout)
@@ -91,13 +91,13 @@ struct PeerRequestManager: Equatable, Sendable {
     }
 
     /// Resets the request timeout for `peer`.
-    mutating func respondedInTime(_ peer: Raft.Peer) {
+    mutating func respondedInTime(_ peer: RaftPeer) {
         for index in peers.indices where peers[index].peer == peer { peers[index].timeouts = 0 }
     }
 
     /// Completes the in-flight request with this id and returns it. Returns nil if it is no longer in flight.
-    mutating func completeRequest(_ id: Raft.RequestID) -> (
-        peer: Raft.Peer, inFlight: InFlightRequest
+    mutating func completeRequest(_ id: RaftRequestID) -> (
+        peer: RaftPeer, inFlight: InFlightRequest
     )? {
         for index in peers.indices {
             guard case .awaitingResponse(let inFlight) = peers[index].state, inFlight.id == id
@@ -110,12 +110,12 @@ struct PeerRequestManager: Equatable, Sendable {
         return nil
     }
 
-    mutating func backOff(_ peer: Raft.Peer, until: Instant) {
+    mutating func backOff(_ peer: RaftPeer, until: Instant) {
         set(peer, .backingOff(until: until))
     }
 
     /// Records a failed request. The backoff starts at `backoff` and doubles with each consecutive failure.
-    mutating func requestFailed(_ peer: Raft.Peer, now: Instant, backoff: Duration) {
+    mutating func requestFailed(_ peer: RaftPeer, now: Instant, backoff: Duration) {
         let failures = peers.first { $0.peer == peer }?.failures ?? 0
         backOff(
             peer, until: now + backoff.doubled(failures, upTo: backoff * Self.backoffMultiplierMax))
@@ -125,7 +125,7 @@ struct PeerRequestManager: Equatable, Sendable {
     }
 
     /// Resets the failure backoff of a peer from which a message has arrived.
-    mutating func messageReceived(_ peer: Raft.Peer) {
+    mutating func messageReceived(_ peer: RaftPeer) {
         for index in peers.indices where peers[index].peer == peer && peers[index].failures > 0 {
             peers[index].failures = 0
             if case .backingOff = peers[index].state { peers[index].state = .idle }
@@ -134,9 +134,9 @@ struct PeerRequestManager: Equatable, Sendable {
 
     /// Removes and returns the requests that have timed out, in ascending order of peer. Their links become idle.
     mutating func removeTimedOutRequests(now: Instant) -> [(
-        peer: Raft.Peer, inFlight: InFlightRequest
+        peer: RaftPeer, inFlight: InFlightRequest
     )] {
-        var overdue: [(peer: Raft.Peer, inFlight: InFlightRequest)] = []
+        var overdue: [(peer: RaftPeer, inFlight: InFlightRequest)] = []
         for index in peers.indices {
             guard case .awaitingResponse(let inFlight) = peers[index].state,
                 inFlight.deadline <= now
@@ -163,11 +163,11 @@ struct PeerRequestManager: Equatable, Sendable {
         return first
     }
 
-    private func state(of peer: Raft.Peer) -> State {
+    private func state(of peer: RaftPeer) -> State {
         peers.first { $0.peer == peer }?.state ?? .idle
     }
 
-    private mutating func set(_ peer: Raft.Peer, _ state: State) {
+    private mutating func set(_ peer: RaftPeer, _ state: State) {
         let at = peers.firstIndex { $0.peer >= peer } ?? peers.endIndex
         if at < peers.endIndex, peers[at].peer == peer {
             peers[at].state = state

@@ -1,6 +1,6 @@
 public import Model
 
-extension Raft.Request {
+extension RaftRequest {
     /// AddRaftVoter (80), v1. Sent by an admin client, or by a controller that joins automatically.
     public struct AddVoterRequest: Equatable, Sendable {
         public let voter: ReplicaKey
@@ -42,7 +42,7 @@ extension Raft.Request {
     }
 }
 
-extension Raft.Response {
+extension RaftResponse {
     /// The response to AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter.
     public struct VoterChangeResponse: Equatable, Sendable {
         public let error: ErrorCode

@@ -29,8 +29,8 @@ struct Leader: Equatable, Sendable {
 
     /// A delayed Fetch that had no data to return. It waits for an append, a high watermark advance or its deadline.
     struct DelayedFetch: Equatable, Sendable {
-        let token: Raft.RequestToken
-        let request: Raft.Request.FetchRequest
+        let token: RaftRequestToken
+        let request: RaftRequest.FetchRequest
         let deadline: Instant
     }
 }

@@ -8,14 +8,14 @@ struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
         /// The leader is waiting for the new voter's ApiVersions response.
         case awaitingApiVersions(ReplicaKey, endpoints: [VoterSet.Endpoint])
-        case proposed(Raft.VotersRecord)
+        case proposed(RaftVotersRecord)
         /// The driver is appending the record.
         case writing
         case written(at: Offset)
     }
 
     /// The request to respond to, or nil if the leader initiated the change.
-    let token: Raft.RequestToken?
+    let token: RaftRequestToken?
     /// Whether the response waits for the commit. If false, the response is sent once the record is appended.
     let waitsForCommit: Bool
     var step: Step
