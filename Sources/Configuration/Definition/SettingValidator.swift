@@ -16,7 +16,7 @@ public enum SettingValidator: Sendable {
     case notBlank
     /// `partition:broker,…`, or `*` for all (KIP-73).
     case throttledReplicas
-    /// `address:count,…`.
+    /// `host:count,…`, where a host is an IP address or a host name.
     case connectionsByAddress
     /// `latest`, `earliest` or `by_duration:` with an ISO-8601 duration (KIP-1106).
     case offsetReset
@@ -72,8 +72,8 @@ public enum SettingValidator: Sendable {
         }
     }
 
-    /// Parses per-address connection limits, or returns nil if `text` is malformed. Addresses must be IP literals,
-    /// because connections are counted by IP address and host names are not resolved.
+    /// Parses per-host connection limits, or returns nil if `text` is malformed. A host is an IP address or a host name.
+    /// This method does not resolve names: the broker resolves them and passes the addresses to `ConnectionLimits`.
     static func connectionCounts(_ text: String) -> [String: Int]? {
         var counts: [String: Int] = [:]
         for entry in SettingKind.entries(text) {
