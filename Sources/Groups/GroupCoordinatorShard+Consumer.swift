@@ -213,10 +213,10 @@ extension GroupCoordinatorShard {
         var reply = ConsumerHeartbeatReply()
         reply.memberID = member.id
         reply.epoch = request.epoch
-        guard request.epoch == ConsumerMember.leaveEpoch else {
+        guard request.epoch == MemberEpoch.leave else {
             var away = member
             away.previousEpoch = member.epoch
-            away.epoch = ConsumerMember.temporaryLeaveEpoch
+            away.epoch = MemberEpoch.temporaryLeave
             away.state = .stable
             away.revoking = PartitionSet()
             away.assignmentEpochs = away.assignmentEpochs.mapValues { _ in 0 }

@@ -15,7 +15,7 @@ extension GroupCoordinatorShard {
                 return
             }
             do throws(GroupRequestError) {
-                if request.epoch == ShareHeartbeat.leaveEpoch {
+                if request.epoch == MemberEpoch.leave {
                     try shard.leave(request, ticket, &context)
                 } else {
                     try shard.joinOrHeartbeat(request, ticket, &context)

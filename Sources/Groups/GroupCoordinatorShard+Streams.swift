@@ -229,7 +229,7 @@ extension GroupCoordinatorShard {
         var reply = StreamsHeartbeatReply()
         reply.memberID = member.id
         reply.epoch = request.epoch
-        guard request.epoch == StreamsHeartbeat.temporaryLeaveEpoch else {
+        guard request.epoch == MemberEpoch.temporaryLeave else {
             remove(
                 member, from: group, .memberLeft(reason: nil),
                 then: .reply(ticket, .streams(reply)), &context)
@@ -237,7 +237,7 @@ extension GroupCoordinatorShard {
         }
         var away = member
         away.previousEpoch = member.epoch
-        away.epoch = StreamsHeartbeat.temporaryLeaveEpoch
+        away.epoch = MemberEpoch.temporaryLeave
         away.state = .stable
         away.revoking = StreamsTasks()
         away.assignmentEpochs = away.assignmentEpochs.mapValues { _ in 0 }

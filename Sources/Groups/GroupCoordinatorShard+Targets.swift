@@ -1,3 +1,4 @@
+internal import Metadata
 public import Model
 
 /// Computation of large target assignments off the event loop (KIP-1263), at most one at a time per group.
@@ -8,9 +9,18 @@ public import Model
 extension GroupCoordinatorShard {
     /// Returns the task that computes a group's target assignment. Returns nil if the target is up to date or a
     /// computation is already in flight.
-    public mutating func beginTargetTask(of group: Identifier) -> TargetAssignmentTask? {
-        consumers.beginTargetTask(of: group, image, settings)
-            ?? streams.beginTargetTask(of: group, image, settings.streams)
+    public mutating func beginTargetTask(of id: Identifier) -> TargetAssignmentTask? {
+        if let group = consumers.groups[id], group.epoch > group.targetEpoch,
+            let number = consumers.inFlightTargets.begin(id)
+        {
+            return TargetAssignmentTask(group, image, settings, number: number)
+        }
+        guard let group = streams.groups[id], group.epoch > group.targetEpoch,
+            let topology = group.topology, let number = streams.inFlightTargets.begin(id)
+        else { return nil }
+        let plan = streams.cachedPlan(of: id) ?? ConfiguredTopology(topology, image)
+        let assignmentConfig = StreamsAssignmentConfig(of: id, image, settings.streams)
+        return TargetAssignmentTask(group, plan, assignmentConfig, number: number)
     }
 
     /// Cancels a task that the driver had no capacity to run. The next heartbeat of a member requests it again.

@@ -2,17 +2,6 @@ public import Coordination
 internal import InternalRecords
 public import Model
 
-/// The ID and epoch of a producer that commits offsets in a transaction.
-public struct TransactionalOffsetProducer: Equatable, Sendable {
-    public let id: ProducerID
-    public let epoch: Int16
-
-    public init(id: ProducerID, epoch: Int16) {
-        self.id = id
-        self.epoch = epoch
-    }
-}
-
 /// Transactional offset commits (KIP-98, KIP-447). The offsets are written as part of the producer's transaction and
 /// take effect when its commit marker is written.
 extension GroupCoordinatorShard {

@@ -393,7 +393,7 @@ struct ConsumerGroupTests {
         #expect(codes("one", fixture.failOver()) == expected)
         #expect(codes("two", fixture) == all.map { _ in .error(.staleMemberEpoch) })
         // Partitions that the member lost and regained since that epoch are also rejected.
-        two.epoch = ConsumerMember.leaveEpoch
+        two.epoch = MemberEpoch.leave
         fixture.sendHeartbeat(&two)
         fixture.sendHeartbeat(&one)
         #expect((one.owned.count, one.epoch) == (6, 3))

@@ -72,7 +72,7 @@ struct ConsumerGroupTimingTests {
         fixture.sendHeartbeat(&one)
         fixture.sendHeartbeat(&two)
         for id in ["1", "2"] {
-            var leaving = FakeConsumer(id: Identifier(id), epoch: ConsumerMember.leaveEpoch)
+            var leaving = FakeConsumer(id: Identifier(id), epoch: MemberEpoch.leave)
             fixture.sendHeartbeat(&leaving)
         }
         fixture.advanceTime(.seconds(2))

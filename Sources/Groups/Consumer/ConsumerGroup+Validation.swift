@@ -1,17 +1,6 @@
 internal import Metadata
 internal import Model
 
-/// The error code and message with which the coordinator rejects a member's request.
-struct GroupRequestError: Error {
-    let code: ErrorCode
-    let message: String
-
-    init(_ code: ErrorCode, _ message: String) {
-        self.code = code
-        self.message = message
-    }
-}
-
 extension ConsumerMember {
     /// Applies the fields that the heartbeat sets. From then on the member counts as using the consumer protocol.
     mutating func update(_ request: ConsumerHeartbeat) {

@@ -152,7 +152,7 @@ struct ConsumerGroup: Sendable {
         guard var member = members[memberID] ?? value.map({ _ in ConsumerMember(id: memberID) })
         else { return }
         release(member.assigned, member.revoking, of: memberID)
-        member.epoch = value?.memberEpoch ?? ConsumerMember.leaveEpoch
+        member.epoch = value?.memberEpoch ?? MemberEpoch.leave
         member.previousEpoch = value?.previousMemberEpoch ?? 0
         member.state = value.flatMap { MemberReconciliationState(rawValue: $0.state) } ?? .stable
         member.assigned = PartitionSet(stored: value?.assignedPartitions ?? [])

@@ -72,11 +72,7 @@ struct ConsumerGroupDraft {
         if group.isOffloaded(image, context.settings.consumer) {
             context.computeTarget(group.id)
         } else {
-            let task = TargetAssignmentTask(group, image, context.settings, number: 0)
-            guard case .partitions(let target) = task.run() else {
-                preconditionFailure("a consumer group's target must consist of partitions")
-            }
-            applyTarget(target, context)
+            applyTarget(group.target(image, group.assignor(context.settings)), context)
         }
     }
 

@@ -56,16 +56,6 @@ struct ConsumerGroups: Sendable {
         resolving.removeValue(forKey: group) ?? false
     }
 
-    /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
-    mutating func beginTargetTask(
-        of id: Identifier, _ image: MetadataImage, _ settings: GroupSettings
-    ) -> TargetAssignmentTask? {
-        guard let group = groups[id], group.epoch > group.targetEpoch,
-            let number = inFlightTargets.begin(id)
-        else { return nil }
-        return TargetAssignmentTask(group, image, settings, number: number)
-    }
-
     func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// Returns true if the heartbeat is only a keep-alive and the group has no pending work or update for the member.

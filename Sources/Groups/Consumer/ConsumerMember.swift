@@ -41,14 +41,9 @@ struct ConsumerMember: Equatable, Sendable {
     /// The epoch at which each partition in `assigned` or `revoking` was assigned to the member (KIP-1251).
     var assignmentEpochs: [PartitionKey: Int32] = [:]
 
-    /// The epoch with which a static member leaves temporarily and keeps its assignment (KIP-345).
-    static let temporaryLeaveEpoch: Int32 = -2
-    /// The epoch with which a member leaves.
-    static let leaveEpoch: Int32 = -1
-
     init(id: Identifier) { self.id = id }
 
-    var hasLeftTemporarily: Bool { epoch == Self.temporaryLeaveEpoch }
+    var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
 
     /// The error code, in the member's protocol, for a request with the wrong epoch.
     var staleEpochError: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }

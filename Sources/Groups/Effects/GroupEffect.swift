@@ -14,7 +14,7 @@ public enum GroupEffect: Equatable, Sendable {
     /// `GroupCoordinatorShard.resolved`.
     case resolve(group: Identifier)
     /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
-    /// driver gets the task from `GroupCoordinatorShard.beginTarget` and passes its result to `targetMade`.
+    /// driver gets the task from `beginTargetTask` and passes its result to `targetComputed`.
     case computeTarget(group: Identifier)
     /// Sends the task to the share coordinators. The driver reports the result to `GroupCoordinatorShard.statesChanged`.
     case changeShareState(ShareStateTask)

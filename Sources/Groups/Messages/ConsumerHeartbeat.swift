@@ -43,8 +43,8 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
         }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }
         if rackID?.isEmpty == true { return invalid("RackId can't be empty.") }
-        if epoch < ConsumerMember.temporaryLeaveEpoch { return invalid("MemberEpoch is invalid.") }
-        if epoch == ConsumerMember.temporaryLeaveEpoch, instanceID == nil {
+        if epoch < MemberEpoch.temporaryLeave { return invalid("MemberEpoch is invalid.") }
+        if epoch == MemberEpoch.temporaryLeave, instanceID == nil {
             return invalid("InstanceId can't be null.")
         }
         if isJoining {

@@ -11,9 +11,6 @@ public struct ShareHeartbeat: Equatable, Sendable {
     public var rackID: Identifier?
     public var topics: [Identifier]?
 
-    /// The epoch with which a member leaves.
-    static let leaveEpoch: Int32 = -1
-
     public init(_ groupID: Identifier) { self.groupID = groupID }
 
     var isJoining: Bool { epoch == 0 }
@@ -30,6 +27,6 @@ public struct ShareHeartbeat: Equatable, Sendable {
         if isJoining, topics?.isEmpty != false {
             return invalid("SubscribedTopicNames must be set in first request.")
         }
-        return epoch < Self.leaveEpoch ? invalid("MemberEpoch is invalid.") : nil
+        return epoch < MemberEpoch.leave ? invalid("MemberEpoch is invalid.") : nil
     }
 }

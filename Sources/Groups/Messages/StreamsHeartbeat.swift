@@ -39,11 +39,6 @@ public struct StreamsHeartbeat: Equatable, Sendable {
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 
-    /// The epoch with which a member leaves.
-    static let leaveEpoch: Int32 = -1
-    /// The epoch with which a static member leaves temporarily and keeps its assignment (KIP-345).
-    static let temporaryLeaveEpoch: Int32 = -2
-
     var isJoining: Bool { epoch == 0 }
 
     /// The error if the request is invalid regardless of group state; otherwise nil.
@@ -55,10 +50,10 @@ public struct StreamsHeartbeat: Equatable, Sendable {
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
         if instanceID?.isEmpty == true { return invalid("InstanceId can't be empty.") }
         if rackID?.isEmpty == true { return invalid("RackId can't be empty.") }
-        if epoch < Self.temporaryLeaveEpoch {
+        if epoch < MemberEpoch.temporaryLeave {
             return invalid("MemberEpoch is \(epoch), but must be greater than or equal to -2.")
         }
-        if epoch == Self.temporaryLeaveEpoch, instanceID == nil {
+        if epoch == MemberEpoch.temporaryLeave, instanceID == nil {
             return invalid("InstanceId can't be null.")
         }
         if isOwnedIncomplete {

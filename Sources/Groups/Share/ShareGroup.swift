@@ -110,7 +110,7 @@ struct ShareGroup: Sendable {
             guard var member = known ?? value.map({ _ in ShareMember(id: key.memberID) }) else {
                 return
             }
-            member.epoch = value?.memberEpoch ?? ShareHeartbeat.leaveEpoch
+            member.epoch = value?.memberEpoch ?? MemberEpoch.leave
             member.previousEpoch = value?.previousMemberEpoch ?? 0
             member.assigned = PartitionSet(
                 (value?.assignedPartitions ?? []).map { (TopicID($0.topicID), $0.partitions) })

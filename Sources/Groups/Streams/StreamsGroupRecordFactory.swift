@@ -125,7 +125,7 @@ extension StreamsMember {
         func tasks(_ ids: [StreamsGroupCurrentMemberAssignmentValue.TaskIds]?) -> Set<TaskID> {
             Set((ids ?? []).map { ($0.subtopologyID, $0.partitions) })
         }
-        epoch = stored?.memberEpoch ?? StreamsHeartbeat.leaveEpoch
+        epoch = stored?.memberEpoch ?? MemberEpoch.leave
         previousEpoch = stored?.previousMemberEpoch ?? 0
         state = stored.flatMap { MemberReconciliationState(rawValue: $0.state) } ?? .stable
         assigned = StreamsTasks(

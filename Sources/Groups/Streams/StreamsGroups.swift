@@ -62,17 +62,8 @@ struct StreamsGroups: Sendable {
         plans[group].map { !$0.plan.missing.isEmpty && $0.made >= time } ?? true
     }
 
-    /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
-    mutating func beginTargetTask(
-        of id: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings
-    ) -> TargetAssignmentTask? {
-        guard let group = groups[id], group.epoch > group.targetEpoch,
-            let topology = group.topology, let number = inFlightTargets.begin(id)
-        else { return nil }
-        let plan = plans[id]?.plan ?? ConfiguredTopology(topology, image)
-        return TargetAssignmentTask(
-            group, plan, StreamsAssignmentConfig(of: id, image, settings), number: number)
-    }
+    /// Returns the group's cached plan without computing one.
+    func cachedPlan(of group: Identifier) -> ConfiguredTopology? { plans[group]?.plan }
 
     /// Invalidates the group's cached plan after its topics have changed.
     mutating func invalidatePlan(of group: Identifier) { plans[group] = nil }

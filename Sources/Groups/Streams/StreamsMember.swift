@@ -27,7 +27,7 @@ struct StreamsMember: Equatable, Sendable {
 
     init(id: Identifier) { self.id = id }
 
-    var hasLeftTemporarily: Bool { epoch == StreamsHeartbeat.temporaryLeaveEpoch }
+    var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
 
     /// Applies the fields that the heartbeat sets.
     mutating func update(_ request: StreamsHeartbeat) {
