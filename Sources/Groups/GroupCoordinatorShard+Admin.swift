@@ -11,6 +11,14 @@ extension GroupCoordinatorShard {
             || offsets.has(group)
     }
 
+    /// Throws GROUP_MAX_SIZE_REACHED if the shard may not create another group.
+    func checkGroupLimit() throws(GroupRequestError) {
+        guard groupCount < groupsMax else {
+            throw GroupRequestError(
+                .groupMaxSizeReached, "The coordinator has reached its group limit.")
+        }
+    }
+
     /// Handles DeleteGroups. Deletes an empty group with its offsets or, for a share group, its share state.
     public mutating func delete(
         _ group: Identifier, _ ticket: RequestTicket, now: Instant, time: Timestamp

@@ -53,11 +53,7 @@ extension GroupCoordinatorShard {
         reply.epoch = next.epoch
         reply.interval = interval(of: draft.group, next, context)
         if request.isFull || next.assigned != before?.assigned { reply.assignment = next.assigned }
-        if draft.records.isEmpty {
-            context.reply(ticket, .heartbeat(reply))
-        } else {
-            context.write(draft.records, then: .reply(ticket, .heartbeat(reply)))
-        }
+        context.reply(ticket, .heartbeat(reply), afterWriting: draft.records)
     }
 
     /// Fast path for a keep-alive heartbeat of a stable member: only renews the session. Most heartbeats take this
@@ -154,10 +150,7 @@ extension GroupCoordinatorShard {
             throw GroupRequestError(.groupIdNotFound, "Group \(id) not found.")
         }
         if let old = classic[id] { return try upgrade(old, context) }
-        guard groupCount < groupsMax else {
-            throw GroupRequestError(
-                .groupMaxSizeReached, "The coordinator has reached its group limit.")
-        }
+        try checkGroupLimit()
         return ConsumerGroupDraft(ConsumerGroup(id: id))
     }
 
@@ -168,26 +161,14 @@ extension GroupCoordinatorShard {
         _ id: Identifier, _ request: ConsumerHeartbeat, _ draft: inout ConsumerGroupDraft,
         _ context: GroupEventContext
     ) throws(GroupRequestError) -> Bool {
-        if let instance = request.instanceID,
-            let known = draft.group.staticMembers[instance], known != id
+        switch try draft.identifyMember(
+            id, instanceID: request.instanceID, isJoining: request.isJoining)
         {
-            guard request.isJoining else {
-                throw GroupRequestError(
-                    .fencedInstanceId, "The instance id belongs to another member.")
-            }
-            guard let old = draft.group.members[known], old.hasLeftTemporarily || old.classic != nil
-            else {
-                throw GroupRequestError(
-                    .unreleasedInstanceId, "Static member with instance id \(instance) is active.")
-            }
-            draft.replaceStaticMember(old, to: id)
-            return true
-        }
-        if let member = draft.group.members[id] {
+        case .replacement: return true
+        case .member(let member):
             if !request.isJoining { try member.check(request) }
-            guard request.isJoining, member.hasLeftTemporarily else { return false }
-            draft.replaceStaticMember(member, to: id)
-            return true
+            return false
+        case .unknown: break
         }
         guard request.isJoining else {
             throw GroupRequestError(.unknownMemberId, "Member \(id) is not a member of the group.")
@@ -214,16 +195,10 @@ extension GroupCoordinatorShard {
         reply.memberID = member.id
         reply.epoch = request.epoch
         guard request.epoch == MemberEpoch.leave else {
-            var away = member
-            away.previousEpoch = member.epoch
-            away.epoch = MemberEpoch.temporaryLeave
-            away.state = .stable
-            away.revoking = PartitionSet()
-            away.assignmentEpochs = away.assignmentEpochs.mapValues { _ in 0 }
             consumers.sessions.cancelRebalanceTimeout(
                 GroupMemberKey(group: group.id, member: member.id))
             context.write(
-                [ConsumerGroupRecordFactory.current(group.id, away)],
+                [ConsumerGroupRecordFactory.current(group.id, member.afterTemporaryLeave())],
                 then: .reply(ticket, .heartbeat(reply)))
             return
         }

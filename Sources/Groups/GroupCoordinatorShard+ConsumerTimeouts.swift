@@ -38,9 +38,8 @@ extension GroupCoordinatorShard {
         _ context: inout GroupEventContext
     ) {
         let key = GroupMemberKey(group: group, member: member)
-        if let due = consumers.sessions.renewSession(key, at: context.now, timeout: length) {
-            context.setTimer(.consumerSession(group: group, member: member), at: due)
-        }
+        consumers.sessions.renewSession(
+            key, timeout: length, timer: .consumerSession(group: group, member: member), &context)
     }
 
     /// Starts the rebalance timeout within which the member must revoke partitions, sync or rejoin.
@@ -48,11 +47,9 @@ extension GroupCoordinatorShard {
         _ member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext
     ) {
         let key = GroupMemberKey(group: group, member: member.id)
-        if let due = consumers.sessions.startRebalanceTimeout(
-            key, epoch: member.epoch, by: context.now + member.rebalanceTimeout)
-        {
-            context.setTimer(.consumerRebalanceTimeout(group: group, member: member.id), at: due)
-        }
+        consumers.sessions.startRebalanceTimeout(
+            key, epoch: member.epoch, timeout: member.rebalanceTimeout,
+            timer: .consumerRebalanceTimeout(group: group, member: member.id), &context)
     }
 
     mutating func consumerSessionTimedOut(
@@ -62,17 +59,11 @@ extension GroupCoordinatorShard {
         guard let found = consumers.groups[group], let member = found.members[memberID] else {
             return
         }
-        let result = consumers.sessions.checkSession(
-            at: GroupMemberKey(group: group, member: memberID), due: due, now: context.now,
-            length: sessionTimeout(of: member, in: group))
-        switch result {
-        case .staleTimer: break
-        case .checkAgain(let next):
-            context.setTimer(.consumerSession(group: group, member: memberID), at: next)
-        case .expired(let next):
-            context.setTimer(.consumerSession(group: group, member: memberID), at: next)
-            remove([memberID], from: found, .sessionExpired, &context)
-        }
+        let hasExpired = consumers.sessions.expireSession(
+            GroupMemberKey(group: group, member: memberID), due: due,
+            timeout: sessionTimeout(of: member, in: group),
+            timer: .consumerSession(group: group, member: memberID), &context)
+        if hasExpired { remove([memberID], from: found, .sessionExpired, &context) }
     }
 
     mutating func consumerRebalanceTimedOut(

@@ -58,11 +58,7 @@ extension GroupCoordinatorShard {
         reply.epoch = next.epoch
         reply.interval = interval(of: draft.group, context)
         if request.isFull || next.assigned != before?.assigned { reply.assignment = next.assigned }
-        if draft.records.isEmpty {
-            context.reply(ticket, .heartbeat(reply))
-        } else {
-            context.write(draft.records, then: .reply(ticket, .heartbeat(reply)))
-        }
+        context.reply(ticket, .heartbeat(reply), afterWriting: draft.records)
         if let needed { context.write([needed.record], then: .shareStates(needed.task)) }
     }
 
@@ -100,10 +96,7 @@ extension GroupCoordinatorShard {
         guard let time else {
             throw GroupRequestError(.groupIdNotFound, "Share group \(id) not found.")
         }
-        guard groupCount < groupsMax else {
-            throw GroupRequestError(
-                .groupMaxSizeReached, "The coordinator has reached its group limit.")
-        }
+        try checkGroupLimit()
         return shares.makeGroup(id, at: time)
     }
 
@@ -147,7 +140,7 @@ extension GroupCoordinatorShard {
         then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
     ) {
         var draft = ShareGroupDraft(group)
-        for record in ShareGroupRecordFactory.removal(group.id, member) { draft.add(record) }
+        draft.add(ShareGroupRecordFactory.removal(group.id, member))
         draft.bumpEpoch(image, &context)
         reportRebalance(draft.group, cause, member, &context)
         context.write(draft.records, then: then)
@@ -174,26 +167,19 @@ extension GroupCoordinatorShard {
     ) {
         let key = GroupMemberKey(group: group, member: member)
         let length = shareTimings(of: group).sessionTimeout
-        if let due = shares.sessions.renewSession(key, at: context.now, timeout: length) {
-            context.setTimer(.shareSession(group: group, member: member), at: due)
-        }
+        shares.sessions.renewSession(
+            key, timeout: length, timer: .shareSession(group: group, member: member), &context)
     }
 
     mutating func shareSessionTimedOut(
         _ id: Identifier, _ member: Identifier, at due: Instant, _ context: inout GroupEventContext
     ) {
         guard let group = shares.groups[id], group.members.contains(member) else { return }
-        let result = shares.sessions.checkSession(
-            at: GroupMemberKey(group: id, member: member), due: due, now: context.now,
-            length: shareTimings(of: id).sessionTimeout)
-        switch result {
-        case .staleTimer: break
-        case .checkAgain(let next):
-            context.setTimer(.shareSession(group: id, member: member), at: next)
-        case .expired(let next):
-            context.setTimer(.shareSession(group: id, member: member), at: next)
-            remove(member, from: group, .sessionExpired, &context)
-        }
+        let hasExpired = shares.sessions.expireSession(
+            GroupMemberKey(group: id, member: member), due: due,
+            timeout: shareTimings(of: id).sessionTimeout,
+            timer: .shareSession(group: id, member: member), &context)
+        if hasExpired { remove(member, from: group, .sessionExpired, &context) }
     }
 
     /// Computes a pending target assignment once the assignment interval has elapsed.

@@ -56,11 +56,7 @@ extension GroupCoordinatorShard {
         updateTimeouts(of: next, inStreams: id, &context)
         if request.requestsShutdown { streams.requestShutdown(id, by: next.id) }
         let reply = reply(to: request, before, next, draft.group, plan, context)
-        if draft.records.isEmpty {
-            context.reply(ticket, .streams(reply))
-        } else {
-            context.write(draft.records, then: .reply(ticket, .streams(reply)))
-        }
+        context.reply(ticket, .streams(reply), afterWriting: draft.records)
     }
 
     /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and
@@ -114,10 +110,7 @@ extension GroupCoordinatorShard {
             throw GroupRequestError(.groupIdNotFound, "Streams group \(id) not found.")
         }
         if let old { return StreamsGroupDraft(StreamsGroup(id: id), after: [old.tombstone]) }
-        guard groupCount < groupsMax else {
-            throw GroupRequestError(
-                .groupMaxSizeReached, "The coordinator has reached its group limit.")
-        }
+        try checkGroupLimit()
         return StreamsGroupDraft(StreamsGroup(id: id))
     }
 
@@ -127,25 +120,14 @@ extension GroupCoordinatorShard {
         _ request: StreamsHeartbeat, _ draft: inout StreamsGroupDraft, _ context: GroupEventContext
     ) throws(GroupRequestError) -> Bool {
         let id = request.memberID
-        if let instance = request.instanceID,
-            let known = draft.group.staticMembers[instance], known != id
+        switch try draft.identifyMember(
+            id, instanceID: request.instanceID, isJoining: request.isJoining)
         {
-            guard request.isJoining else {
-                throw GroupRequestError(
-                    .fencedInstanceId, "The instance id belongs to another member.")
-            }
-            guard let old = draft.group.members[known], old.hasLeftTemporarily else {
-                throw GroupRequestError(
-                    .unreleasedInstanceId, "Static member with instance id \(instance) is active.")
-            }
-            draft.replaceStaticMember(old, to: id)
-            return true
-        }
-        if let member = draft.group.members[id] {
+        case .replacement: return true
+        case .member(let member):
             if !request.isJoining { try member.check(request) }
-            guard request.isJoining, member.hasLeftTemporarily else { return false }
-            draft.replaceStaticMember(member, to: id)
-            return true
+            return false
+        case .unknown: break
         }
         guard request.isJoining else {
             throw GroupRequestError(
@@ -181,7 +163,7 @@ extension GroupCoordinatorShard {
         } else {
             let assignmentConfig = StreamsAssignmentConfig(
                 of: group.id, image, context.settings.streams)
-            draft.apply(group.target(plan, assignmentConfig), context)
+            draft.applyTarget(group.target(plan, assignmentConfig), context)
         }
     }
 
@@ -212,13 +194,7 @@ extension GroupCoordinatorShard {
             throw GroupRequestError(.groupIdNotFound, "Streams group \(request.groupID) not found.")
         }
         if let instance = request.instanceID {
-            guard let known = group.staticMembers[instance] else {
-                throw GroupRequestError(.unknownMemberId, "Instance id \(instance) is unknown.")
-            }
-            guard known == request.memberID else {
-                throw GroupRequestError(
-                    .fencedInstanceId, "The instance id belongs to another member.")
-            }
+            try group.checkInstance(instance, is: request.memberID)
         }
         guard let member = group.members[request.memberID] else {
             throw GroupRequestError(
@@ -235,15 +211,9 @@ extension GroupCoordinatorShard {
                 then: .reply(ticket, .streams(reply)), &context)
             return
         }
-        var away = member
-        away.previousEpoch = member.epoch
-        away.epoch = MemberEpoch.temporaryLeave
-        away.state = .stable
-        away.revoking = StreamsTasks()
-        away.assignmentEpochs = away.assignmentEpochs.mapValues { _ in 0 }
         streams.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group.id, member: member.id))
         context.write(
-            [.streams(StreamsGroupRecordFactory.current(group.id, away))],
+            [.streams(StreamsGroupRecordFactory.current(group.id, member.afterTemporaryLeave()))],
             then: .reply(ticket, .streams(reply)))
     }
 
@@ -253,7 +223,7 @@ extension GroupCoordinatorShard {
         then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
     ) {
         var draft = StreamsGroupDraft(group)
-        for record in StreamsGroupRecordFactory.removal(group.id, member.id) { draft.add(record) }
+        draft.add(StreamsGroupRecordFactory.removal(group.id, member.id))
         if let plan = streams.plan(of: group.id, image, at: context.now) {
             draft.bumpEpoch(
                 plan, image, StreamsAssignmentConfig(of: group.id, image, context.settings.streams))

@@ -28,18 +28,15 @@ extension GroupCoordinatorShard {
     ) {
         let key = GroupMemberKey(group: group, member: member.id)
         let length = streamsTimings(of: group).sessionTimeout
-        if let due = streams.sessions.renewSession(key, at: context.now, timeout: length) {
-            context.setTimer(.streamsSession(group: group, member: member.id), at: due)
-        }
+        streams.sessions.renewSession(
+            key, timeout: length, timer: .streamsSession(group: group, member: member.id), &context)
         guard member.state == .unrevoked else {
             streams.sessions.cancelRebalanceTimeout(key)
             return
         }
-        if let due = streams.sessions.startRebalanceTimeout(
-            key, epoch: member.epoch, by: context.now + member.rebalanceTimeout)
-        {
-            context.setTimer(.streamsRebalanceTimeout(group: group, member: member.id), at: due)
-        }
+        streams.sessions.startRebalanceTimeout(
+            key, epoch: member.epoch, timeout: member.rebalanceTimeout,
+            timer: .streamsRebalanceTimeout(group: group, member: member.id), &context)
     }
 
     mutating func streamsSessionTimedOut(
@@ -47,17 +44,11 @@ extension GroupCoordinatorShard {
         _ context: inout GroupEventContext
     ) {
         guard let group = streams.groups[id], let member = group.members[memberID] else { return }
-        let result = streams.sessions.checkSession(
-            at: GroupMemberKey(group: id, member: memberID), due: due, now: context.now,
-            length: streamsTimings(of: id).sessionTimeout)
-        switch result {
-        case .staleTimer: break
-        case .checkAgain(let next):
-            context.setTimer(.streamsSession(group: id, member: memberID), at: next)
-        case .expired(let next):
-            context.setTimer(.streamsSession(group: id, member: memberID), at: next)
-            remove(member, from: group, .sessionExpired, &context)
-        }
+        let hasExpired = streams.sessions.expireSession(
+            GroupMemberKey(group: id, member: memberID), due: due,
+            timeout: streamsTimings(of: id).sessionTimeout,
+            timer: .streamsSession(group: id, member: memberID), &context)
+        if hasExpired { remove(member, from: group, .sessionExpired, &context) }
     }
 
     mutating func streamsRebalanceTimedOut(

@@ -68,7 +68,7 @@ extension GroupCoordinatorShard {
             let plan = streams.plan(of: target.group, image, at: context.now)
         else { return }
         var draft = StreamsGroupDraft(group)
-        if group.hasAnyMember(in: target) { draft.apply(target, context) }
+        if group.hasAnyMember(in: target) { draft.applyTarget(target, context) }
         updateTargetAssignmentIfDue(&draft, plan, &context)
         guard !draft.records.isEmpty else { return }
         finishRebalanceIfStable(draft.group, "", &context)

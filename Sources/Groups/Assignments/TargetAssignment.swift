@@ -1,4 +1,4 @@
-public import Model
+internal import Model
 
 /// The target assignment of each member of a group for one group epoch.
 public struct TargetAssignment<Assignment: Equatable & Sendable>: Equatable, Sendable {

@@ -24,11 +24,6 @@ extension ConsumerGroup {
         return result
     }
 
-    /// Returns true if any current member was in the group when the computation of `target` started.
-    func hasAnyMember(in target: TargetAssignment<PartitionSet>) -> Bool {
-        members.contains { target.assignment(of: $0.value.id, $0.value.instanceID) != nil }
-    }
-
     /// Estimates the cost of computing the target assignment as members times subscribed partitions.
     func targetSize(in image: MetadataImage) -> Int {
         members.count

@@ -50,16 +50,6 @@ extension ConsumerGroup {
             .groupMaxSizeReached, "The group has reached its maximum of \(limit) members.")
     }
 
-    /// Throws unless the instance ID belongs to the static member with this member ID.
-    func checkInstance(_ instance: Identifier, is memberID: Identifier) throws(GroupRequestError) {
-        guard let known = staticMembers[instance] else {
-            throw GroupRequestError(.unknownMemberId, "Instance id \(instance) is unknown.")
-        }
-        guard known == memberID else {
-            throw GroupRequestError(.fencedInstanceId, "The instance id belongs to another member.")
-        }
-    }
-
     /// Returns the member that a classic protocol request identifies, or throws if it is unknown or fenced.
     func member(_ identity: MemberIdentity) throws(GroupRequestError) -> ConsumerMember {
         if let instance = identity.instanceID { try checkInstance(instance, is: identity.memberID) }

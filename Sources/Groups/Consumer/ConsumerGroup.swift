@@ -25,7 +25,9 @@ struct ResolvedRegularExpression: Equatable, Sendable {
 /// Invariant: a partition has at most one owner. A member remains the owner until it confirms the revocation.
 ///
 /// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ConsumerGroupDraft`).
-struct ConsumerGroup: Sendable {
+struct ConsumerGroup: ReconcilingGroup {
+    typealias RecordFactory = ConsumerGroupRecordFactory
+
     let id: Identifier
     var epoch: Int32 = 0
     /// The hash of the subscribed topics' metadata at this epoch.
@@ -48,19 +50,11 @@ struct ConsumerGroup: Sendable {
 
     // MARK: Queries
 
-    /// Members in the order of their ids.
-    var sortedMembers: [ConsumerMember] { members.values }
-
     /// Kafka's name of the state.
     var state: String {
         if members.isEmpty { return "Empty" }
         if epoch > targetEpoch { return "Assigning" }
         return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
-    }
-
-    /// Returns true if the member has reached its target assignment or is a static member that left temporarily.
-    func isReconciled(_ member: ConsumerMember) -> Bool {
-        member.hasLeftTemporarily || (member.state == .stable && member.epoch == targetEpoch)
     }
 
     /// Returns true if the sender of a keep-alive heartbeat is stable at the current group epoch. The method is
@@ -108,6 +102,32 @@ struct ConsumerGroup: Sendable {
     }
 
     // MARK: Replay
+
+    static func logRecord(_ record: GroupRecord) -> GroupRecord { record }
+
+    mutating func replay(_ record: GroupRecord) {
+        switch record {
+        case .consumerGroup(_, let value):
+            epoch = value?.epoch ?? epoch
+            metadataHash = value?.metadataHash ?? metadataHash
+        case .consumerMember(let key, let value): replayMember(key.memberID, value)
+        case .consumerTarget(_, let value):
+            targetEpoch = value?.assignmentEpoch ?? -1
+            targetTime = value.map { Timestamp($0.assignmentTimestamp) }
+        case .consumerTargetMember(let key, let value):
+            target[key.memberID] = value.map {
+                PartitionSet($0.topicPartitions.map { (TopicID($0.topicID), $0.partitions) })
+            }
+        case .consumerCurrent(let key, let value): replayCurrent(key.memberID, value)
+        case .consumerPattern(let key, let value):
+            patterns[key.regularExpression] = value.map {
+                ResolvedRegularExpression(
+                    topics: Set($0.topics), version: $0.version,
+                    timestamp: Timestamp($0.timestamp))
+            }
+        case .offset, .classicGroup, .consumerTopics, .share, .streams: break
+        }
+    }
 
     /// Replays a member metadata record, which creates, updates or (if nil) removes the member.
     mutating func replayMember(_ memberID: Identifier, _ value: ConsumerGroupMemberMetadataValue?) {

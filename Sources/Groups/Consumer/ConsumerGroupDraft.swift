@@ -2,27 +2,10 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A working copy of a consumer group that collects records to write. Each record is replayed on the copy, so later
-/// decisions see its result. The real group changes only after the driver appends the records.
-struct ConsumerGroupDraft {
-    private(set) var group: ConsumerGroup
-    private(set) var records: [GroupRecord]
+typealias ConsumerGroupDraft = GroupDraft<ConsumerGroup>
 
-    /// - Parameter records: Records to write before the group's own records.
-    init(_ group: ConsumerGroup, after records: [GroupRecord] = []) {
-        self.group = group
-        self.records = records
-    }
-
-    mutating func add(_ record: GroupRecord) {
-        records.append(record)
-        group.replay(record)
-    }
-
-    mutating func add(_ more: [GroupRecord]) {
-        for record in more { add(record) }
-    }
-
+/// Epoch and target assignment changes of a consumer group.
+extension ConsumerGroupDraft {
     /// Bumps the group epoch after a change of members, subscriptions or topics. The new target assignment is computed
     /// once the assignment interval has elapsed.
     ///
@@ -74,39 +57,6 @@ struct ConsumerGroupDraft {
         } else {
             applyTarget(group.target(image, group.assignor(context.settings)), context)
         }
-    }
-
-    /// Adds records for the member targets that changed, followed by the target epoch record.
-    mutating func applyTarget(
-        _ target: TargetAssignment<PartitionSet>, _ context: GroupEventContext
-    ) {
-        for member in group.sortedMembers {
-            let share = target.assignment(of: member.id, member.instanceID) ?? PartitionSet()
-            guard group.target[member.id] != share else { continue }
-            add(ConsumerGroupRecordFactory.target(group.id, of: member.id, share))
-        }
-        add(ConsumerGroupRecordFactory.target(group.id, epoch: target.epoch, at: context.time))
-    }
-
-    /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
-    mutating func replaceStaticMember(_ old: ConsumerMember, to id: Identifier) {
-        let target = group.target[old.id] ?? PartitionSet()
-        if old.id != id { add(ConsumerGroupRecordFactory.removal(group.id, old.id)) }
-        var member = ConsumerMember(id: id)
-        member.instanceID = old.instanceID
-        member.rackID = old.rackID
-        member.client = old.client
-        member.rebalanceTimeout = old.rebalanceTimeout
-        member.topics = old.topics
-        member.pattern = old.pattern
-        member.assignor = old.assignor
-        member.classic = old.classic
-        member.assigned = old.assigned
-        add([
-            ConsumerGroupRecordFactory.member(group.id, member),
-            ConsumerGroupRecordFactory.target(group.id, of: id, target),
-            ConsumerGroupRecordFactory.current(group.id, member),
-        ])
     }
 }
 
@@ -167,29 +117,5 @@ extension ConsumerGroup {
             for racks in topic.racks { mix(racks.sorted().joined(separator: ",")) }
         }
         return Int64(bitPattern: hash)
-    }
-
-    mutating func replay(_ record: GroupRecord) {
-        switch record {
-        case .consumerGroup(_, let value):
-            epoch = value?.epoch ?? epoch
-            metadataHash = value?.metadataHash ?? metadataHash
-        case .consumerMember(let key, let value): replayMember(key.memberID, value)
-        case .consumerTarget(_, let value):
-            targetEpoch = value?.assignmentEpoch ?? -1
-            targetTime = value.map { Timestamp($0.assignmentTimestamp) }
-        case .consumerTargetMember(let key, let value):
-            target[key.memberID] = value.map {
-                PartitionSet($0.topicPartitions.map { (TopicID($0.topicID), $0.partitions) })
-            }
-        case .consumerCurrent(let key, let value): replayCurrent(key.memberID, value)
-        case .consumerPattern(let key, let value):
-            patterns[key.regularExpression] = value.map {
-                ResolvedRegularExpression(
-                    topics: Set($0.topics), version: $0.version,
-                    timestamp: Timestamp($0.timestamp))
-            }
-        case .offset, .classicGroup, .consumerTopics, .share, .streams: break
-        }
     }
 }

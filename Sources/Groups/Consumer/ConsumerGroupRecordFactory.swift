@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Model
 
 /// Factory methods for the `__consumer_offsets` records of a consumer group.
-enum ConsumerGroupRecordFactory {
+enum ConsumerGroupRecordFactory: MemberRecordFactory {
     static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> GroupRecord {
         .consumerGroup(
             ConsumerGroupMetadataKey(groupID: id),
@@ -38,11 +38,10 @@ enum ConsumerGroupRecordFactory {
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
-    static func target(_ group: Identifier, of member: Identifier, _ set: PartitionSet?)
+    static func target(_ group: Identifier, of member: Identifier, _ set: PartitionSet)
         -> GroupRecord
     {
         let key = ConsumerGroupTargetAssignmentMemberKey(groupID: group, memberID: member)
-        guard let set else { return .consumerTargetMember(key, nil) }
         let stored = set.sortedByTopic.map {
             ConsumerGroupTargetAssignmentMemberValue.TopicPartition(
                 topicID: $0.id.uuid, partitions: $0.partitions)

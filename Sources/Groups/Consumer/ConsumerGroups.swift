@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// The consumer groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
-struct ConsumerGroups: Sendable {
+struct ConsumerGroups: ModernGroupTable, Sendable {
     var groups: [Identifier: ConsumerGroup] = [:]
     var sessions = MemberSessionTracker()
     private var open = OngoingRebalances()
@@ -12,12 +12,6 @@ struct ConsumerGroups: Sendable {
     var inFlightTargets = InFlightTargetAssignments()
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
-
-    var count: Int { groups.count }
-    var ids: [Identifier] { groups.keys.sorted() }
-
-    func has(_ group: Identifier) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
 
     func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         groups[group]?.isSubscribed(to: topic) ?? false
@@ -73,11 +67,6 @@ struct ConsumerGroups: Sendable {
                 id: $0.id, protocolType: ClassicGroup.consumerType, state: $0.state,
                 type: GroupListing.consumerType)
         }
-    }
-
-    /// Groups by state.
-    var states: [String: Int] {
-        groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
     /// Validates the committer's member ID and epoch. Returns the error, or nil if the commit is allowed. The response

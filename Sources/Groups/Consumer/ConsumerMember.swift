@@ -1,15 +1,5 @@
 internal import Model
 
-/// The reconciliation state of a member.
-enum MemberReconciliationState: Int8, Sendable {
-    /// The member is fully reconciled at its epoch.
-    case stable = 1
-    /// The member must revoke partitions before it can advance to the next epoch.
-    case unrevoked = 2
-    /// The member is at the target epoch and waits for other members to revoke partitions.
-    case unreleased = 3
-}
-
 /// The session timeout and protocols of a classic protocol member in a consumer group (KIP-848 online migration).
 struct ClassicProtocolMetadata: Equatable, Sendable {
     var sessionTimeout: Duration
@@ -17,7 +7,7 @@ struct ClassicProtocolMetadata: Equatable, Sendable {
 }
 
 /// A member of a consumer group.
-struct ConsumerMember: Equatable, Sendable {
+struct ConsumerMember: ReconcilingMember, Equatable {
     let id: Identifier
     var instanceID: Identifier?
     var rackID: Identifier?
@@ -43,14 +33,24 @@ struct ConsumerMember: Equatable, Sendable {
 
     init(id: Identifier) { self.id = id }
 
-    var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
+    /// Static members that use the classic protocol do not announce that they leave, so they are always replaceable.
+    var isReplaceable: Bool { hasLeftTemporarily || classic != nil }
 
     /// The error code, in the member's protocol, for a request with the wrong epoch.
     var staleEpochError: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }
 
-    /// Returns true if the member has owned the partition continuously since epoch `old`. It may then commit offsets
-    /// for the partition with that older epoch.
-    func hasOwned(_ key: PartitionKey, sinceEpoch old: Int32) -> Bool {
-        assignmentEpochs[key].map { $0 <= old } ?? false
+    /// Returns a copy of this static member with a new member ID.
+    func successor(_ id: Identifier) -> ConsumerMember {
+        var next = ConsumerMember(id: id)
+        next.instanceID = instanceID
+        next.rackID = rackID
+        next.client = client
+        next.rebalanceTimeout = rebalanceTimeout
+        next.topics = topics
+        next.pattern = pattern
+        next.assignor = assignor
+        next.classic = classic
+        next.assigned = assigned
+        return next
     }
 }

@@ -23,6 +23,17 @@ struct GroupEventContext {
         effects.append(.reply(ticket, reply))
     }
 
+    /// Sends the response once `records` are committed, or immediately if there are none.
+    mutating func reply(
+        _ ticket: RequestTicket, _ response: GroupReply, afterWriting records: [GroupRecord]
+    ) {
+        if records.isEmpty {
+            reply(ticket, response)
+        } else {
+            write(records, then: .reply(ticket, response))
+        }
+    }
+
     /// True if this event produced a write, whose records the shard has not replayed yet.
     private(set) var hasWritten = false
 

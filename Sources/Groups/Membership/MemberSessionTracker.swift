@@ -25,46 +25,42 @@ struct MemberSessionTracker: Sendable {
     private var sessions: [GroupMemberKey: Session] = [:]
     private var rebalanceDeadlines: [GroupMemberKey: (epoch: Int32, deadline: Instant)] = [:]
 
-    /// Renews a member's session. Returns the due time for a new timer if no existing timer fires early enough.
+    /// Renews a member's session. Sets `timer` unless an existing timer fires early enough.
     mutating func renewSession(
-        _ key: GroupMemberKey, at now: Instant, timeout length: Duration
-    ) -> Instant? {
-        let deadline = now + length
-        if let place = sessions.index(forKey: key), sessions.values[place].move(to: deadline) {
-            return nil
+        _ key: GroupMemberKey, timeout: Duration, timer: GroupTimer,
+        _ context: inout GroupEventContext
+    ) {
+        let deadline = context.now + timeout
+        if let index = sessions.index(forKey: key), sessions.values[index].move(to: deadline) {
+            return
         }
         sessions[key] = Session(deadline: deadline, timerDueAt: deadline)
-        return deadline
+        context.setTimer(timer, at: deadline)
     }
 
-    enum SessionCheckResult: Equatable {
-        /// The session expired. It is restarted so that the removal is retried if its write fails.
-        case expired(nextCheck: Instant)
-        case checkAgain(at: Instant)
-        case staleTimer
+    /// Checks a session when the timer that was set for `due` fires, and sets `timer` for the next check. Returns true if
+    /// the session has expired. An expired session is restarted, so that the removal is retried if its write fails.
+    mutating func expireSession(
+        _ key: GroupMemberKey, due: Instant, timeout: Duration, timer: GroupTimer,
+        _ context: inout GroupEventContext
+    ) -> Bool {
+        guard let session = sessions[key], session.timerDueAt == due else { return false }
+        let hasExpired = session.deadline <= context.now
+        let deadline = hasExpired ? context.now + timeout : session.deadline
+        sessions[key] = Session(deadline: deadline, timerDueAt: deadline)
+        context.setTimer(timer, at: deadline)
+        return hasExpired
     }
 
-    /// Checks a session when its timer fires. `length` is the session timeout.
-    mutating func checkSession(
-        at key: GroupMemberKey, due: Instant, now: Instant, length: Duration
-    ) -> SessionCheckResult {
-        guard let session = sessions[key], session.timerDueAt == due else { return .staleTimer }
-        guard session.deadline > now else {
-            let next = now + length
-            sessions[key] = Session(deadline: next, timerDueAt: next)
-            return .expired(nextCheck: next)
-        }
-        sessions[key]?.timerDueAt = session.deadline
-        return .checkAgain(at: session.deadline)
-    }
-
-    /// Starts a member's rebalance timeout. Returns the timer's due time, or nil if one is running for this epoch.
+    /// Starts a member's rebalance timeout and sets `timer`, unless a timeout is already running for this epoch.
     mutating func startRebalanceTimeout(
-        _ key: GroupMemberKey, epoch: Int32, by deadline: Instant
-    ) -> Instant? {
-        if let known = rebalanceDeadlines[key], known.epoch == epoch { return nil }
+        _ key: GroupMemberKey, epoch: Int32, timeout: Duration, timer: GroupTimer,
+        _ context: inout GroupEventContext
+    ) {
+        guard rebalanceDeadlines[key]?.epoch != epoch else { return }
+        let deadline = context.now + timeout
         rebalanceDeadlines[key] = (epoch, deadline)
-        return deadline
+        context.setTimer(timer, at: deadline)
     }
 
     mutating func cancelRebalanceTimeout(_ key: GroupMemberKey) { rebalanceDeadlines[key] = nil }

@@ -8,7 +8,7 @@ internal import Model
 /// delivery state of records, and a partition is assigned only after that state is initialized (see `ShareStatePartitionMetadata`).
 ///
 /// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareGroupDraft`).
-struct ShareGroup: Sendable {
+struct ShareGroup: ModernGroup {
     let id: Identifier
     var epoch: Int32 = 0
     /// The hash of the assignable partitions at this epoch.
@@ -23,9 +23,6 @@ struct ShareGroup: Sendable {
     init(id: Identifier) { self.id = id }
 
     // MARK: Queries
-
-    /// Members in the order of their ids.
-    var sortedMembers: [ShareMember] { members.values }
 
     /// Kafka's name of the state.
     var state: String { members.isEmpty ? "Empty" : "Stable" }
@@ -83,6 +80,8 @@ struct ShareGroup: Sendable {
     }
 
     // MARK: Replay
+
+    static func logRecord(_ record: ShareGroupRecord) -> GroupRecord { .share(record) }
 
     mutating func replay(_ record: ShareGroupRecord) {
         switch record {

@@ -2,19 +2,10 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A working copy of a share group that collects records to write. Each record is replayed on the copy, so later
-/// decisions see its result. The real group changes only after the driver appends the records.
-struct ShareGroupDraft {
-    private(set) var group: ShareGroup
-    private(set) var records: [GroupRecord] = []
+typealias ShareGroupDraft = GroupDraft<ShareGroup>
 
-    init(_ group: ShareGroup) { self.group = group }
-
-    mutating func add(_ record: ShareGroupRecord) {
-        records.append(.share(record))
-        group.replay(record)
-    }
-
+/// Epoch and target assignment changes of a share group.
+extension ShareGroupDraft {
     /// Bumps the group epoch after a change of members, subscriptions or assignable partitions. The new target
     /// assignment is computed once the assignment interval has elapsed.
     mutating func bumpEpoch(_ image: MetadataImage, _ context: inout GroupEventContext) {

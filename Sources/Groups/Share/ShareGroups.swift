@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// The share groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
-struct ShareGroups: Sendable {
+struct ShareGroups: ModernGroupTable, Sendable {
     private(set) var groups: [Identifier: ShareGroup] = [:]
     var sessions = MemberSessionTracker()
     /// Groups whose assignable partitions changed and whose epoch bump has not been written yet.
@@ -23,12 +23,6 @@ struct ShareGroups: Sendable {
         let deadline: Instant
     }
 
-    var count: Int { groups.count }
-    var ids: [Identifier] { groups.keys.sorted() }
-
-    func has(_ group: Identifier) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
-
     /// A new group. Its epochs start at 1, unless a deleted group had the same id (see `DeletedShareGroups`).
     func makeGroup(_ id: Identifier, at time: Timestamp) -> ShareGroup {
         var group = ShareGroup(id: id)
@@ -42,11 +36,6 @@ struct ShareGroups: Sendable {
                 id: $0.id, protocolType: Identifier(GroupListing.shareType), state: $0.state,
                 type: GroupListing.shareType)
         }
-    }
-
-    /// Groups by state.
-    var states: [String: Int] {
-        groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
     // MARK: Pending work

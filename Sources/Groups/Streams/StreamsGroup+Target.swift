@@ -25,11 +25,6 @@ extension StreamsGroup {
         return result
     }
 
-    /// Returns true if any current member was in the group when the computation of `target` started.
-    func hasAnyMember(in target: TargetAssignment<StreamsTasks>) -> Bool {
-        members.contains { target.assignment(of: $0.value.id, $0.value.instanceID) != nil }
-    }
-
     /// Returns true if the group is large enough for its target assignment to be computed off the event loop, and
     /// offloading is enabled (KIP-1263). The cost is estimated as members times tasks.
     func isOffloaded(

@@ -19,7 +19,9 @@ internal import Model
 /// Invariant: a task is active on at most one member. A task counts as active until its revocation is confirmed.
 ///
 /// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `StreamsGroupDraft`).
-struct StreamsGroup: Sendable {
+struct StreamsGroup: ReconcilingGroup {
+    typealias RecordFactory = StreamsGroupRecordFactory
+
     /// A member that has a task assigned or pending revocation.
     struct TaskOwner: Equatable, Sendable {
         let member: Identifier
@@ -51,19 +53,12 @@ struct StreamsGroup: Sendable {
 
     // MARK: Queries
 
-    /// Members in the order of their ids.
-    var sortedMembers: [StreamsMember] { members.values }
-
     /// Kafka's name of the state.
     var state: String {
         if members.isEmpty { return "Empty" }
         guard let topology, topology.epoch == validatedEpoch else { return "NotReady" }
         if epoch > targetEpoch { return "Assigning" }
         return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
-    }
-
-    private func isReconciled(_ member: StreamsMember) -> Bool {
-        member.hasLeftTemporarily || (member.state == .stable && member.epoch == targetEpoch)
     }
 
     /// True if the target assigns no tasks, so a new target would disrupt no member.
@@ -89,6 +84,8 @@ struct StreamsGroup: Sendable {
     }
 
     // MARK: Replay
+
+    static func logRecord(_ record: StreamsGroupRecord) -> GroupRecord { .streams(record) }
 
     mutating func replay(_ record: StreamsGroupRecord) {
         switch record {

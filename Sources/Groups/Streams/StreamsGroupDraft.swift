@@ -2,23 +2,10 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A working copy of a streams group that collects records to write. Each record is replayed on the copy, so later
-/// decisions see its result. The real group changes only after the driver appends the records.
-struct StreamsGroupDraft {
-    private(set) var group: StreamsGroup
-    private(set) var records: [GroupRecord]
+typealias StreamsGroupDraft = GroupDraft<StreamsGroup>
 
-    /// - Parameter records: Records to write before the group's own records.
-    init(_ group: StreamsGroup, after records: [GroupRecord] = []) {
-        self.group = group
-        self.records = records
-    }
-
-    mutating func add(_ record: StreamsGroupRecord) {
-        records.append(.streams(record))
-        group.replay(record)
-    }
-
+/// Topology and epoch changes of a streams group.
+extension StreamsGroupDraft {
     /// Stores the topology of the group's first member. Later members must send the same topology or one with an older
     /// epoch. Returns true if the group's topology changed.
     mutating func apply(_ topology: StreamsGroupTopologyValue?) throws(GroupRequestError) -> Bool {
@@ -46,46 +33,6 @@ struct StreamsGroupDraft {
         next.validatedEpoch = plan.validatedEpoch
         next.assignmentConfig = assignmentConfig.stored
         add(StreamsGroupRecordFactory.group(next))
-    }
-
-    /// Adds records for the member targets that changed, followed by the target epoch record.
-    mutating func apply(_ target: TargetAssignment<StreamsTasks>, _ context: GroupEventContext) {
-        for member in group.sortedMembers {
-            let share = target.assignment(of: member.id, member.instanceID) ?? StreamsTasks()
-            guard group.target[member.id] != share else { continue }
-            add(StreamsGroupRecordFactory.target(group.id, of: member.id, share))
-        }
-        add(StreamsGroupRecordFactory.target(group.id, epoch: target.epoch, at: context.time))
-    }
-
-    /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
-    mutating func replaceStaticMember(_ old: StreamsMember, to id: Identifier) {
-        let target = group.target[old.id] ?? StreamsTasks()
-        if old.id != id {
-            for record in StreamsGroupRecordFactory.removal(group.id, old.id) { add(record) }
-        }
-        let member = old.successor(id)
-        add(StreamsGroupRecordFactory.member(group.id, member))
-        add(StreamsGroupRecordFactory.target(group.id, of: id, target))
-        add(StreamsGroupRecordFactory.current(group.id, member))
-    }
-}
-
-extension StreamsMember {
-    /// Returns a copy of this static member with a new member ID.
-    fileprivate func successor(_ id: Identifier) -> StreamsMember {
-        var next = StreamsMember(id: id)
-        next.instanceID = instanceID
-        next.rackID = rackID
-        next.client = client
-        next.rebalanceTimeout = rebalanceTimeout
-        next.topologyEpoch = topologyEpoch
-        next.processID = processID
-        next.endpoint = endpoint
-        next.tags = tags
-        next.assigned = assigned
-        next.assignmentEpochs = assignmentEpochs
-        return next
     }
 }
 

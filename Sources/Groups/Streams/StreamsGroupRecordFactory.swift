@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Model
 
 /// Factory methods for the `__consumer_offsets` records of a streams group.
-enum StreamsGroupRecordFactory {
+enum StreamsGroupRecordFactory: MemberRecordFactory {
     /// - Parameter group: The group with the new values to store.
     static func group(_ group: StreamsGroup) -> StreamsGroupRecord {
         var value = StreamsGroupMetadataValue()

@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// The streams groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
-struct StreamsGroups: Sendable {
+struct StreamsGroups: ModernGroupTable, Sendable {
     private(set) var groups: [Identifier: StreamsGroup] = [:]
     var sessions = MemberSessionTracker()
     var open = OngoingRebalances()
@@ -20,12 +20,6 @@ struct StreamsGroups: Sendable {
     /// The members of each group that have not sent a heartbeat since the partition was loaded. It only shrinks.
     private var inheritedMembers: [Identifier: Set<Identifier>] = [:]
 
-    var count: Int { groups.count }
-    var ids: [Identifier] { groups.keys.sorted() }
-
-    func has(_ group: Identifier) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
-
     func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         guard let group = groups[group], !group.members.isEmpty else { return false }
         return group.topics.contains(topic)
@@ -37,11 +31,6 @@ struct StreamsGroups: Sendable {
                 id: $0.id, protocolType: Identifier(GroupListing.streamsType), state: $0.state,
                 type: GroupListing.streamsType)
         }
-    }
-
-    /// Groups by state.
-    var states: [String: Int] {
-        groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
     // MARK: Pending work

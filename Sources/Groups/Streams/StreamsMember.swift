@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Model
 
 /// A member of a streams group: a thread of a process.
-struct StreamsMember: Equatable, Sendable {
+struct StreamsMember: ReconcilingMember, Equatable {
     let id: Identifier
     var instanceID: Identifier?
     var rackID: Identifier?
@@ -27,7 +27,7 @@ struct StreamsMember: Equatable, Sendable {
 
     init(id: Identifier) { self.id = id }
 
-    var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
+    var isReplaceable: Bool { hasLeftTemporarily }
 
     /// Applies the fields that the heartbeat sets.
     mutating func update(_ request: StreamsHeartbeat) {
@@ -58,9 +58,19 @@ struct StreamsMember: Equatable, Sendable {
                 + "The member must abandon all its partitions and rejoin.")
     }
 
-    /// Returns true if the member has owned the task continuously since epoch `old`. It may then commit offsets for the
-    /// task with that older epoch.
-    func hasOwned(_ task: TaskID, sinceEpoch old: Int32) -> Bool {
-        assignmentEpochs[task].map { $0 <= old } ?? false
+    /// Returns a copy of this static member with a new member ID.
+    func successor(_ id: Identifier) -> StreamsMember {
+        var next = StreamsMember(id: id)
+        next.instanceID = instanceID
+        next.rackID = rackID
+        next.client = client
+        next.rebalanceTimeout = rebalanceTimeout
+        next.topologyEpoch = topologyEpoch
+        next.processID = processID
+        next.endpoint = endpoint
+        next.tags = tags
+        next.assigned = assigned
+        next.assignmentEpochs = assignmentEpochs
+        return next
     }
 }

@@ -1,0 +1,46 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// A consumer, share or streams group. The coordinator computes its assignment, and its state changes only by replay.
+/// Kafka's `ModernGroup` has the same role for consumer and share groups.
+protocol ModernGroup: Sendable {
+    associatedtype Member: Sendable
+    /// The records that this group type replays.
+    associatedtype Record
+
+    var id: Identifier { get }
+    var members: PersistentMap<Identifier, Member> { get }
+    /// Kafka's name of the state.
+    var state: String { get }
+
+    mutating func replay(_ record: Record)
+
+    /// Wraps a record of this group type for the `__consumer_offsets` log.
+    static func logRecord(_ record: Record) -> GroupRecord
+}
+
+extension ModernGroup {
+    /// Members in the order of their ids.
+    var sortedMembers: [Member] { members.values }
+}
+
+/// The groups of one type in a shard.
+protocol ModernGroupTable {
+    associatedtype Group: ModernGroup
+
+    var groups: [Identifier: Group] { get }
+}
+
+extension ModernGroupTable {
+    var count: Int { groups.count }
+    var ids: [Identifier] { groups.keys.sorted() }
+
+    /// The number of groups in each state.
+    var states: [String: Int] {
+        groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
+    }
+
+    func has(_ group: Identifier) -> Bool { groups[group] != nil }
+    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
+}

@@ -1,0 +1,63 @@
+internal import Model
+
+/// The reconciliation state of a member.
+enum MemberReconciliationState: Int8, Sendable {
+    /// The member is fully reconciled at its epoch.
+    case stable = 1
+    /// The member must revoke partitions before it can advance to the next epoch.
+    case unrevoked = 2
+    /// The member is at the target epoch and waits for other members to revoke partitions.
+    case unreleased = 3
+}
+
+/// The partitions or tasks of one member.
+protocol MemberAssignment: Equatable, Sendable {
+    /// Creates an empty assignment.
+    init()
+}
+
+extension PartitionSet: MemberAssignment {}
+extension StreamsTasks: MemberAssignment {}
+
+/// A member of a consumer or streams group. It may be static, and it reaches its target assignment in steps, because it
+/// must revoke a partition or task before another member receives it.
+protocol ReconcilingMember: Sendable {
+    associatedtype Assignment: MemberAssignment
+    /// A single partition or task.
+    associatedtype Unit: Hashable
+
+    var id: Identifier { get }
+    var instanceID: Identifier? { get }
+    var epoch: Int32 { get set }
+    var previousEpoch: Int32 { get set }
+    var state: MemberReconciliationState { get set }
+    var revoking: Assignment { get set }
+    var assignmentEpochs: [Unit: Int32] { get set }
+
+    /// True if a joining member with the same instance ID and another member ID may replace this static member.
+    var isReplaceable: Bool { get }
+
+    /// Returns a copy of this static member with a new member ID.
+    func successor(_ id: Identifier) -> Self
+}
+
+extension ReconcilingMember {
+    var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
+
+    /// Returns this static member after a temporary leave. It keeps its assignment and has nothing to revoke.
+    func afterTemporaryLeave() -> Self {
+        var next = self
+        next.previousEpoch = epoch
+        next.epoch = MemberEpoch.temporaryLeave
+        next.state = .stable
+        next.revoking = Assignment()
+        next.assignmentEpochs = assignmentEpochs.mapValues { _ in 0 }
+        return next
+    }
+
+    /// Returns true if the member has owned the partition or task continuously since epoch `old`. It may then commit
+    /// offsets for it with that older epoch (KIP-1251).
+    func hasOwned(_ unit: Unit, sinceEpoch old: Int32) -> Bool {
+        assignmentEpochs[unit].map { $0 <= old } ?? false
+    }
+}
