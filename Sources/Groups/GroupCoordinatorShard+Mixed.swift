@@ -201,8 +201,8 @@ extension ConsumerGroup {
     fileprivate func supports(_ type: Identifier, _ protocols: [ClassicProtocol]) -> Bool {
         guard type == ClassicGroup.consumerType, !protocols.isEmpty else { return false }
         let others = members.values.compactMap { $0.classic?.protocols }
-        return protocols.contains { mine in
-            others.allSatisfy { $0.contains { $0.name == mine.name } }
+        return protocols.contains { candidate in
+            others.allSatisfy { $0.contains { $0.name == candidate.name } }
         }
     }
 

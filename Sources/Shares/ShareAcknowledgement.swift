@@ -88,12 +88,12 @@ public enum AcknowledgementError: Error, Equatable {
     /// The member does not hold the records: another member has acquired them, or they are available or finished.
     case notAcquired
     /// Lock renewal is disabled for the group.
-    case renewalIsOff
+    case renewalDisabled
 
     public var code: ErrorCode {
         switch self {
         case .unknownRecords: .invalidRequest
-        case .notAcquired, .renewalIsOff: .invalidRecordState
+        case .notAcquired, .renewalDisabled: .invalidRecordState
         }
     }
 }

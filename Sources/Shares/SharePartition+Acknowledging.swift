@@ -10,7 +10,7 @@ extension SharePartition {
         now: Instant
     ) throws(AcknowledgementError) -> Bool {
         defer { assertInvariants() }
-        if acknowledgement.isRenewal, !settings.allowsRenewal { throw .renewalIsOff }
+        if acknowledgement.isRenewal, !settings.allowsRenewal { throw .renewalDisabled }
         for part in acknowledgement.parts { try check(part.range, isLockedTo: member) }
         // Offsets below the start must wait for a pending write, because a new leader could revert an unsaved start.
         var isDone =

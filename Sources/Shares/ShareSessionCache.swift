@@ -16,7 +16,7 @@ public enum ShareSessionError: Error, Equatable {
     /// The session does not exist. The member must open a new one.
     case unknown
     /// The session epoch is not the expected one, because a request was lost or duplicated.
-    case wrongEpoch
+    case invalidEpoch
     /// The broker has reached its limit of share sessions.
     case tooMany
     /// The request that opens a session carries acknowledgements, which can only belong to another session.
@@ -25,7 +25,7 @@ public enum ShareSessionError: Error, Equatable {
     public var code: ErrorCode {
         switch self {
         case .unknown: .shareSessionNotFound
-        case .wrongEpoch: .invalidShareSessionEpoch
+        case .invalidEpoch: .invalidShareSessionEpoch
         case .tooMany: .shareSessionLimitReached
         case .acknowledgesTooEarly: .invalidRequest
         }
@@ -112,7 +112,7 @@ public struct ShareSessionCache: Sendable {
         exists: (PartitionKey) -> Bool = { _ in true }
     ) throws(ShareSessionError) -> [PartitionKey] {
         guard let known = sessions[member]?.epoch else { throw .unknown }
-        guard known == epoch else { throw .wrongEpoch }
+        guard known == epoch else { throw .invalidEpoch }
         sessions[member]?.epoch = epoch == .max ? 1 : epoch + 1
         sessions[member]?.add(more, exists)
         sessions[member]?.remove(removed)

@@ -6,11 +6,11 @@ import Testing
 
 @Suite("CompressionCodec")
 struct CompressionTests {
-    static let packing: [CompressionCodec] = [.gzip, .snappy, .lz4, .zstd]
+    static let compressingCodecs: [CompressionCodec] = [.gzip, .snappy, .lz4, .zstd]
 
     static func text(_ count: Int) -> SharedBytes {
-        let words = Array("a martlet is the heraldic swift that never lands ".utf8)
-        return SharedBytes((0..<count).map { words[$0 % words.count] })
+        let sample = Array("a martlet is the heraldic swift that never lands ".utf8)
+        return SharedBytes((0..<count).map { sample[$0 % sample.count] })
     }
 
     static func noise(_ count: Int, seed: UInt64) -> SharedBytes {
@@ -24,19 +24,19 @@ struct CompressionTests {
     {
         for count in [0, 1, 100, 32_767, 32_768, 32_769, 65_536, 70_000, 200_000] {
             for input in [Self.text(count), Self.noise(count, seed: UInt64(count))] {
-                let packed = try codec.compress(input)
-                #expect(try codec.decompress(packed, limit: count) == input)
-                #expect(try codec.decompress(packed, limit: .max) == input)
+                let compressed = try codec.compress(input)
+                #expect(try codec.decompress(compressed, limit: count) == input)
+                #expect(try codec.decompress(compressed, limit: .max) == input)
             }
         }
     }
 
-    @Test(arguments: packing)
+    @Test(arguments: compressingCodecs)
     func `every codec reduces the size of repetitive text`(codec: CompressionCodec) throws {
         #expect(try codec.compress(Self.text(100_000)).count < 10_000)
     }
 
-    @Test(arguments: packing)
+    @Test(arguments: compressingCodecs)
     func `a codec accepts its valid compression levels and rejects others`(codec: CompressionCodec)
         throws
     {
@@ -47,8 +47,8 @@ struct CompressionTests {
             return
         }
         for level in [levels.lowerBound, levels.upperBound, standard] {
-            let packed = try codec.compress(input, level: level)
-            #expect(try codec.decompress(packed, limit: 5_000) == input)
+            let compressed = try codec.compress(input, level: level)
+            #expect(try codec.decompress(compressed, limit: 5_000) == input)
         }
         for level in [levels.lowerBound - 3, levels.upperBound + 1] {
             #expect(throws: CompressionError.invalidLevel(codec, level: level)) {
@@ -70,16 +70,16 @@ struct CompressionTests {
         #expect(try codec.decompress(bomb, limit: 5_000_000).count == 5_000_000)
     }
 
-    @Test(arguments: packing)
+    @Test(arguments: compressingCodecs)
     func `decompression throws when the input is truncated`(codec: CompressionCodec) throws {
-        let packed = try codec.compress(Self.text(100_000))
-        for cut in [1, 2, 8, packed.count / 2, packed.count - 1] {
-            let part = packed[0..<packed.count - cut]
+        let compressed = try codec.compress(Self.text(100_000))
+        for missingBytes in [1, 2, 8, compressed.count / 2, compressed.count - 1] {
+            let part = compressed[0..<compressed.count - missingBytes]
             #expect(throws: CompressionError.self) { try codec.decompress(part, limit: 200_000) }
         }
         if codec != .snappy {
             #expect(throws: CompressionError.truncated(codec)) {
-                try codec.decompress(packed[0..<packed.count - 1], limit: 200_000)
+                try codec.decompress(compressed[0..<compressed.count - 1], limit: 200_000)
             }
             #expect(throws: CompressionError.truncated(codec)) {
                 try codec.decompress(.empty, limit: 10)
@@ -87,7 +87,7 @@ struct CompressionTests {
         }
     }
 
-    @Test(arguments: packing)
+    @Test(arguments: compressingCodecs)
     func `decompressing corrupt input never traps or exceeds the limit`(codec: CompressionCodec)
         throws
     {
@@ -107,8 +107,8 @@ struct CompressionTests {
             if random.below(4) == 0 { bytes.removeLast(random.below(bytes.count + 1)) }
             if random.below(8) == 0 { bytes += Self.noise(random.below(20), seed: 3).array }
             do throws(CompressionError) {
-                let unpacked = try codec.decompress(SharedBytes(bytes), limit: limit)
-                #expect(unpacked.count <= limit)
+                let decompressed = try codec.decompress(SharedBytes(bytes), limit: limit)
+                #expect(decompressed.count <= limit)
             } catch .libraryFailed(let codec, let code) {
                 Issue.record("\(codec) failed with \(code) on damaged input")
             } catch {}
@@ -119,8 +119,8 @@ struct CompressionTests {
         let text = SharedBytes(utf8: String(repeating: "martlet ", count: 12))
         #expect(try CompressionCodec.snappy.decompress(Self.bareSnappy, limit: 96) == text)
         #expect(try CompressionCodec.snappy.decompress(Self.xerialSnappy, limit: 96) == text)
-        let ours = try CompressionCodec.snappy.compress(text)
-        #expect(ours[0..<16] == Self.xerialSnappy[0..<16])
+        let compressed = try CompressionCodec.snappy.compress(text)
+        #expect(compressed[0..<16] == Self.xerialSnappy[0..<16])
     }
 
     @Test func `a snappy block with an impossible declared size is rejected before allocation`() {

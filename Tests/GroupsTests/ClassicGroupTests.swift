@@ -57,12 +57,12 @@ struct ClassicGroupTests {
         #expect(fixture.heartbeat("g", ids[0], 1) == .rebalanceInProgress)
         let again = fixture.join("g", ids[0])
         #expect(fixture.joined(again)?.generation == 2)
-        let newcomer = fixture.joined(ticket)?.memberID ?? ""
-        #expect(fixture.joined(again)?.members.map(\.id) == [ids[0], newcomer])
+        let newMember = fixture.joined(ticket)?.memberID ?? ""
+        #expect(fixture.joined(again)?.members.map(\.id) == [ids[0], newMember])
         _ = fixture.sync("g", ids[0], 2)
         let last = fixture.shard.history(of: "g").last
         #expect(last?.cause == .memberJoined)
-        #expect(last?.member == newcomer)
+        #expect(last?.member == newMember)
         #expect(last?.waitedFor == ids[0])
         #expect(last?.members == 2)
     }
@@ -71,12 +71,12 @@ struct ClassicGroupTests {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         #expect(fixture.heartbeat("g", ids[0], 1) == ErrorCode.none)
-        #expect(fixture.heartbeat("g", "nobody", 1) == .unknownMemberId)
+        #expect(fixture.heartbeat("g", "unknown", 1) == .unknownMemberId)
         #expect(fixture.heartbeat("g", ids[0], 0) == .illegalGeneration)
         #expect(fixture.heartbeat("other", ids[0], 1) == .unknownMemberId)
         #expect(fixture.synced(fixture.sync("g", ids[0], 0))?.error == .illegalGeneration)
-        #expect(fixture.joined(fixture.join("g", "nobody"))?.error == .unknownMemberId)
-        #expect(fixture.joined(fixture.join("other", "nobody"))?.error == .unknownMemberId)
+        #expect(fixture.joined(fixture.join("g", "unknown"))?.error == .unknownMemberId)
+        #expect(fixture.joined(fixture.join("other", "unknown"))?.error == .unknownMemberId)
         #expect(fixture.joined(fixture.join(""))?.error == .invalidGroupId)
         #expect(fixture.shard.describeClassic("g")?.state == "Stable")
     }
@@ -227,9 +227,9 @@ struct ClassicGroupTests {
         #expect(
             fixture.joined(fixture.join("b", requiresKnownMemberID: false))?.error
                 == .groupMaxSizeReached)
-        var stranger = FakeConsumer(id: "2")
-        fixture.sendHeartbeat(&stranger, in: "c")
-        #expect(stranger.error == .groupMaxSizeReached)
+        var newConsumer = FakeConsumer(id: "2")
+        fixture.sendHeartbeat(&newConsumer, in: "c")
+        #expect(newConsumer.error == .groupMaxSizeReached)
         // Existing groups are not affected.
         fixture.advanceTime(.seconds(3))
         #expect(fixture.joined(known)?.error == ErrorCode.none)
@@ -263,7 +263,7 @@ struct ClassicGroupTests {
         let ids = fixture.makeStableGroup(2)
         let leaving = [
             LeaveRequest(memberID: ids[0], instanceID: nil, reason: "done"),
-            LeaveRequest(memberID: "nobody", instanceID: nil, reason: nil),
+            LeaveRequest(memberID: "unknown", instanceID: nil, reason: nil),
             LeaveRequest(memberID: "", instanceID: "unknown", reason: nil),
         ]
         let ticket = fixture.submit { $0.leave("g", leaving, $1, now: $2, time: $3) }

@@ -115,12 +115,12 @@ struct ConsumerAssignorTests {
 
     @Test func `the range assignor prefers local racks but keeps copartitioned topics aligned`() {
         let one = topic(1, 4, racks: [["x"], ["y"], ["x"], ["y"]])
-        let alike = topic(2, 4, racks: one.racks)
+        let sameRacks = topic(2, 4, racks: one.racks)
         let racked = [
-            member("a", [one, alike], rack: "y"), member("b", [one, alike], rack: "x"),
+            member("a", [one, sameRacks], rack: "y"), member("b", [one, sameRacks], rack: "x"),
         ]
-        let near = ConsumerAssignor.range.assign(racked, [one, alike])
-        for each in [one, alike] {
+        let near = ConsumerAssignor.range.assign(racked, [one, sameRacks])
+        for each in [one, sameRacks] {
             #expect(near["a"]?.byTopic[each.id] == [1, 3])
             #expect(near["b"]?.byTopic[each.id] == [0, 2])
         }

@@ -61,9 +61,9 @@ struct ConsumerGroupTests {
         ahead.epoch = 7
         fixture.sendHeartbeat(&ahead)
         #expect(ahead.error == .fencedMemberEpoch)
-        var stranger = FakeConsumer(id: "nobody", epoch: 1)
-        fixture.sendHeartbeat(&stranger)
-        #expect(stranger.error == .unknownMemberId)
+        var unknownMember = FakeConsumer(id: "unknown", epoch: 1)
+        fixture.sendHeartbeat(&unknownMember)
+        #expect(unknownMember.error == .unknownMemberId)
         var two = FakeConsumer(id: "two")
         fixture.sendHeartbeat(&two)
         fixture.sendHeartbeat(&one)

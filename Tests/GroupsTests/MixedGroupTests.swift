@@ -117,9 +117,9 @@ struct MixedGroupTests {
         fixture.sendHeartbeat(&new)
         #expect(new.error == .none)
         #expect(new.owned.isEmpty)
-        let shown = fixture.shard.describeConsumer("g")
-        #expect(shown?.members.map(\.isClassic).filter { $0 }.count == 2)
-        #expect(shown?.members.map(\.assigned.count).sorted() == [0, 3, 3])
+        let described = fixture.shard.describeConsumer("g")
+        #expect(described?.members.map(\.isClassic).filter { $0 }.count == 2)
+        #expect(described?.members.map(\.assigned.count).sorted() == [0, 3, 3])
         #expect(fixture.shard.describeClassic("g") == nil)
         #expect(fixture.shard.listing.map(\.type) == ["consumer"])
         for _ in 0..<3 {
@@ -187,7 +187,7 @@ struct MixedGroupTests {
                 "g",
                 [
                     LeaveRequest(memberID: late.id, instanceID: nil, reason: nil),
-                    LeaveRequest(memberID: "nobody", instanceID: nil, reason: nil),
+                    LeaveRequest(memberID: "unknown", instanceID: nil, reason: nil),
                 ], $1, now: $2, time: $3)
         }
         #expect(fixture.replies[left] == .left([.none, .unknownMemberId]))

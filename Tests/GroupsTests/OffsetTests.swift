@@ -34,7 +34,8 @@ struct OffsetTests {
             fixture.commit("g", MemberIdentity(ids[0], generation: 0)) == .error(.illegalGeneration)
         )
         #expect(
-            fixture.commit("g", MemberIdentity("nobody", generation: 1)) == .error(.unknownMemberId)
+            fixture.commit("g", MemberIdentity("unknown", generation: 1))
+                == .error(.unknownMemberId)
         )
         #expect(fixture.commit("g") == .error(.unknownMemberId))
         #expect(

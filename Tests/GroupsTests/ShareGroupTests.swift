@@ -89,11 +89,11 @@ struct ShareGroupTests {
             fixture.sendHeartbeat(&other)
             #expect(other.error == error)
         }
-        var stranger = FakeShareConsumer(id: "nobody", epoch: 1)
-        fixture.sendHeartbeat(&stranger)
-        #expect(stranger.error == .unknownMemberId)
-        fixture.sendHeartbeat(&stranger, in: "none")
-        #expect(stranger.error == .groupIdNotFound)
+        var unknownMember = FakeShareConsumer(id: "unknown", epoch: 1)
+        fixture.sendHeartbeat(&unknownMember)
+        #expect(unknownMember.error == .unknownMemberId)
+        fixture.sendHeartbeat(&unknownMember, in: "none")
+        #expect(unknownMember.error == .groupIdNotFound)
     }
 
     @Test func `a share group heartbeat with invalid fields is rejected`() throws {

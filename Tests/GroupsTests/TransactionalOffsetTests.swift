@@ -89,7 +89,8 @@ struct TransactionalOffsetTests {
         #expect(
             commit(fixture, 9, MemberIdentity(ids[0], generation: 0)) == .error(.illegalGeneration))
         #expect(
-            commit(fixture, 9, MemberIdentity("nobody", generation: 1)) == .error(.unknownMemberId))
+            commit(fixture, 9, MemberIdentity("unknown", generation: 1)) == .error(.unknownMemberId)
+        )
         #expect(
             commit(fixture, 9, MemberIdentity(ids[0], instanceID: "i", generation: 1))
                 == .error(.unknownMemberId))

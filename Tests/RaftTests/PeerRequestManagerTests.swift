@@ -10,37 +10,37 @@ struct PeerRequestManagerTests {
     private static let backoff = Duration.milliseconds(20)
 
     /// Returns the backoff in milliseconds after each of `count` consecutive failures.
-    private func backoffs(_ links: inout PeerRequestManager, _ count: Int) -> [Int64] {
+    private func backoffs(_ requests: inout PeerRequestManager, _ count: Int) -> [Int64] {
         var now = Instant.zero
         return (0..<count).map { _ in
-            links.requestFailed(Self.peer, now: now, backoff: Self.backoff)
-            let next = links.nextDeadline(after: now)
+            requests.requestFailed(Self.peer, now: now, backoff: Self.backoff)
+            let next = requests.nextDeadline(after: now)
             defer { now = next }
             return (next - now).inMilliseconds
         }
     }
 
     @Test func `the retry backoff doubles up to its maximum while a peer is unreachable`() {
-        var links = PeerRequestManager()
-        #expect(backoffs(&links, 6) == [20, 40, 80, 160, 160, 160])
+        var requests = PeerRequestManager()
+        #expect(backoffs(&requests, 6) == [20, 40, 80, 160, 160, 160])
     }
 
     @Test func `a message from a peer resets its failure backoff`() {
-        var links = PeerRequestManager()
-        _ = backoffs(&links, 4)
+        var requests = PeerRequestManager()
+        _ = backoffs(&requests, 4)
         let now = Instant.zero
-        #expect(!links.isReady(Self.peer, now: now))
-        links.messageReceived(Self.peer)
-        #expect(links.isReady(Self.peer, now: now))
-        #expect(backoffs(&links, 1) == [20])
+        #expect(!requests.isReady(Self.peer, now: now))
+        requests.messageReceived(Self.peer)
+        #expect(requests.isReady(Self.peer, now: now))
+        #expect(backoffs(&requests, 1) == [20])
     }
 
     @Test func `a message from a peer does not cancel the backoff after an error response`() {
-        var links = PeerRequestManager()
+        var requests = PeerRequestManager()
         let until = Instant.zero + Self.backoff
-        links.backOff(Self.peer, until: until)
-        links.messageReceived(Self.peer)
-        #expect(!links.isReady(Self.peer, now: .zero))
-        #expect(links.isReady(Self.peer, now: until))
+        requests.backOff(Self.peer, until: until)
+        requests.messageReceived(Self.peer)
+        #expect(!requests.isReady(Self.peer, now: .zero))
+        #expect(requests.isReady(Self.peer, now: until))
     }
 }

@@ -30,8 +30,8 @@ struct RandomizedRaftTests {
         }
 
         mutating func step(faults: Bool) {
-            let dice = random.below(1000)
-            switch dice {
+            let roll = random.below(1000)
+            switch roll {
             case 0..<500: moveMessage(faults: faults)
             case 500..<700: syncSome()
             case 700..<800: appendSome()
@@ -81,8 +81,8 @@ struct RandomizedRaftTests {
                     cluster.start(down)
                 }
             case 5:
-                cluster.cut.insert([index, random.below(size)])
-            case 6: cluster.cut = []
+                cluster.droppedLinks.insert([index, random.below(size)])
+            case 6: cluster.droppedLinks = []
             default:
                 if random.below(3) == 0 {
                     cluster.snapshot(index)
@@ -134,7 +134,7 @@ struct RandomizedRaftTests {
 
         /// Checks liveness (Q15): once all faults stop, a leader is elected and a write reaches every node.
         mutating func heal() -> Bool {
-            cluster.cut = []
+            cluster.droppedLinks = []
             for down in 0..<size where cluster.nodes[down].raft == nil { cluster.start(down) }
             let limit = cluster.now + .seconds(30)
             var written: Int64?

@@ -49,13 +49,13 @@ struct TimeoutBackoffTests {
 
     @Test(arguments: [false, true])
     func `doubles a request timeout only if the request was transmitted`(isTransmitted: Bool) {
-        var links = PeerRequestManager()
+        var requests = PeerRequestManager()
         let peer = Raft.Peer.replica(BrokerID(2))
-        _ = links.requestSent(.features, to: peer, now: .zero, timeout: .seconds(1))
-        if isTransmitted { links.requestProgressed(peer, at: .zero) }
+        _ = requests.requestSent(.features, to: peer, now: .zero, timeout: .seconds(1))
+        if isTransmitted { requests.requestProgressed(peer, at: .zero) }
         let now = Instant.zero + .seconds(1)
-        #expect(links.removeTimedOutRequests(now: now).count == 1)
-        _ = links.requestSent(.features, to: peer, now: now, timeout: .seconds(1))
-        #expect(links.nextDeadline(after: now) - now == .seconds(isTransmitted ? 2 : 1))
+        #expect(requests.removeTimedOutRequests(now: now).count == 1)
+        _ = requests.requestSent(.features, to: peer, now: now, timeout: .seconds(1))
+        #expect(requests.nextDeadline(after: now) - now == .seconds(isTransmitted ? 2 : 1))
     }
 }

@@ -177,7 +177,7 @@ struct AcknowledgementTests {
     @Test func `a renew acknowledgement is rejected when the group disables renewal`() {
         let fixture = SharePartitionFixture(log: [10]) { $0.allowsRenewal = false }
         fixture.fetch("a")
-        #expect(fixture.acknowledge("a", 0, 1, .accept, .renew) == "renewalIsOff")
+        #expect(fixture.acknowledge("a", 0, 1, .accept, .renew) == "renewalDisabled")
         #expect(fixture.runs == ["0-9:a×1"])
     }
 }

@@ -89,10 +89,10 @@ struct SharePartitionTests {
                 StateBatch(15..<20, .archived, deliveryCount: 1),
             ])
         #expect(state.truncated(at: 20) == nil)
-        let cut = try #require(state.truncated(at: 10))
-        #expect(cut.startOffset == 5)
+        let truncated = try #require(state.truncated(at: 10))
+        #expect(truncated.startOffset == 5)
         #expect(
-            cut.asFullWrite
+            truncated.asFullWrite
                 == SharePartitionStateUpdate(
                     startOffset: 5, finishedCount: 2,
                     batches: [

@@ -57,8 +57,8 @@ struct ShareSessionCacheTests {
         #expect(throws: ShareSessionError.unknown) { try sessions.all.advance(ann, 1) }
         _ = try sessions.all.begin(ann, with: orders, on: 7)
         _ = try sessions.all.advance(ann, 1)
-        #expect(throws: ShareSessionError.wrongEpoch) { try sessions.all.advance(ann, 1) }
-        #expect(throws: ShareSessionError.wrongEpoch) { try sessions.all.advance(ann, 3) }
+        #expect(throws: ShareSessionError.invalidEpoch) { try sessions.all.advance(ann, 1) }
+        #expect(throws: ShareSessionError.invalidEpoch) { try sessions.all.advance(ann, 3) }
     }
 
     @Test

@@ -142,7 +142,7 @@ final class TransactionCoordinatorFixture {
         uncommitted = []
         for write in done {
             log += write.changes
-            if let answer = write.result { replies[answer.ticket] = answer.reply }
+            if let response = write.result { replies[response.ticket] = response.reply }
             perform(shard.committed(write.changes, time: time))
         }
     }
@@ -152,14 +152,14 @@ final class TransactionCoordinatorFixture {
             switch effect {
             case .reply(let ticket, let reply): replies[ticket] = reply
             case .writeMarkers(let order): markerRequests.append(order)
-            case .write(let changes, let answer):
+            case .write(let changes, let response):
                 guard appends else {
                     shard.failed(changes, now: now)
-                    if let answer { replies[answer.ticket] = .error(.notEnoughReplicas) }
+                    if let response { replies[response.ticket] = .error(.notEnoughReplicas) }
                     continue
                 }
                 shard.appended(changes)
-                uncommitted.append((changes, answer))
+                uncommitted.append((changes, response))
                 if commits { commitAll() }
             }
         }

@@ -207,11 +207,11 @@ struct TransactionalProducerTests {
         fixture.initProducerID()
         if !isEnding { fixture.completeMarkers() }
         #expect(fixture.epoch == .max)
-        let refusal = TransactionReply.error(.producerFenced)
-        #expect(fixture.add([0], 100, .max) == refusal)
-        #expect(fixture.verify([0], 100, .max) == refusal)
+        let fenced = TransactionReply.error(.producerFenced)
+        #expect(fixture.add([0], 100, .max) == fenced)
+        #expect(fixture.verify([0], 100, .max) == fenced)
         for bumpsEpoch in [false, true] {
-            #expect(fixture.end(commit: false, 100, .max, bumpsEpoch: bumpsEpoch) == refusal)
+            #expect(fixture.end(commit: false, 100, .max, bumpsEpoch: bumpsEpoch) == fenced)
         }
     }
 

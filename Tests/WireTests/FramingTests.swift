@@ -68,10 +68,10 @@ struct FramingTests {
             var message = MetadataResponse()
             message.controllerID = version >= 1 ? 3 : -1
             let frame = try encodeResponse(message, version: version, correlationID: 4)
-            let answer = try decodeResponse(
+            let response = try decodeResponse(
                 MetadataResponse.self, version: version, from: frame.suffix(from: 4))
-            #expect(answer.correlationID == 4)
-            #expect(answer.message == message)
+            #expect(response.correlationID == 4)
+            #expect(response.message == message)
         }
     }
 
@@ -88,15 +88,16 @@ struct FramingTests {
     }
 
     @Test func `an ApiVersions response with UNSUPPORTED_VERSION is decoded as version 0`() throws {
-        let refusal = ApiVersionsResponse(
+        let rejection = ApiVersionsResponse(
             errorCode: .unsupportedVersion,
             apiKeys: [.init(apiKey: 18, minVersion: 0, maxVersion: 2)])
-        let frame = try encodeResponse(refusal, version: 0, correlationID: 1)
-        let answer = try ApiVersionsResponse.negotiated(version: 4, from: frame.suffix(from: 4))
-        #expect(answer.message == refusal)
+        let frame = try encodeResponse(rejection, version: 0, correlationID: 1)
+        let response = try ApiVersionsResponse.negotiated(version: 4, from: frame.suffix(from: 4))
+        #expect(response.message == rejection)
 
-        let usual = try encodeResponse(ApiVersionsResponse(), version: 4, correlationID: 1)
-        let other = try ApiVersionsResponse.negotiated(version: 4, from: usual.suffix(from: 4))
+        let successFrame = try encodeResponse(ApiVersionsResponse(), version: 4, correlationID: 1)
+        let other = try ApiVersionsResponse.negotiated(
+            version: 4, from: successFrame.suffix(from: 4))
         #expect(other.message == ApiVersionsResponse())
     }
 
@@ -113,13 +114,13 @@ struct FramingTests {
 @Suite("API key table")
 struct ApiKeyTests {
     @Test func `the API key table has each API's name, versions and listeners`() throws {
-        let facts = try #require(ApiKey.createTopics.descriptor)
-        #expect(facts.name == "CreateTopics")
-        #expect(facts.versions == 2...7)
-        #expect(facts.firstFlexibleVersion == 5)
-        #expect(facts.isForwarded)
-        #expect(facts.isOnBrokers)
-        #expect(facts.isOnControllers)
+        let descriptor = try #require(ApiKey.createTopics.descriptor)
+        #expect(descriptor.name == "CreateTopics")
+        #expect(descriptor.versions == 2...7)
+        #expect(descriptor.firstFlexibleVersion == 5)
+        #expect(descriptor.isForwarded)
+        #expect(descriptor.isOnBrokers)
+        #expect(descriptor.isOnControllers)
         #expect(ApiKey.vote.descriptor?.needsClusterAction == true)
         #expect(ApiKey.vote.descriptor?.isOnBrokers == false)
         #expect(ApiKey.initProducerId.descriptor?.versions == 0...6)

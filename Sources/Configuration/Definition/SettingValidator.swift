@@ -72,7 +72,7 @@ public enum SettingValidator: Sendable {
         }
     }
 
-    /// Parses per-host connection limits, or returns nil if `text` is malformed. A host is an IP address or a host name.
+    /// Parses per-host connection limits, or returns nil if `text` is malformed. A host is an IP address or a name.
     /// This method does not resolve names: the broker resolves them and passes the addresses to `ConnectionLimits`.
     static func connectionCounts(_ text: String) -> [String: Int]? {
         var counts: [String: Int] = [:]

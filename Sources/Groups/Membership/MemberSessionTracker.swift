@@ -38,7 +38,7 @@ struct MemberSessionTracker: Sendable {
         context.setTimer(timer, at: deadline)
     }
 
-    /// Checks a session when the timer that was set for `due` fires, and sets `timer` for the next check. Returns true if
+    /// Checks a session when the timer set for `due` fires, and sets `timer` for the next check. Returns true if
     /// the session has expired. An expired session is restarted, so that the removal is retried if its write fails.
     mutating func expireSession(
         _ key: GroupMemberKey, due: Instant, timeout: Duration, timer: GroupTimer,

@@ -49,18 +49,18 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
 
 extension StreamsGroupTopologyValue {
     fileprivate func sized(by plan: ConfiguredTopology) -> Self {
-        var shown = self
+        var described = self
         func size(_ topics: inout [TopicInfo]) {
             for index in topics.indices {
                 topics[index].partitions = plan.counts[topics[index].name] ?? 0
             }
         }
         guard plan.isReady else { return self }
-        for index in shown.subtopologies.indices {
-            size(&shown.subtopologies[index].repartitionSourceTopics)
-            size(&shown.subtopologies[index].stateChangelogTopics)
+        for index in described.subtopologies.indices {
+            size(&described.subtopologies[index].repartitionSourceTopics)
+            size(&described.subtopologies[index].stateChangelogTopics)
         }
-        return shown
+        return described
     }
 }
 

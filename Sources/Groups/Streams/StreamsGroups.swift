@@ -9,7 +9,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     var open = OngoingRebalances()
     var inFlightTargets = InFlightTargetAssignments()
     /// Each group's cached `ConfiguredTopology` for the current metadata, with the time at which it was computed.
-    private var plans: [Identifier: (plan: ConfiguredTopology, made: Instant)] = [:]
+    private var plans: [Identifier: (plan: ConfiguredTopology, computedAt: Instant)] = [:]
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
     /// The end of each group's initial rebalance delay.
@@ -48,7 +48,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
 
     /// Returns true if internal topics were found missing at or after `time`, so their creation is expected soon.
     func expectsTopics(for group: Identifier, since time: Instant) -> Bool {
-        plans[group].map { !$0.plan.missing.isEmpty && $0.made >= time } ?? true
+        plans[group].map { !$0.plan.missing.isEmpty && $0.computedAt >= time } ?? true
     }
 
     /// Returns the group's cached plan without computing one.

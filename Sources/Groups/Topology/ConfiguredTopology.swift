@@ -112,8 +112,8 @@ struct ConfiguredTopology: Equatable, Sendable {
 
     /// Formats up to three names, followed by the number of remaining names.
     private static func summary(of names: Set<Identifier>) -> String {
-        let shown = names.sorted().prefix(3).joined(separator: ", ")
-        return names.count > 3 ? shown + " and \(names.count - 3) additional topics" : shown
+        let list = names.sorted().prefix(3).joined(separator: ", ")
+        return names.count > 3 ? list + " and \(names.count - 3) additional topics" : list
     }
 
     /// Throws INVALID_REQUEST if a member reports a task that does not exist in the topology.

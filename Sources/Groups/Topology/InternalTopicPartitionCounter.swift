@@ -104,10 +104,10 @@ struct InternalTopicPartitionCounter {
         let given = topics.filter { !flexible.contains($0) }
         let sizes = Set(given.compactMap(size(of:)))
         guard sizes.count <= 1 else {
-            let shown = given.map { "\($0)=\(size(of: $0) ?? 0)" }.joined(separator: ", ")
+            let list = given.map { "\($0)=\(size(of: $0) ?? 0)" }.joined(separator: ", ")
             throw StreamsStatus(
                 .incorrectlyPartitionedTopics,
-                "Following topics do not have the same number of partitions: [{\(shown)}]")
+                "Following topics do not have the same number of partitions: [{\(list)}]")
         }
         guard let size = sizes.first ?? largest(of: topics) else { return }
         for topic in topics where flexible.contains(topic) { partitionCounts[topic] = size }

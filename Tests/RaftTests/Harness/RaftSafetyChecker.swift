@@ -46,14 +46,14 @@ struct RaftSafetyChecker {
         let added = set.voters.filter {
             isUpgrade ? before[$0.key.id] == nil : !before.contains($0.key)
         }
-        let gone = before.voters.filter {
+        let removed = before.voters.filter {
             isUpgrade ? set[$0.key.id] == nil : !set.contains($0.key)
         }
-        #expect(added.count + gone.count <= 1, "Q10: sets that differ by more than one voter")
-        let inDoubt = node.disk.entries.dropFirst(node.highWatermark).contains {
+        #expect(added.count + removed.count <= 1, "Q10: sets that differ by more than one voter")
+        let hasUncommittedChange = node.disk.entries.dropFirst(node.highWatermark).contains {
             $0.kind == .voters
         }
-        #expect(!inDoubt, "Q10: two changes at once")
+        #expect(!hasUncommittedChange, "Q10: two changes at once")
         #expect(
             node.raft?.hasCommittedInTerm == true, "Q10: a change before the term is committed")
     }

@@ -7,33 +7,33 @@ struct RaftScenarioRunner {
     private var cluster = TestQuorum(voters: 1, seed: 1)
 
     static func run(_ text: String) -> String {
-        var play = RaftScenarioRunner()
+        var runner = RaftScenarioRunner()
         var lines: [String] = []
         for line in text.split(separator: "\n", omittingEmptySubsequences: false) {
             if line.hasPrefix("#") || line.isEmpty { lines.append(String(line)) }
             guard line.hasPrefix("> ") else { continue }
             lines.append(String(line))
-            play.cluster.transcript = []
-            play.perform(line.dropFirst(2).split(separator: " ").map(String.init))
-            lines += play.cluster.transcript.map { "  " + $0 }
+            runner.cluster.transcript = []
+            runner.perform(line.dropFirst(2).split(separator: " ").map(String.init))
+            lines += runner.cluster.transcript.map { "  " + $0 }
         }
         return lines.joined(separator: "\n")
     }
 
-    private mutating func perform(_ words: [String]) {
-        let numbers = words.dropFirst().compactMap { Int($0) }
+    private mutating func perform(_ tokens: [String]) {
+        let numbers = tokens.dropFirst().compactMap { Int($0) }
         let node = (numbers.first ?? 1) - 1
         let peer = numbers.count > 1 ? numbers[1] - 1 : 0
-        switch words[0] {
+        switch tokens[0] {
         case "voters", "dynamic-voters":
             cluster = TestQuorum(
                 voters: numbers[0], observers: numbers.count > 1 ? numbers[1] : 0,
-                isDynamic: words[0] == "dynamic-voters", seed: 7)
+                isDynamic: tokens[0] == "dynamic-voters", seed: 7)
         case "elected": elect(voters: numbers[0])
         case "dynamic":
             elect(
                 voters: numbers[0], joiners: numbers[1],
-                isAutoJoinEnabled: words.last == "auto-join")
+                isAutoJoinEnabled: tokens.last == "auto-join")
         case "add": cluster.add(peer, at: node)
         case "add-early": cluster.add(peer, at: node, waitsForCommit: false)
         case "remove": cluster.remove(cluster.key(peer), at: node)
@@ -41,7 +41,7 @@ struct RaftScenarioRunner {
             cluster.remove(
                 ReplicaKey(cluster.nodes[peer].id, TestQuorum.directory(peer + 1)), at: node)
         case "wipe": cluster.wipe(node)
-        case "corrupt": cluster.nodes[node].damage(from: numbers[1])
+        case "corrupt": cluster.nodes[node].corrupt(from: numbers[1])
         case "supports": cluster.supported[node] = 0...Int16(numbers[1])
         case "upgrade": upgrade(node)
         case "non-voter-vote": cluster.requestVote(in: Term(Int32(numbers[1])), at: node)
@@ -53,9 +53,9 @@ struct RaftScenarioRunner {
         case "deliver": deliver(from: node, to: peer)
         case "lose": cluster.network.removeAll { $0.from == node && $0.to == peer }
         case "cut":
-            cluster.cut.insert([node, peer])
-            cluster.cut.insert([peer, node])
-        case "heal": cluster.cut = []
+            cluster.droppedLinks.insert([node, peer])
+            cluster.droppedLinks.insert([peer, node])
+        case "heal": cluster.droppedLinks = []
         case "sync": while !cluster.nodes[node].syncs.isEmpty { cluster.finishSync(node) }
         case "append": cluster.append(Int64(numbers[1]), at: node)
         case "crash": cluster.crash(node)

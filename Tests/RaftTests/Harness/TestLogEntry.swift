@@ -2,7 +2,7 @@ import Bytes
 import Model
 import Raft
 
-/// One record of the toy log.
+/// One record of the simulated log.
 struct TestLogEntry: Hashable, CustomStringConvertible {
     enum Kind: UInt8 {
         case data, leaderChange, kraftVersion, voters

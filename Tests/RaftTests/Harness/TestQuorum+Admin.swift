@@ -8,7 +8,7 @@ extension TestQuorum {
         ReplicaKey(nodes[index].id, nodes[index].configuration.directoryID)
     }
 
-    /// Sends AddRaftVoter for a node to `leader`. Returns the token under which `answers` stores the response.
+    /// Sends AddRaftVoter for a node to `leader`. Returns the key of its response in `adminResponses`.
     @discardableResult
     mutating func add(_ index: Int, at leader: Int, waitsForCommit: Bool = true) -> UInt64 {
         let endpoints = Self.voter(index + 1).endpoints
@@ -46,11 +46,11 @@ extension TestQuorum {
 
     /// Sends a Vote request from a node that is not a voter.
     mutating func requestVote(in term: Term, at index: Int) {
-        let stranger = ReplicaKey(BrokerID(Int32(99)), Self.directory(99))
+        let nonVoter = ReplicaKey(BrokerID(Int32(99)), Self.directory(99))
         request(
             .vote(
                 .init(
-                    term: term, candidate: stranger, voter: nil,
+                    term: term, candidate: nonVoter, voter: nil,
                     position: OffsetAndEpoch(offset: .zero, epoch: .zero), isPreVote: false)),
             of: index)
     }

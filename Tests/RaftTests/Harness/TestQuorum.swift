@@ -30,7 +30,7 @@ struct TestQuorum {
     var now = Instant(nanoseconds: 1_000_000_000)
     var incarnations: [Int] = []
     /// The directed links that drop all messages.
-    var cut: Set<[Int]> = []
+    var droppedLinks: Set<[Int]> = []
     private var pendingRequests: [UInt64: PendingRequest] = [:]
     private var nextToken: UInt64 = 0
     private var seed: UInt64
@@ -112,7 +112,8 @@ struct TestQuorum {
 
     mutating func deliver(_ position: Int) {
         let message = network.remove(at: position)
-        guard !cut.contains([message.from, message.to]), nodes[message.to].raft != nil else {
+        guard !droppedLinks.contains([message.from, message.to]), nodes[message.to].raft != nil
+        else {
             return
         }
         let (now, to) = (now, message.to)

@@ -98,7 +98,7 @@ struct TestRaftNode {
     }
 
     /// Simulates corruption on a stopped node by deleting its durable entries from `start` on.
-    mutating func damage(from start: Int) {
+    mutating func corrupt(from start: Int) {
         disk.entries.removeSubrange(start...)
         disk.durable = start
         disk.hasLostLogData = true
