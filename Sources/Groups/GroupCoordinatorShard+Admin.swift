@@ -11,6 +11,14 @@ extension GroupCoordinatorShard {
             || offsets.has(group)
     }
 
+    /// Throws GROUP_MAX_SIZE_REACHED if the shard may not create another group.
+    func checkGroupLimit() throws(GroupRequestError) {
+        guard groupCount < groupsMax else {
+            throw GroupRequestError(
+                .groupMaxSizeReached, "The coordinator has reached its group limit.")
+        }
+    }
+
     /// Handles DeleteGroups. Deletes an empty group with its offsets or, for a share group, its share state.
     public mutating func delete(
         _ group: Identifier, _ ticket: RequestTicket, now: Instant, time: Timestamp
@@ -91,19 +99,6 @@ public struct GroupCounts: Equatable, Sendable {
     public var groupCount: Int {
         [classic, consumer, share, streams].flatMap(\.values).reduce(0, +)
     }
-}
-
-/// One entry of a ListGroups response.
-public struct GroupListing: Equatable, Sendable {
-    static let classicType = "classic"
-    static let consumerType = "consumer"
-    static let shareType = "share"
-    static let streamsType = "streams"
-
-    public let id: Identifier
-    public let protocolType: Identifier
-    public let state: String
-    public let type: String
 }
 
 /// The description of a classic group in a DescribeGroups response.

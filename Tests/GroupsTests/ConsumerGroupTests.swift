@@ -61,9 +61,9 @@ struct ConsumerGroupTests {
         ahead.epoch = 7
         fixture.sendHeartbeat(&ahead)
         #expect(ahead.error == .fencedMemberEpoch)
-        var stranger = FakeConsumer(id: "nobody", epoch: 1)
-        fixture.sendHeartbeat(&stranger)
-        #expect(stranger.error == .unknownMemberId)
+        var unknownMember = FakeConsumer(id: "unknown", epoch: 1)
+        fixture.sendHeartbeat(&unknownMember)
+        #expect(unknownMember.error == .unknownMemberId)
         var two = FakeConsumer(id: "two")
         fixture.sendHeartbeat(&two)
         fixture.sendHeartbeat(&one)
@@ -393,7 +393,7 @@ struct ConsumerGroupTests {
         #expect(codes("one", fixture.failOver()) == expected)
         #expect(codes("two", fixture) == all.map { _ in .error(.staleMemberEpoch) })
         // Partitions that the member lost and regained since that epoch are also rejected.
-        two.epoch = ConsumerMember.leaveEpoch
+        two.epoch = MemberEpoch.leave
         fixture.sendHeartbeat(&two)
         fixture.sendHeartbeat(&one)
         #expect((one.owned.count, one.epoch) == (6, 3))

@@ -1,17 +1,6 @@
 internal import Metadata
 internal import Model
 
-/// The error code and message with which the coordinator rejects a member's request.
-struct GroupRequestError: Error {
-    let code: ErrorCode
-    let message: String
-
-    init(_ code: ErrorCode, _ message: String) {
-        self.code = code
-        self.message = message
-    }
-}
-
 extension ConsumerMember {
     /// Applies the fields that the heartbeat sets. From then on the member counts as using the consumer protocol.
     mutating func update(_ request: ConsumerHeartbeat) {
@@ -59,16 +48,6 @@ extension ConsumerGroup {
         guard members[memberID] == nil, members.count >= limit else { return }
         throw GroupRequestError(
             .groupMaxSizeReached, "The group has reached its maximum of \(limit) members.")
-    }
-
-    /// Throws unless the instance ID belongs to the static member with this member ID.
-    func checkInstance(_ instance: Identifier, is memberID: Identifier) throws(GroupRequestError) {
-        guard let known = staticMembers[instance] else {
-            throw GroupRequestError(.unknownMemberId, "Instance id \(instance) is unknown.")
-        }
-        guard known == memberID else {
-            throw GroupRequestError(.fencedInstanceId, "The instance id belongs to another member.")
-        }
     }
 
     /// Returns the member that a classic protocol request identifies, or throws if it is unknown or fenced.

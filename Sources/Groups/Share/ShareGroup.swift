@@ -8,7 +8,7 @@ internal import Model
 /// delivery state of records, and a partition is assigned only after that state is initialized (see `ShareStatePartitionMetadata`).
 ///
 /// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareGroupDraft`).
-struct ShareGroup: Sendable {
+struct ShareGroup: ModernGroup {
     let id: Identifier
     var epoch: Int32 = 0
     /// The hash of the assignable partitions at this epoch.
@@ -23,9 +23,6 @@ struct ShareGroup: Sendable {
     init(id: Identifier) { self.id = id }
 
     // MARK: Queries
-
-    /// Members in the order of their ids.
-    var sortedMembers: [ShareMember] { members.values }
 
     /// Kafka's name of the state.
     var state: String { members.isEmpty ? "Empty" : "Stable" }
@@ -84,6 +81,8 @@ struct ShareGroup: Sendable {
 
     // MARK: Replay
 
+    static func logRecord(_ record: ShareGroupRecord) -> GroupRecord { .share(record) }
+
     mutating func replay(_ record: ShareGroupRecord) {
         switch record {
         case .group(_, let value):
@@ -110,7 +109,7 @@ struct ShareGroup: Sendable {
             guard var member = known ?? value.map({ _ in ShareMember(id: key.memberID) }) else {
                 return
             }
-            member.epoch = value?.memberEpoch ?? ShareHeartbeat.leaveEpoch
+            member.epoch = value?.memberEpoch ?? MemberEpoch.leave
             member.previousEpoch = value?.previousMemberEpoch ?? 0
             member.assigned = PartitionSet(
                 (value?.assignedPartitions ?? []).map { (TopicID($0.topicID), $0.partitions) })

@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Model
 
 /// Factory methods for the `__consumer_offsets` records of a streams group.
-enum StreamsGroupRecordFactory {
+enum StreamsGroupRecordFactory: MemberRecordFactory {
     /// - Parameter group: The group with the new values to store.
     static func group(_ group: StreamsGroup) -> StreamsGroupRecord {
         var value = StreamsGroupMetadataValue()
@@ -125,7 +125,7 @@ extension StreamsMember {
         func tasks(_ ids: [StreamsGroupCurrentMemberAssignmentValue.TaskIds]?) -> Set<TaskID> {
             Set((ids ?? []).map { ($0.subtopologyID, $0.partitions) })
         }
-        epoch = stored?.memberEpoch ?? StreamsHeartbeat.leaveEpoch
+        epoch = stored?.memberEpoch ?? MemberEpoch.leave
         previousEpoch = stored?.previousMemberEpoch ?? 0
         state = stored.flatMap { MemberReconciliationState(rawValue: $0.state) } ?? .stable
         assigned = StreamsTasks(

@@ -3,13 +3,13 @@ internal import Metadata
 internal import Model
 
 /// The streams groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
-struct StreamsGroups: Sendable {
+struct StreamsGroups: ModernGroupTable, Sendable {
     private(set) var groups: [Identifier: StreamsGroup] = [:]
     var sessions = MemberSessionTracker()
     var open = OngoingRebalances()
     var inFlightTargets = InFlightTargetAssignments()
     /// Each group's cached `ConfiguredTopology` for the current metadata, with the time at which it was computed.
-    private var plans: [Identifier: (plan: ConfiguredTopology, made: Instant)] = [:]
+    private var plans: [Identifier: (plan: ConfiguredTopology, computedAt: Instant)] = [:]
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
     /// The end of each group's initial rebalance delay.
@@ -19,12 +19,6 @@ struct StreamsGroups: Sendable {
     private(set) var shutdowns: [Identifier: Identifier] = [:]
     /// The members of each group that have not sent a heartbeat since the partition was loaded. It only shrinks.
     private var inheritedMembers: [Identifier: Set<Identifier>] = [:]
-
-    var count: Int { groups.count }
-    var ids: [Identifier] { groups.keys.sorted() }
-
-    func has(_ group: Identifier) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
 
     func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         guard let group = groups[group], !group.members.isEmpty else { return false }
@@ -37,11 +31,6 @@ struct StreamsGroups: Sendable {
                 id: $0.id, protocolType: Identifier(GroupListing.streamsType), state: $0.state,
                 type: GroupListing.streamsType)
         }
-    }
-
-    /// Groups by state.
-    var states: [String: Int] {
-        groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
     // MARK: Pending work
@@ -59,20 +48,11 @@ struct StreamsGroups: Sendable {
 
     /// Returns true if internal topics were found missing at or after `time`, so their creation is expected soon.
     func expectsTopics(for group: Identifier, since time: Instant) -> Bool {
-        plans[group].map { !$0.plan.missing.isEmpty && $0.made >= time } ?? true
+        plans[group].map { !$0.plan.missing.isEmpty && $0.computedAt >= time } ?? true
     }
 
-    /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
-    mutating func beginTargetTask(
-        of id: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings
-    ) -> TargetAssignmentTask? {
-        guard let group = groups[id], group.epoch > group.targetEpoch,
-            let topology = group.topology, let number = inFlightTargets.begin(id)
-        else { return nil }
-        let plan = plans[id]?.plan ?? ConfiguredTopology(topology, image)
-        return TargetAssignmentTask(
-            group, plan, StreamsAssignmentConfig(of: id, image, settings), number: number)
-    }
+    /// Returns the group's cached plan without computing one.
+    func cachedPlan(of group: Identifier) -> ConfiguredTopology? { plans[group]?.plan }
 
     /// Invalidates the group's cached plan after its topics have changed.
     mutating func invalidatePlan(of group: Identifier) { plans[group] = nil }

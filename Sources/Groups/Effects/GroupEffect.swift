@@ -1,0 +1,102 @@
+public import Bytes
+public import Coordination
+public import InternalRecords
+public import Model
+
+/// An action that the group coordinator's state machine returns for its driver to perform. Effects run in order.
+public enum GroupEffect: Equatable, Sendable {
+    /// Sends the response to a request.
+    case reply(RequestTicket, GroupReply)
+    /// Appends the records to the log, inside the producer's transaction if `by` is set. The driver must call
+    /// `GroupCoordinatorShard.appended` before it handles another event, and pass `then` to `committed` once the records commit.
+    case write([GroupRecord], by: TransactionalOffsetProducer?, then: GroupWriteCompletion)
+    /// Matches the group's `patterns` against all topic names, off the event loop. The driver reports the result to
+    /// `GroupCoordinatorShard.resolved`.
+    case resolve(group: Identifier)
+    /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
+    /// driver gets the task from `beginTargetTask` and passes its result to `targetComputed`.
+    case computeTarget(group: Identifier)
+    /// Sends the task to the share coordinators. The driver reports the result to `GroupCoordinatorShard.statesChanged`.
+    case changeShareState(ShareStateTask)
+    /// Reports a completed rebalance.
+    case rebalanced(group: Identifier, RebalanceSummary)
+}
+
+/// The action to take once a write has been committed.
+public enum GroupWriteCompletion: Equatable, Sendable {
+    case nothing
+    /// Sends a response. If the write fails, the response carries the error instead.
+    case reply(RequestTicket, GroupReply)
+    /// Sends several responses. If the write fails, each carries the error instead.
+    case replies([PendingGroupReply])
+    /// Sends the SyncGroup responses of a classic group, now that the leader's assignment is stored.
+    case assignment(group: Identifier, generation: Int32)
+    /// Starts the sessions of a consumer group that was downgraded to a classic group, and triggers a rebalance.
+    case downgraded(group: Identifier)
+    /// Sends the task to the share coordinators, now that the intended change is recorded in the log.
+    case shareStates(ShareStateTask)
+}
+
+/// A response paired with the ticket of its request.
+public struct PendingGroupReply: Equatable, Sendable {
+    public let ticket: RequestTicket
+    public let reply: GroupReply
+}
+
+/// A response of the group coordinator, independent of the wire format. The API handler encodes it.
+public enum GroupReply: Equatable, Sendable {
+    /// A top-level error code and optional message. `.none` means success for requests that have no other result.
+    case error(ErrorCode, String? = nil)
+    case joined(JoinReply)
+    case synced(SyncReply)
+    /// One error code for each member in the LeaveGroup request, in request order.
+    case left([ErrorCode])
+    /// One error code for each partition (or topic) in an offset request, in request order.
+    case offsets([ErrorCode])
+    case heartbeat(ConsumerHeartbeatReply)
+    case streams(StreamsHeartbeatReply)
+}
+
+/// A JoinGroup response.
+public struct JoinReply: Equatable, Sendable {
+    public var error = ErrorCode.none
+    public var generation: Int32 = -1
+    public var protocolType: Identifier?
+    public var protocolName: Identifier?
+    public var leader: Identifier = ""
+    public var skipsAssignment = false
+    public var memberID: Identifier = ""
+    /// The members and their subscription metadata. Only the group leader receives them.
+    public var members: [Member] = []
+
+    public struct Member: Equatable, Sendable {
+        public let id: Identifier
+        public let instanceID: Identifier?
+        public let metadata: SharedBytes
+
+        public init(id: Identifier, instanceID: Identifier?, metadata: SharedBytes) {
+            self.id = id
+            self.instanceID = instanceID
+            self.metadata = metadata
+        }
+    }
+
+    public init() {}
+
+    static func failure(_ error: ErrorCode, _ memberID: Identifier) -> JoinReply {
+        var reply = JoinReply()
+        reply.error = error
+        reply.memberID = memberID
+        return reply
+    }
+}
+
+/// A SyncGroup response, which carries the member's assignment.
+public struct SyncReply: Equatable, Sendable {
+    public var error = ErrorCode.none
+    public var protocolType: Identifier?
+    public var protocolName: Identifier?
+    public var assignment = SharedBytes.empty
+
+    public init() {}
+}

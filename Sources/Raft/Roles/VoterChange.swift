@@ -1,0 +1,38 @@
+import Model
+
+/// The voter set change that a leader has in progress (KIP-853).
+///
+/// A change is requested, proposed at the end of an event, appended by the driver, and complete once a majority of the
+/// new voter set has replicated it. Adding a voter starts with an ApiVersions request to the new voter.
+struct VoterChange: Equatable, Sendable {
+    enum Step: Equatable, Sendable {
+        /// The leader is waiting for the new voter's ApiVersions response.
+        case awaitingApiVersions(ReplicaKey, endpoints: [VoterSet.Endpoint])
+        case proposed(RaftVotersRecord)
+        /// The driver is appending the record.
+        case writing
+        case written(at: Offset)
+    }
+
+    /// The request to respond to, or nil if the leader initiated the change.
+    let token: RaftRequestToken?
+    /// Whether the response waits for the commit. If false, the response is sent once the record is appended.
+    let waitsForCommit: Bool
+    var step: Step
+    let deadline: Instant
+}
+
+extension VoterSet {
+    /// Returns the set with `voter` added. The voter's id must not be in the set yet.
+    func adding(_ voter: Voter) -> VoterSet { VoterSet(voters + [voter]) }
+
+    func removing(_ key: ReplicaKey) -> VoterSet { VoterSet(voters.filter { $0.key != key }) }
+
+    /// Returns the set with the entry of `voter` updated, or nil if `voter` is not a member or is unchanged.
+    func updating(_ voter: Voter) -> VoterSet? {
+        guard let known = self[voter.key.id], known.matches(voter.key), known != voter else {
+            return nil
+        }
+        return VoterSet(voters.map { $0.key.id == voter.key.id ? voter : $0 })
+    }
+}
