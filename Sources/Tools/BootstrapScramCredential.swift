@@ -48,7 +48,7 @@ struct BootstrapScramCredential {
         _ newSalt: () -> SharedBytes
     ) throws(ToolFailure) -> UserScramCredentialRecord {
         let allowed = ScramMechanism.iterations
-        let text = fields["iterations"] ?? "\(ScramConfigs.iterations)"
+        let text = fields["iterations"] ?? "\(ScramDefaults.iterations)"
         guard let iterations = Int32(text), allowed.contains(iterations) else {
             throw .failed(
                 "\(mechanism.name) takes \(allowed.lowerBound) to \(allowed.upperBound) iterations, "

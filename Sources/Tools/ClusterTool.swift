@@ -86,8 +86,8 @@ enum ClusterTool: Tool {
 
     /// Returns a table with one row per node. Controllers have no STATE column, because they are never fenced.
     static func endpoints(_ nodes: [NodeDescription], ofControllers: Bool) -> [String] {
-        let hosts = GroupReport.width(nodes.map(\.address.host), least: 0)
-        let racks = GroupReport.width(nodes.map { ($0.rack ?? "null").text }, least: 0)
+        let hosts = TextTable.width(nodes.map(\.address.host), least: 0)
+        let racks = TextTable.width(nodes.map { ($0.rack ?? "null").text }, least: 0)
         var rows = [["ID", "HOST", "PORT", "RACK"] + (ofControllers ? [] : ["STATE"])]
         rows[0].append("ENDPOINT_TYPE")
         for node in nodes {
@@ -100,6 +100,6 @@ enum ClusterTool: Tool {
             rows.append(row)
         }
         let widths = [10, hosts, 10, racks] + (ofControllers ? [] : [10]) + [15]
-        return GroupReport.table(rows, widths: widths)
+        return TextTable.lines(rows, widths: widths)
     }
 }

@@ -38,10 +38,10 @@ enum FeatureCommand: Tool {
         switch arguments.positionals.first {
         case "describe": return try await describe(arguments, host)
         case "version-mapping":
-            for line in try StorageTool.versionMapping(arguments) { host.output.line(line) }
+            for line in try FeatureLevels.versionMapping(arguments) { host.output.line(line) }
             return ExitCode.success
         case "feature-dependencies":
-            for line in try StorageTool.dependencies(arguments) { host.output.line(line) }
+            for line in try FeatureLevels.dependencies(arguments) { host.output.line(line) }
             return ExitCode.success
         case let word?:
             guard let change = Change(rawValue: word) else { throw invalidSubcommand(word) }
@@ -73,21 +73,11 @@ extension FeatureCommand {
 
     private static func json(_ versions: NodeApiVersions) -> JSONOutputValue {
         let features = versions.supportedFeatures.sorted { $0.key < $1.key }.map { name, range in
-            json(feature: name, level: versions.finalizedFeatures[name] ?? 0)
+            FeatureLevels.json(feature: name, level: versions.finalizedFeatures[name] ?? 0)
                 .merging(["supportedMinLevel": range.min, "supportedMaxLevel": range.max])
         }
         return [
             "epoch": JSONOutputValue.nonNegative(versions.finalizedEpoch), "features": features,
-        ]
-    }
-
-    /// A feature level as `--json` prints it. Only known levels of `metadata.version` have a release name.
-    static func json(feature: String, level: Int16) -> JSONOutputValue {
-        let release = MetadataVersionName.text(level)
-        let isNamed = feature == FeatureName.metadataVersion && release != String(level)
-        return [
-            "name": feature, "level": level,
-            "release": JSONOutputValue.text(isNamed ? release : nil),
         ]
     }
 
@@ -168,7 +158,7 @@ extension FeatureCommand {
             guard !arguments.has("metadata"), !arguments.has("feature") else {
                 throw .failed("Can not specify `release-version` with other feature flags.")
             }
-            return levelsForRelease(MetadataVersion(try StorageTool.release(arguments)), change)
+            return levelsForRelease(MetadataVersion(try FeatureLevels.release(arguments)), change)
         }
         var levels: [(name: String, level: Int16)] = []
         if let text = arguments.value("metadata") {
@@ -179,7 +169,7 @@ extension FeatureCommand {
             }
             levels.append((FeatureName.metadataVersion, level))
         }
-        for text in arguments.values("feature") { levels.append(try StorageTool.feature(text)) }
+        for text in arguments.values("feature") { levels.append(try FeatureLevels.feature(text)) }
         return levels
     }
 

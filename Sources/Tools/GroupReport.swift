@@ -63,26 +63,12 @@ enum GroupReport {
 
     /// Formats the output of `--list --state` for share groups and streams groups.
     static func states(_ groups: [GroupListing]) -> [String] {
-        table(
+        TextTable.lines(
             [["GROUP", "STATE"]] + groups.map { [$0.id.text, named($0.state)] },
-            widths: [width(groups.map(\.id.text))])
+            widths: [TextTable.width(groups.map(\.id.text))])
     }
 
     private static func named(_ text: String) -> String { text.isEmpty ? "Unknown" : text }
-
-    /// Formats rows as a table. Each cell that has an entry in `widths` is padded to that width.
-    static func table(_ rows: [[String]], widths: [Int]) -> [String] {
-        rows.map { row in
-            row.enumerated().map { index, cell in
-                index < widths.count ? TextFormatting.padRight(cell, widths[index]) : cell
-            }.joined(separator: " ")
-        }
-    }
-
-    /// Returns the width of a column: the length of its longest cell, but at least `least`.
-    static func width(_ cells: [String], least: Int = 15) -> Int {
-        max(least, cells.map(\.count).max() ?? 0)
-    }
 
     // MARK: Descriptions
 
@@ -109,11 +95,15 @@ enum GroupReport {
             if lagTime { line.append(row.lagTime.map { "\($0)" } ?? missing) }
             return line
         }
-        var widths = [width(rows.map(\.group.text)), width(lines.map { $0[1] }), 10]
+        var widths = [
+            TextTable.width(rows.map(\.group.text)), TextTable.width(lines.map { $0[1] }), 10,
+        ]
         if verbose { widths.append(15) }
-        widths += [15, 15, 15, width(rows.map(\.consumerID)), width(rows.map(\.host))]
-        if lagTime { widths.append(width(rows.map(\.clientID))) }
-        return table([header] + lines, widths: widths)
+        widths += [
+            15, 15, 15, TextTable.width(rows.map(\.consumerID)), TextTable.width(rows.map(\.host)),
+        ]
+        if lagTime { widths.append(TextTable.width(rows.map(\.clientID))) }
+        return TextTable.lines([header] + lines, widths: widths)
     }
 
     /// Formats the table of `--describe --members`.
@@ -125,16 +115,21 @@ enum GroupReport {
         var header = ["GROUP", "CONSUMER-ID"]
         if hasInstances { header.append("GROUP-INSTANCE-ID") }
         header += ["HOST", "CLIENT-ID", "#PARTITIONS"]
-        var widths = [width([group.id.text]), width(members.map(\.id.text))]
+        var widths = [TextTable.width([group.id.text]), TextTable.width(members.map(\.id.text))]
         if hasInstances {
-            widths.append(width(members.map { ($0.instanceID ?? "").text }, least: 17))
+            widths.append(TextTable.width(members.map { ($0.instanceID ?? "").text }, least: 17))
         }
-        widths += [width(members.map(\.host.text)), width(members.map(\.clientID.text)), 15]
+        widths += [
+            TextTable.width(members.map(\.host.text)),
+            TextTable.width(members.map(\.clientID.text)), 15,
+        ]
         if verbose {
             header += ["CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"]
             let current = members.map { assignment($0.assignment) }
             let target = members.map { assignment($0.target) }
-            widths += [15, width(current, least: 20), 15, width(target, least: 20)]
+            widths += [
+                15, TextTable.width(current, least: 20), 15, TextTable.width(target, least: 20),
+            ]
             if migrates { header.append("UPGRADED") }
         }
         let rows = members.map { member -> [String] in
@@ -150,7 +145,7 @@ enum GroupReport {
             return row
         }
         // Kafka ends each line of this table with a space.
-        return table([header] + rows, widths: widths).map { verbose ? $0 : $0 + " " }
+        return TextTable.lines([header] + rows, widths: widths).map { verbose ? $0 : $0 + " " }
     }
 
     /// Formats an assignment, such as `t:0,1;u:2`.
@@ -172,7 +167,9 @@ enum GroupReport {
         let strategy = group.assignor.isEmpty ? missing : group.assignor
         var header = ["GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"]
         var row = [group.id.text, coordinator, strategy, group.state]
-        var widths = [width([group.id.text]), width([coordinator], least: 25), 20, 20]
+        var widths = [
+            TextTable.width([group.id.text]), TextTable.width([coordinator], least: 25), 20, 20,
+        ]
         if verbose {
             header += ["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"]
             row += [group.epoch, group.targetEpoch].map { $0.map { "\($0)" } ?? missing }
@@ -180,7 +177,7 @@ enum GroupReport {
         }
         header.append("#MEMBERS")
         row.append("\(group.members.count)")
-        return table([header, row], widths: widths)
+        return TextTable.lines([header, row], widths: widths)
     }
 
     /// Formats the group's rebalance history with the cause of each rebalance, oldest first. Kafka has no such table.
@@ -198,10 +195,10 @@ enum GroupReport {
             ]
         }
         let widths = [
-            width([group.id.text]), 23, 10, 10, 8, width(rows.map { $0[5] }),
-            width(rows.map { $0[6] }),
+            TextTable.width([group.id.text]), 23, 10, 10, 8, TextTable.width(rows.map { $0[5] }),
+            TextTable.width(rows.map { $0[6] }),
         ]
-        return table([header] + rows, widths: widths)
+        return TextTable.lines([header] + rows, widths: widths)
     }
 
     // MARK: Changes
@@ -211,8 +208,8 @@ enum GroupReport {
         _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)]
     ) -> [String] {
         let widths = [
-            width(offsets.map(\.group.text), least: 30),
-            width(offsets.map(\.partition.topic.text), least: 30),
+            TextTable.width(offsets.map(\.group.text), least: 30),
+            TextTable.width(offsets.map(\.partition.topic.text), least: 30),
             10,
         ]
         let rows = offsets.map {
@@ -221,12 +218,14 @@ enum GroupReport {
                 "\($0.offset.rawValue)",
             ]
         }
-        return table([["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows, widths: widths)
-            .enumerated().map { index, line in
-                // The last column is padded too.
-                let last = index == 0 ? "NEW-OFFSET" : rows[index - 1][3]
-                return line + String(repeating: " ", count: max(0, 15 - last.count))
-            }
+        return TextTable.lines(
+            [["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows, widths: widths
+        )
+        .enumerated().map { index, line in
+            // The last column is padded too.
+            let last = index == 0 ? "NEW-OFFSET" : rows[index - 1][3]
+            return line + String(repeating: " ", count: max(0, 15 - last.count))
+        }
     }
 
     /// Formats the CSV of `--export`. The group column is included only if there are several groups.
@@ -251,13 +250,13 @@ enum GroupReport {
     static func deleted(
         _ results: [(topic: Identifier, partition: Int32?, failure: ClientError?)]
     ) -> [String] {
-        let widths = [width(results.map(\.topic.text)), 10, 15]
+        let widths = [TextTable.width(results.map(\.topic.text)), 10, 15]
         let rows = results.map { result in
             [
                 result.topic.text, result.partition.map { "\($0)" } ?? missing,
                 result.failure.map { "Error: \($0.description)" } ?? "Successful",
             ]
         }
-        return table([["TOPIC", "PARTITION", "STATUS"]] + rows, widths: widths)
+        return TextTable.lines([["TOPIC", "PARTITION", "STATUS"]] + rows, widths: widths)
     }
 }

@@ -77,8 +77,8 @@ enum GroupsCommand: Tool {
     /// Formats the groups as three columns of equal width.
     static func table(_ groups: [GroupListing]) -> [String] {
         let rows = groups.map { [$0.id.text, $0.type, $0.protocolType.text] }
-        let width = GroupReport.width(rows.flatMap { $0 })
-        return GroupReport.table(
+        let width = TextTable.width(rows.flatMap { $0 })
+        return TextTable.lines(
             [["GROUP", "TYPE", "PROTOCOL"]] + rows, widths: [width, width, width])
     }
 }

@@ -33,7 +33,7 @@ enum JavaClassName {
 
     /// Parses the arguments of `run-class` into a tool name and the tool's arguments. JVM options before the class name
     /// are ignored.
-    static func tool(_ words: [String]) -> (name: String, acknowledgements: [String])? {
+    static func tool(_ words: [String]) -> (name: String, arguments: [String])? {
         let rest = words.drop { $0.hasPrefix("-") }
         guard let name = rest.first else { return nil }
         let tool = name.split(separator: ".").last.flatMap { tools[String($0)] }

@@ -38,7 +38,7 @@ struct JavaOnlyProgram: Sendable {
 
     /// The Docker command that runs Kafka's version of the program.
     var command: String {
-        "docker run --network host -v \"$PWD\":/mnt apache/kafka:\(Tools.kafkaVersion) "
+        "docker run --network host -v \"$PWD\":/mnt apache/kafka:\(ProductVersion.kafka) "
             + "/opt/kafka/bin/\(script) \(arguments)"
     }
 }

@@ -6,11 +6,6 @@ internal import Ports
 /// The part of `kafka-configs` that handles SCRAM credentials (KIP-554), such as
 /// `SCRAM-SHA-256=[iterations=8192,password=secret]`.
 enum ScramConfigs {
-    /// The default iteration count. As in Kafka, it is the allowed minimum.
-    static let iterations = ScramMechanism.iterations.lowerBound
-    /// The salt length in bytes, which gives more than 130 random bits (see RFC 5802 on nonces).
-    private static let saltLength = 24
-
     /// Returns true if the changes alter SCRAM credentials. Throws if they mix credentials and quotas.
     static func areCredentialChanges(_ changes: [ConfigChange]) throws(ToolFailure) -> Bool {
         let count = changes.count { ScramMechanism(name: $0.key) != nil }
@@ -50,7 +45,7 @@ enum ScramConfigs {
             throw .failed(
                 "SCRAM credentials require a user name. Specify --entity-name or --user.")
         }
-        let credentials = try credentials(changes) { salt(entropy) }
+        let credentials = try credentials(changes) { ScramDefaults.salt(entropy) }
         try await mapClientError { () async throws(ClientError) in
             try await admin.alterScramCredentials(of: Identifier(user), credentials)
         }
@@ -75,10 +70,6 @@ enum ScramConfigs {
         return credentials
     }
 
-    static func salt(_ entropy: any RandomSource) -> SharedBytes {
-        SharedBytes((0..<saltLength).map { _ in UInt8(truncatingIfNeeded: entropy.next()) })
-    }
-
     /// Parses `iterations=N,password=TEXT`, where `iterations` is optional. The password comes last because it may
     /// contain commas.
     private static func parse(
@@ -86,7 +77,7 @@ enum ScramConfigs {
     ) throws(ToolFailure) -> (password: String, iterations: Int32) {
         var rest = text[...]
         if rest.hasPrefix("["), rest.hasSuffix("]") { rest = rest.dropFirst().dropLast() }
-        var iterations = iterations
+        var iterations = ScramDefaults.iterations
         if rest.hasPrefix("iterations="), let comma = rest.firstIndex(of: ",") {
             let number = rest[..<comma].dropFirst("iterations=".count)
             let allowed = ScramMechanism.iterations

@@ -79,7 +79,7 @@ enum ServerStopCommand: Tool {
 
     /// Returns the `server.properties` path in a process's command line, or nil if the process is not a node.
     static func configurationPath(_ words: [String]) -> String? {
-        guard let (name, rest) = Tools.toolName(words), name == "server-start",
+        guard let (name, rest) = ToolInvocation.parse(words), name == "server-start",
             let program = words.first?.split(separator: "/").last,
             program == "martlet" || program.hasPrefix("kafka-server-start")
         else { return nil }

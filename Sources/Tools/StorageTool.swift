@@ -54,10 +54,10 @@ enum StorageTool: Tool {
         case "info":
             return try info(arguments, host)
         case "version-mapping":
-            for line in try versionMapping(arguments) { host.output.line(line) }
+            for line in try FeatureLevels.versionMapping(arguments) { host.output.line(line) }
             return ExitCode.success
         case "feature-dependencies":
-            for line in try dependencies(arguments) { host.output.line(line) }
+            for line in try FeatureLevels.dependencies(arguments) { host.output.line(line) }
             return ExitCode.success
         case let other: throw invalidSubcommand(other)
         }
@@ -97,7 +97,7 @@ enum StorageTool: Tool {
         let entropy = LinuxEntropy()
         var credentials: [UserScramCredentialRecord] = []
         for text in arguments.values("add-scram") {
-            let salt = { ScramConfigs.salt(entropy) }
+            let salt = { ScramDefaults.salt(entropy) }
             credentials.append(try BootstrapScramCredential(text, newSalt: salt).record)
         }
         let format = StorageFormatter(

@@ -71,7 +71,7 @@ extension Tool {
         var lines = [
             summary, "", "usage: martlet \(name)\(synopsis.isEmpty ? "" : " " + synopsis)",
         ]
-        let shown = (flags + Tools.commonFlags).filter { !$0.isUnavailable }
+        let shown = (flags + Flag.common).filter { !$0.isUnavailable }
         let width = min(shown.map(\.usage.count).max() ?? 0, 42)
         lines.append("")
         for flag in shown {

@@ -61,19 +61,10 @@ public enum Tools {
 
     static let all: [any Tool.Type] = sections.flatMap { $0.tools }
 
-    /// The flags that every tool accepts.
-    static let commonFlags = [
-        Flag("help", "Print this text.", letter: "h"), Flag("version", "Print the version."),
-    ]
-
-    /// The Apache Kafka version that Martlet is compatible with. `version` is Martlet's own version.
-    public static let kafkaVersion = "4.3.1"
-    public static let version = "0.1.0"
-
     /// Returns the arguments after `server-start` if a node must run in this process, and nil otherwise. The executable
     /// starts the node itself, because it must start on the main thread before other threads exist.
     public static func serverArguments(_ arguments: [String]) -> [String]? {
-        guard let (name, words) = toolName(arguments), name == ServerStartCommand.name,
+        guard let (name, words) = ToolInvocation.parse(arguments), name == ServerStartCommand.name,
             ServerStartCommand.isForeground(words)
         else { return nil }
         return words
@@ -83,14 +74,14 @@ public enum Tools {
     /// signals that the tool handles are blocked in every thread.
     public static func prepare(_ arguments: [String]) {
         Signals.ignoreBrokenPipes()
-        guard let name = toolName(arguments)?.name else { return }
+        guard let name = ToolInvocation.parse(arguments)?.name else { return }
         if tool(named: name)?.handlesInterrupts == true { InterruptHandler.install() }
     }
 
     /// Runs the tool that `arguments` selects and returns its exit code. The first argument is the program name.
     public static func run(_ arguments: [String], on host: ToolContext) async -> Int32 {
         defer { host.output.flush() }
-        guard let (name, words) = toolName(arguments) else {
+        guard let (name, words) = ToolInvocation.parse(arguments) else {
             host.output.error(overview())
             return ExitCode.failure
         }
@@ -98,72 +89,19 @@ public enum Tools {
         case "help", "--help", "-h":
             return help(words, on: host)
         case "version", "--version":
-            host.output.line("martlet \(version) (Kafka \(kafkaVersion))")
+            host.output.line("martlet \(ProductVersion.martlet) (Kafka \(ProductVersion.kafka))")
             return ExitCode.success
         default:
             break
         }
         guard let tool = tool(named: name) else { return unknown(name, on: host) }
-        let code = await run(tool, words, on: host)
-        host.output.flush()
-        await host.health.finish()
-        return code
-    }
-
-    private static func run(
-        _ tool: any Tool.Type, _ words: [String], on host: ToolContext
-    ) async -> Int32 {
-        do throws(ToolFailure) {
-            let arguments = try Arguments(
-                words, flags: tool.flags + commonFlags, maxPositionals: tool.maxPositionals,
-                lastValueWins: tool.lastValueWins)
-            if arguments.isHelpRequested {
-                host.output.line(tool.help())
-                return tool.helpExitCode
-            }
-            if arguments.has("version") {
-                host.output.line(kafkaVersion)
-                return ExitCode.success
-            }
-            try tool.checkActions(arguments)
-            for (old, new) in arguments.deprecatedFlags {
-                host.output.error("Option \(old) is deprecated. Use \(new) instead.")
-            }
-            return try await tool.run(arguments, on: host)
-        } catch {
-            switch error {
-            case .usage(let reason):
-                host.output.error(reason)
-                host.output.error("Run 'martlet help \(tool.name)' to list the flags.")
-                return ExitCode.failure
-            case .failed(let message):
-                host.output.error(message)
-                return ExitCode.failure
-            case .exit(let code):
-                return code
-            }
-        }
+        return await tool.execute(words, on: host)
     }
 
     // MARK: Names
 
     private static func tool(named name: String) -> (any Tool.Type)? {
         all.first { $0.name == name || $0.aliases.contains(name) }
-    }
-
-    /// Returns the tool's name and its arguments. The program name selects the tool if it is a Kafka script name.
-    /// Otherwise the first argument does.
-    static func toolName(_ arguments: [String]) -> (name: String, acknowledgements: [String])? {
-        guard let program = arguments.first else { return nil }
-        var base = program.split(separator: "/").last.map(String.init) ?? program
-        if base.hasSuffix(".sh") { base.removeLast(3) }
-        if base == "kafka-run-class" { return JavaClassName.tool(Array(arguments.dropFirst())) }
-        if base.hasPrefix("kafka-") {
-            return (String(base.dropFirst(6)), Array(arguments.dropFirst()))
-        }
-        if JavaOnlyProgram.named(base) != nil { return (base, Array(arguments.dropFirst())) }
-        guard arguments.count > 1 else { return nil }
-        return (arguments[1], Array(arguments.dropFirst(2)))
     }
 
     private static func unknown(_ name: String, on host: ToolContext) -> Int32 {
@@ -191,7 +129,7 @@ public enum Tools {
             "  \(TextFormatting.padRight(name, width))\(summary)"
         }
         var lines = [
-            "martlet \(version): a broker and tools compatible with Apache Kafka \(kafkaVersion).",
+            "martlet \(ProductVersion.martlet): a broker and tools compatible with Apache Kafka \(ProductVersion.kafka).",
             "", "usage: martlet TOOL [flags]",
         ]
         for section in sections {

@@ -102,25 +102,26 @@ struct ArgumentsTests {
 @Suite("Tool name resolution")
 struct ToolNameTests {
     @Test func `the tool is selected by the executable name or the first argument`() {
-        func name(_ words: String...) -> String? { Tools.toolName(words)?.name }
+        func name(_ words: String...) -> String? { ToolInvocation.parse(words)?.name }
         #expect(name("/usr/bin/kafka-topics.sh", "--list") == "topics")
         #expect(name("kafka-console-producer") == "console-producer")
         #expect(name("martlet", "topics", "--list") == "topics")
         #expect(name("martlet") == nil)
-        #expect(Tools.toolName(["kafka-topics", "--list"])?.acknowledgements == ["--list"])
+        #expect(ToolInvocation.parse(["kafka-topics", "--list"])?.arguments == ["--list"])
     }
 
     @Test func `kafka-run-class.sh selects a tool by its Java class name`() throws {
         let offsets = try #require(
-            Tools.toolName([
+            ToolInvocation.parse([
                 "/opt/kafka/bin/kafka-run-class.sh", "-Xmx1g", "kafka.tools.GetOffsetShell",
                 "--topic", "t",
             ]))
         #expect(offsets.name == "get-offsets")
-        #expect(offsets.acknowledgements == ["--topic", "t"])
+        #expect(offsets.arguments == ["--topic", "t"])
         #expect(
-            Tools.toolName(["kafka-run-class.sh", "com.example.Own"])?.name == "com.example.Own")
-        #expect(Tools.toolName(["kafka-run-class.sh"]) == nil)
+            ToolInvocation.parse(["kafka-run-class.sh", "com.example.Own"])?.name
+                == "com.example.Own")
+        #expect(ToolInvocation.parse(["kafka-run-class.sh"]) == nil)
         for name in Tools.all.filter({ !$0.scripts.isEmpty }).map({ $0.name })
         where name != "server-stop" {
             #expect(JavaClassName.hasClassName(name), "\(name)")
@@ -134,7 +135,7 @@ struct ToolNameTests {
 
     @Test func `no tool has duplicate option names or letters`() {
         for tool in Tools.all {
-            let names = (tool.flags + Tools.commonFlags).flatMap { [$0.name] + $0.aliases }
+            let names = (tool.flags + Flag.common).flatMap { [$0.name] + $0.aliases }
             #expect(Set(names).count == names.count, "\(tool.name)")
             let letters = tool.flags.compactMap(\.letter)
             #expect(Set(letters).count == letters.count, "\(tool.name)")

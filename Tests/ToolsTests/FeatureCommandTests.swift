@@ -86,13 +86,14 @@ struct FeaturesTests {
     @Test func `version-mapping and feature-dependencies print the expected feature levels`() throws
     {
         #expect(
-            try StorageTool.versionMapping(arguments("version-mapping", "--release-version", "3.9"))
+            try FeatureLevels.versionMapping(
+                arguments("version-mapping", "--release-version", "3.9"))
                 == ["metadata.version=21 (3.9-IV0)", "kraft.version=1"])
         #expect(
-            try StorageTool.versionMapping(arguments("version-mapping")).prefix(2)
+            try FeatureLevels.versionMapping(arguments("version-mapping")).prefix(2)
                 == ["metadata.version=30 (4.3-IV0)", "kraft.version=1"])
         #expect(
-            try StorageTool.dependencies(
+            try FeatureLevels.dependencies(
                 arguments("feature-dependencies", "--feature", "eligible.leader.replicas.version=1")
             ) == [
                 "eligible.leader.replicas.version=1 requires:",

@@ -128,7 +128,7 @@ struct KafkaScriptNameTests {
     @Test func `every Kafka script name is installed and resolves to a tool`() {
         #expect(ReferenceCommand.names.sorted() == Self.kafkaScripts)
         for script in Self.kafkaScripts where script != "kafka-run-class.sh" {
-            let name = Tools.toolName(["/opt/kafka/bin/\(script)", "--version"])?.name
+            let name = ToolInvocation.parse(["/opt/kafka/bin/\(script)", "--version"])?.name
             #expect(name.map { script.contains($0) } ?? false, "\(script)")
         }
     }
@@ -137,7 +137,7 @@ struct KafkaScriptNameTests {
         let program = try #require(JavaOnlyProgram.named("connect-standalone"))
         #expect(
             program.errorMessage.hasSuffix(
-                " apache/kafka:\(Tools.kafkaVersion) /opt/kafka/bin/connect-standalone.sh "
+                " apache/kafka:\(ProductVersion.kafka) /opt/kafka/bin/connect-standalone.sh "
                     + "/mnt/worker.properties /mnt/connector.properties"))
         #expect(JavaOnlyProgram.named("topics") == nil)
     }

@@ -208,7 +208,7 @@ struct ToolInputTests {
         #expect(MetadataVersionName.level("4.0.1") == 25)
         #expect(MetadataVersionName.level("9.9") == nil)
         #expect(MetadataVersionName.text(30) == "4.3-IV0")
-        #expect(try StorageTool.feature("kraft.version=1").level == 1)
-        #expect(throws: ToolFailure.self) { try StorageTool.feature("kraft.version") }
+        #expect(try FeatureLevels.feature("kraft.version=1").level == 1)
+        #expect(throws: ToolFailure.self) { try FeatureLevels.feature("kraft.version") }
     }
 }

@@ -73,8 +73,8 @@ enum ContainerStartCommand: Tool {
         let clusterID =
             (launched == nil ? nil : storedClusterID) ?? configuration.environment.clusterID
             ?? storedClusterID ?? defaultClusterID
-        let code = await Tools.run(
-            ["martlet", StorageTool.name, "format", "--ignore-formatted", "--config", file]
+        let code = await StorageTool.execute(
+            ["format", "--ignore-formatted", "--config", file]
                 + ["--cluster-id=\(clusterID)"]
                 + configuration.scramCredentials.flatMap { ["--add-scram", $0] }
                 + quorumFlags(node, configuration, isFormatted: storedClusterID != nil, host),

@@ -108,12 +108,3 @@ extension StreamsGroupDescription.Assignment: JSONConvertible {
 extension StreamsGroupDescription.Tasks: JSONConvertible {
     var jsonValue: JSONOutputValue { ["subtopologyId": subtopology, "partitions": partitions] }
 }
-
-extension StreamsGroupReport.OffsetRow: JSONConvertible {
-    var jsonValue: JSONOutputValue {
-        partition.jsonValue.merging([
-            "leaderEpoch": committed?.leaderEpoch, "currentOffset": committed?.offset,
-            "logEndOffset": end, "lag": lag,
-        ])
-    }
-}

@@ -63,8 +63,8 @@ struct MetadataTree: Sendable {
             if case .topic(let topic) = record { names[topic.topicID] = topic.name.text }
             add(record, names)
         }
-        root.add(["local", "version"], Tools.version)
-        root.add(["local", "kafkaVersion"], Tools.kafkaVersion)
+        root.add(["local", "version"], ProductVersion.martlet)
+        root.add(["local", "kafkaVersion"], ProductVersion.kafka)
     }
 
     private mutating func add(_ path: [String], _ text: String) {

@@ -35,7 +35,7 @@ enum ManualPage {
 
     private static func head(_ title: String, _ summary: String) -> [String] {
         [
-            ".TH \(escaped(title.uppercased())) 1 \"\" \"Martlet \(Tools.version)\" \"Martlet\"",
+            ".TH \(escaped(title.uppercased())) 1 \"\" \"Martlet \(ProductVersion.martlet)\" \"Martlet\"",
             ".SH NAME", "\(escaped(title)) \\- \(escaped(summary))",
         ]
     }

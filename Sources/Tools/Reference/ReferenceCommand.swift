@@ -38,51 +38,13 @@ enum ReferenceCommand: Tool {
     static var names: [String] { Tools.scripts }
 }
 
-/// The description of a tool's command line, from which completions and manual pages are generated.
-struct ToolDescription: Sendable {
-    let name: String
-    let summary: String
-    let synopsis: String
-    let flags: [Flag]
-    /// The names of Kafka's scripts for the tool. Empty if Kafka has no such tool.
-    let scripts: [String]
-
-    /// The flags, excluding removed and unimplemented ones.
-    var shownFlags: [Flag] { flags.filter { !$0.isUnavailable } }
-
-    /// The subcommand names, parsed from a synopsis such as `(a | b X | c)`.
-    var subcommands: [String] {
-        guard let open = synopsis.firstIndex(of: "("), let close = synopsis.firstIndex(of: ")")
-        else { return [] }
-        return synopsis[synopsis.index(after: open)..<close].split(separator: "|").compactMap {
-            $0.split(separator: " ").first.map(String.init)
-        }
-    }
-}
-
-extension Flag {
-    /// True if the flag is removed or unimplemented, and is declared only to produce an explanatory error.
-    var isUnavailable: Bool {
-        switch kind {
-        case .removed, .unimplemented: true
-        case .boolean, .value, .values, .optional, .list: false
-        }
-    }
-
-    /// The long and short spellings of the flag, including dashes.
-    var words: [String] { ["--\(name)"] + (letter.map { ["-\($0)"] } ?? []) }
-
-    /// The flag's description in the help text.
-    var explanation: String { (isRequired ? "Required. " : "") + help }
-}
-
 extension Tools {
     /// The descriptions of all tools.
     static var pages: [ToolDescription] {
         all.map { tool in
             ToolDescription(
                 name: tool.name, summary: tool.summary, synopsis: tool.synopsis,
-                flags: tool.flags + commonFlags,
+                flags: tool.flags + Flag.common,
                 scripts: tool.scripts)
         }
     }

@@ -29,9 +29,9 @@ enum ShareGroupReport {
         if verbose { header.append("LEADER-EPOCH") }
         header += ["START-OFFSET", "LAG"]
         let widths =
-            [GroupReport.width([group.text]), GroupReport.width(sorted.map(\.key.topic.text)), 10]
+            [TextTable.width([group.text]), TextTable.width(sorted.map(\.key.topic.text)), 10]
             + (verbose ? [13, 13] : [13])
-        return GroupReport.table([header] + rows, widths: widths)
+        return TextTable.lines([header] + rows, widths: widths)
     }
 
     /// Formats the table of `--describe --state`.
@@ -41,7 +41,7 @@ enum ShareGroupReport {
         var header = ["GROUP", "COORDINATOR (ID)", "STATE"]
         var row = [group.id.text, coordinator, group.state]
         var widths = [
-            GroupReport.width([group.id.text]), GroupReport.width([coordinator], least: 25), 15,
+            TextTable.width([group.id.text]), TextTable.width([coordinator], least: 25), 15,
         ]
         if verbose {
             header += ["GROUP-EPOCH", "ASSIGNMENT-EPOCH"]
@@ -50,7 +50,7 @@ enum ShareGroupReport {
             }
             widths += [12, 17]
         }
-        return GroupReport.table(
+        return TextTable.lines(
             [header + ["#MEMBERS"], row + ["\(group.members.count)"]], widths: widths)
     }
 
@@ -69,12 +69,12 @@ enum ShareGroupReport {
         }
         let widths =
             [
-                GroupReport.width([group.id.text]), GroupReport.width(members.map(\.id.text)),
-                GroupReport.width(members.map(\.host.text)),
-                GroupReport.width(members.map(\.clientID.text)),
+                TextTable.width([group.id.text]), TextTable.width(members.map(\.id.text)),
+                TextTable.width(members.map(\.host.text)),
+                TextTable.width(members.map(\.clientID.text)),
                 12,
             ] + (verbose ? [13] : [])
-        return GroupReport.table([header + ["ASSIGNMENT"]] + rows, widths: widths)
+        return TextTable.lines([header + ["ASSIGNMENT"]] + rows, widths: widths)
     }
 
     /// Formats the new offsets of `--reset-offsets`, for both an execution and a dry run.
@@ -83,10 +83,10 @@ enum ShareGroupReport {
         let rows = sorted.map { partition, offset in
             [group.text, partition.topic.text, "\(partition.partition)", "\(offset.rawValue)"]
         }
-        return GroupReport.table(
+        return TextTable.lines(
             [["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows,
             widths: [
-                GroupReport.width([group.text]), GroupReport.width(sorted.map(\.key.topic.text)),
+                TextTable.width([group.text]), TextTable.width(sorted.map(\.key.topic.text)),
                 10,
             ])
     }
@@ -96,7 +96,7 @@ enum ShareGroupReport {
         let rows = results.map { result in
             [result.topic.text, result.failure.map { "Error: \($0.description)" } ?? "Successful"]
         }
-        return GroupReport.table(
-            [["TOPIC", "STATUS"]] + rows, widths: [GroupReport.width(results.map(\.topic.text))])
+        return TextTable.lines(
+            [["TOPIC", "STATUS"]] + rows, widths: [TextTable.width(results.map(\.topic.text))])
     }
 }

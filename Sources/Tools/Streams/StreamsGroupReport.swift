@@ -25,7 +25,7 @@ enum StreamsGroupReport {
         }
         var header = ["GROUP", "TOPIC", "PARTITION"]
         var widths = [
-            GroupReport.width([group.text]), GroupReport.width(rows.map(\.partition.topic.text)),
+            TextTable.width([group.text]), TextTable.width(rows.map(\.partition.topic.text)),
             10,
         ]
         if verbose {
@@ -44,7 +44,7 @@ enum StreamsGroupReport {
             }
             return line + [row.lag.map { "\($0)" } ?? GroupReport.missing]
         }
-        return GroupReport.table([header + ["OFFSET-LAG"]] + lines, widths: widths)
+        return TextTable.lines([header + ["OFFSET-LAG"]] + lines, widths: widths)
     }
 
     /// Formats the table of `--describe --state`.
@@ -54,23 +54,23 @@ enum StreamsGroupReport {
         var header = ["GROUP", "COORDINATOR (ID)", "STATE"]
         var row = [group.id.text, coordinator, group.state]
         var widths = [
-            GroupReport.width([group.id.text]), GroupReport.width([coordinator], least: 25), 25,
+            TextTable.width([group.id.text]), TextTable.width([coordinator], least: 25), 25,
         ]
         if verbose {
             header += ["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"]
             row += ["\(group.epoch)", "\(group.targetEpoch)"]
             widths += [15, 25]
         }
-        return GroupReport.table(
+        return TextTable.lines(
             [header + ["#MEMBERS"], row + ["\(group.members.count)"]], widths: widths)
     }
 
     static func members(_ group: StreamsGroupDescription, verbose: Bool) -> [String] {
         let members = group.members
-        let ids = GroupReport.width(members.map(\.id.text))
+        let ids = TextTable.width(members.map(\.id.text))
         let ends = [
-            GroupReport.width(members.map(\.processID.text)),
-            GroupReport.width(members.map(\.clientID.text)),
+            TextTable.width(members.map(\.processID.text)),
+            TextTable.width(members.map(\.clientID.text)),
         ]
         guard verbose else {
             let rows = members.map {
@@ -79,9 +79,9 @@ enum StreamsGroupReport {
                     tasks($0.assignment),
                 ]
             }
-            return GroupReport.table(
+            return TextTable.lines(
                 [["GROUP", "MEMBER", "PROCESS", "CLIENT-ID", "ASSIGNMENTS"]] + rows,
-                widths: [GroupReport.width([group.id.text]), ids] + ends)
+                widths: [TextTable.width([group.id.text]), ids] + ends)
         }
         let header = [
             "GROUP", "TARGET-ASSIGNMENT-EPOCH", "TOPOLOGY-EPOCH", "MEMBER", "MEMBER-PROTOCOL",
@@ -95,9 +95,9 @@ enum StreamsGroupReport {
             ]
         }
         // Kafka prints no space after the topology epoch, but its column width includes one.
-        return GroupReport.table(
+        return TextTable.lines(
             [header] + rows,
-            widths: [GroupReport.width([group.id.text]), 25, 14, ids, 15, 15] + ends)
+            widths: [TextTable.width([group.id.text]), 25, 14, ids, 15, 15] + ends)
     }
 
     /// Formats a task assignment, such as `ACTIVE: 0:[0,1]; STANDBY: 1:[2]; `.
@@ -115,5 +115,14 @@ enum StreamsGroupReport {
                     return "\(tasks.subtopology):[\(numbers)]; "
                 }.joined()
         }.joined()
+    }
+}
+
+extension StreamsGroupReport.OffsetRow: JSONConvertible {
+    var jsonValue: JSONOutputValue {
+        partition.jsonValue.merging([
+            "leaderEpoch": committed?.leaderEpoch, "currentOffset": committed?.offset,
+            "logEndOffset": end, "lag": lag,
+        ])
     }
 }

@@ -1,0 +1,42 @@
+/// The description of a tool's command line, from which completions and manual pages are generated.
+struct ToolDescription: Sendable {
+    let name: String
+    let summary: String
+    let synopsis: String
+    let flags: [Flag]
+    /// The names of Kafka's scripts for the tool. Empty if Kafka has no such tool.
+    let scripts: [String]
+
+    /// The flags, excluding removed and unimplemented ones.
+    var shownFlags: [Flag] { flags.filter { !$0.isUnavailable } }
+
+    /// The subcommand names, parsed from a synopsis such as `(a | b X | c)`.
+    var subcommands: [String] {
+        guard let open = synopsis.firstIndex(of: "("), let close = synopsis.firstIndex(of: ")")
+        else { return [] }
+        return synopsis[synopsis.index(after: open)..<close].split(separator: "|").compactMap {
+            $0.split(separator: " ").first.map(String.init)
+        }
+    }
+}
+
+extension Flag {
+    /// The flags that every tool accepts.
+    static let common = [
+        Flag("help", "Print this text.", letter: "h"), Flag("version", "Print the version."),
+    ]
+
+    /// True if the flag is removed or unimplemented, and is declared only to produce an explanatory error.
+    var isUnavailable: Bool {
+        switch kind {
+        case .removed, .unimplemented: true
+        case .boolean, .value, .values, .optional, .list: false
+        }
+    }
+
+    /// The long and short spellings of the flag, including dashes.
+    var words: [String] { ["--\(name)"] + (letter.map { ["-\($0)"] } ?? []) }
+
+    /// The flag's description in the help text.
+    var explanation: String { (isRequired ? "Required. " : "") + help }
+}

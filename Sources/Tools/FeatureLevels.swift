@@ -1,0 +1,83 @@
+internal import Metadata
+
+/// The parsing and printing of feature levels, which the `storage` and `features` tools share.
+enum FeatureLevels {
+    /// Returns the `metadata.version` level of `--release-version`, or the newest level if the flag is absent.
+    static func release(_ arguments: Arguments) throws(ToolFailure) -> Int16 {
+        guard let text = arguments.value("release-version") else {
+            return MetadataVersion.newest.level
+        }
+        guard let level = MetadataVersionName.level(text) else {
+            throw .failed(
+                "Unknown metadata.version '\(text)'. Supported metadata.version are: "
+                    + MetadataVersionName.range)
+        }
+        return level
+    }
+
+    static func feature(_ text: String) throws(ToolFailure) -> (name: String, level: Int16) {
+        let parts = text.split(separator: "=", maxSplits: 1)
+        guard parts.count == 2, let level = Int16(parts[1]), level >= 0 else {
+            throw .failed("Can't parse feature=level string \(text): level must be a number")
+        }
+        return (String(parts[0]), level)
+    }
+
+    static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
+        let release = try release(arguments)
+        var levels: [(name: String, level: Int16)] = [
+            (FeatureName.metadataVersion, release), (FeatureName.kraftVersion, 1),
+        ]
+        levels += BootstrapRecords.levels(at: MetadataVersion(release)).filter {
+            $0.name != FeatureName.metadataVersion
+        }
+        guard arguments.isJSON else { return levels.map { label($0.name, $0.level) } }
+        let features = levels.map { json(feature: $0.name, level: $0.level) }
+        let document: JSONOutputValue = ["features": features]
+        return [document.rendered]
+    }
+
+    static func dependencies(_ arguments: Arguments) throws(ToolFailure) -> [String] {
+        let wanted = arguments.values("feature")
+        guard !wanted.isEmpty else { throw .usage("argument --feature/-f is required") }
+        var lines: [String] = []
+        var features: [JSONOutputValue] = []
+        for text in wanted {
+            let (name, level) = try feature(text)
+            guard BootstrapRecords.finalizable.contains(where: { $0.name == name }) else {
+                throw .failed("Unknown feature: \(name)")
+            }
+            let needed = FeatureName.dependencies(of: name, at: level)
+            let dependencies = needed.map {
+                json(feature: $0.feature, level: $0.level)
+            }
+            features.append(
+                json(feature: name, level: level).merging([
+                    "dependencies": dependencies
+                ]))
+            if needed.isEmpty {
+                lines.append("\(label(name, level)) has no dependencies.")
+            } else {
+                lines.append("\(label(name, level)) requires:")
+                lines += needed.map { "    \(label($0.feature, $0.level))" }
+            }
+        }
+        let document: JSONOutputValue = ["features": features]
+        return arguments.isJSON ? [document.rendered] : lines
+    }
+
+    /// A feature level as `--json` prints it. Only known levels of `metadata.version` have a release name.
+    static func json(feature: String, level: Int16) -> JSONOutputValue {
+        let release = MetadataVersionName.text(level)
+        let isNamed = feature == FeatureName.metadataVersion && release != String(level)
+        return [
+            "name": feature, "level": level,
+            "release": JSONOutputValue.text(isNamed ? release : nil),
+        ]
+    }
+
+    private static func label(_ feature: String, _ level: Int16) -> String {
+        guard feature == FeatureName.metadataVersion else { return "\(feature)=\(level)" }
+        return "\(feature)=\(level) (\(MetadataVersionName.text(level)))"
+    }
+}

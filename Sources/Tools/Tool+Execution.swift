@@ -1,0 +1,42 @@
+extension Tool {
+    /// Parses the tool's arguments, runs the tool and prints any failure. Returns the exit code.
+    static func execute(_ words: [String], on host: ToolContext) async -> Int32 {
+        let code = await parseAndRun(words, on: host)
+        host.output.flush()
+        await host.health.finish()
+        return code
+    }
+
+    private static func parseAndRun(_ words: [String], on host: ToolContext) async -> Int32 {
+        do throws(ToolFailure) {
+            let arguments = try Arguments(
+                words, flags: flags + Flag.common, maxPositionals: maxPositionals,
+                lastValueWins: lastValueWins)
+            if arguments.isHelpRequested {
+                host.output.line(help())
+                return helpExitCode
+            }
+            if arguments.has("version") {
+                host.output.line(ProductVersion.kafka)
+                return ExitCode.success
+            }
+            try checkActions(arguments)
+            for (old, new) in arguments.deprecatedFlags {
+                host.output.error("Option \(old) is deprecated. Use \(new) instead.")
+            }
+            return try await run(arguments, on: host)
+        } catch {
+            switch error {
+            case .usage(let reason):
+                host.output.error(reason)
+                host.output.error("Run 'martlet help \(name)' to list the flags.")
+                return ExitCode.failure
+            case .failed(let message):
+                host.output.error(message)
+                return ExitCode.failure
+            case .exit(let code):
+                return code
+            }
+        }
+    }
+}
