@@ -27,6 +27,33 @@ extension Arguments {
         }
     }
 
+    /// Parses a flag's comma-separated list, ignoring case, and returns the values as `known` spells them. Throws a
+    /// usage error for an unknown value.
+    func choices(_ flag: String, among known: [String]) throws(ToolFailure) -> [String] {
+        guard let text = value(flag), !text.isEmpty else { return [] }
+        var chosen: [String] = []
+        for part in text.split(separator: ",") {
+            let word = part.drop { $0 == " " }.lowercased()
+            guard let name = known.first(where: { $0.lowercased() == word }) else {
+                throw .usage(
+                    "Invalid \(flag) list '\(text)'. Valid \(flag)s are: "
+                        + known.joined(separator: ", "))
+            }
+            chosen.append(name)
+        }
+        return chosen
+    }
+
+    /// Checks that `--reset-offsets` has exactly one of `--dry-run` and `--execute`.
+    func checkDryRunOrExecute() throws(ToolFailure) {
+        guard has("dry-run") != has("execute") else {
+            throw .usage(
+                has("execute")
+                    ? "Option [reset-offsets] only accepts one of [execute] and [dry-run]"
+                    : "Option [reset-offsets] takes the option: [execute] or [dry-run]")
+        }
+    }
+
     func requireGroups(for action: String) throws(ToolFailure) {
         guard has("group") || has("all-groups") else {
             throw .usage("Option [\(action)] takes one of these options: [all-groups], [group]")

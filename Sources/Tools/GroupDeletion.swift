@@ -3,8 +3,7 @@ internal import Model
 
 /// The `--delete` action that the group tools share. Its messages match Kafka's.
 struct GroupDeletion {
-    /// `consumer`, `share` or `streams`.
-    let kind: String
+    let kind: GroupKind
     let host: ToolContext
 
     typealias Rejection = (group: Identifier, reason: String)
@@ -19,17 +18,27 @@ struct GroupDeletion {
         var rejected: [Rejection] = []
         for name in names where seen.insert(name).inserted {
             guard let group = known.first(where: { $0.id == name }) else {
-                let unknown = kind == "streams" ? "does not exist or is not" : "is not"
+                let unknown = kind == .streams ? "does not exist or is not" : "is not"
                 rejected.append((name, "Group '\(name)' \(unknown) a \(kind) group."))
                 continue
             }
             guard group.state == "Empty" || group.state.isEmpty else {
-                rejected.append((name, "\(kind.capitalized) group '\(name)' is not EMPTY."))
+                rejected.append(
+                    (name, "\(kind.rawValue.capitalized) group '\(name)' is not EMPTY."))
                 continue
             }
             deletable.append(name)
         }
         return (deletable, rejected)
+    }
+
+    /// Lists the cluster's groups and classifies those that `--group` or `--all-groups` selects.
+    func classifySelectedGroups(
+        _ arguments: Arguments, _ admin: Admin
+    ) async throws(ToolFailure) -> (deletable: [Identifier], rejected: [Rejection]) {
+        let known = try await kind.list(admin)
+        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
+        return classify(names, known: known)
     }
 
     /// Deletes the groups and prints the outcome. Returns the deleted groups and the exit code.

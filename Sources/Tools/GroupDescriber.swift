@@ -10,7 +10,7 @@ struct GroupDescriber {
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
         var allSucceeded = true
         var groups: [JSONOutputValue] = []
-        for id in try await ConsumerGroupCommand.groups(arguments, admin).sorted() {
+        for id in try await GroupKind.consumer.selectedGroups(arguments, admin).sorted() {
             do {
                 let group = try await admin.describeGroup(id, history: arguments.has("history"))
                 if !arguments.isJSON {

@@ -3,8 +3,8 @@ internal import Model
 
 /// The operations of an offset reset that depend on the group type.
 protocol GroupOffsetResetHandler: Sendable {
-    /// Returns the groups that the arguments select.
-    func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [Identifier]
+    /// The kind of the groups whose offsets are reset.
+    var kind: GroupKind { get }
     /// Returns the group's state in Kafka's spelling. Throws `refused(groupIdNotFound)` if the group does not exist.
     func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String
     /// Returns the group's committed offsets that are eligible for a reset.
@@ -22,9 +22,7 @@ protocol GroupOffsetResetHandler: Sendable {
 
 /// The offset reset operations for consumer groups, with either the classic or the consumer protocol.
 struct ConsumerGroupOffsetResetHandler: GroupOffsetResetHandler {
-    func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
-        try await ConsumerGroupCommand.groups(arguments, admin)
-    }
+    let kind = GroupKind.consumer
 
     func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String {
         try await admin.describeGroup(group).state

@@ -42,7 +42,7 @@ enum GroupsCommand: Tool {
             if let proto = arguments.identifier("protocol"), group.protocolType != proto {
                 return false
             }
-            return !arguments.has("consumer") || isConsumerGroup(group)
+            return !arguments.has("consumer") || GroupKind.isConsumerGroup(group)
         }
         if arguments.isJSON {
             host.output.json(["groups": wanted])
@@ -62,16 +62,6 @@ enum GroupsCommand: Tool {
                 "Invalid types list '\(text)'. Valid types are: \(types.joined(separator: ", "))")
         }
         return text
-    }
-
-    /// Returns true for a consumer group: one that uses the consumer protocol, a classic group of consumers, or a
-    /// simple group that only commits offsets.
-    static func isConsumerGroup(_ group: GroupListing) -> Bool {
-        switch group.type {
-        case "Consumer": true
-        case "Classic", "": group.protocolType == "consumer" || group.protocolType.isEmpty
-        default: false
-        }
     }
 
     /// Formats the groups as three columns of equal width.

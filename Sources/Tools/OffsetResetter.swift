@@ -100,7 +100,7 @@ struct OffsetResetter {
         if !["execute", "dry-run", "export"].contains(where: arguments.has) {
             host.output.error("WARN: Nothing will be set, as the --execute option is missing.")
         }
-        let groups = try await handler.groups(arguments, admin)
+        let groups = try await handler.kind.selectedGroups(arguments, admin)
         let plans = try filePlans(groups)
         var plan: Plan = []
         var allSucceeded = true
@@ -139,9 +139,7 @@ struct OffsetResetter {
                 host.output.line("\nError: No reset plan for group \(group) found.")
                 return nil
             }
-            _ = try await Self.resolveExistingPartitions(
-                mine.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
-            return try await clampToLogRange(mine, admin)
+            return try await plannedOffsets(mine, admin)
         }
         let committed = try await mapClientError("Error: ") { () async throws(ClientError) in
             try await handler.committed(by: group, admin)
@@ -152,6 +150,15 @@ struct OffsetResetter {
             return nil
         }
         return try await offsets(of: wanted, committed, admin)
+    }
+
+    /// Returns a file's target offsets, limited to each log's range. Throws if a partition does not exist.
+    func plannedOffsets(
+        _ plan: [TopicPartition: Offset], _ admin: Admin
+    ) async throws(ToolFailure) -> [TopicPartition: Offset] {
+        _ = try await Self.resolveExistingPartitions(
+            plan.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
+        return try await clampToLogRange(plan, admin)
     }
 
     /// Returns true if the group has no members, and prints an error otherwise. Active members would overwrite the new

@@ -194,7 +194,7 @@ struct GroupToolTests {
         let type = Admin.groupTypeName(reported)
         #expect(["Classic", "Consumer"].contains(type))
         let group = GroupListing(id: "g", protocolType: "consumer", state: "Empty", type: type)
-        #expect(GroupsCommand.isConsumerGroup(group))
+        #expect(GroupKind.isConsumerGroup(group))
     }
 
     @Test func `an option with an optional value is accepted with and without one`() throws {

@@ -8,24 +8,21 @@ enum ShareGroupCommand: Tool {
     static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig,
-            Flag("timeout", .value("ms"), "How long to wait for the cluster. Default: 30000."),
+            GroupFlags.timeout,
             Flag("list", "List share groups."),
-            Flag("describe", "Describe groups, including offsets and lag."),
-            Flag("delete", "Delete groups that have no members."),
+            GroupFlags.describe,
+            GroupFlags.delete,
             Flag(
                 "delete-offsets",
                 "Delete the start offsets of topics in a group that has no members."),
-            Flag("reset-offsets", "Reset the offsets of groups that have no members."),
+            GroupFlags.resetOffsets,
             Flag.json(with: "--list", "--describe"),
-            Flag("group", .values("id"), "A group id. Repeatable."),
+            GroupFlags.group,
             Flag("all-groups", "Apply to all share groups."),
-            Flag("offsets", "With --describe: show offsets and lag. This is the default view."),
-            Flag("members", "With --describe: show the members and their assignments."),
-            Flag(
-                "state", .optional("states"),
-                "With --describe: show the group state. With --list: show states, or filter by them."
-            ),
-            Flag("verbose", "With --describe: show more columns."),
+            GroupFlags.offsets,
+            GroupFlags.members,
+            GroupFlags.state,
+            GroupFlags.verbose,
         ] + ShareOffsetResetter.flags
 
     private static let actions = [
@@ -40,11 +37,11 @@ enum ShareGroupCommand: Tool {
         // Validate the arguments before connecting to the cluster.
         let resetter =
             action == "reset-offsets" ? try ShareOffsetResetter(arguments, host) : nil
-        let states = action == "list" ? try states(arguments) : []
+        let filter = action == "list" ? try GroupKind.share.filter(arguments) : GroupKind.Filter()
         let admin = try await host.admin(arguments, limit: try arguments.groupTimeout())
         let code: Int32
         switch action {
-        case "list": code = try await list(states, arguments, admin, host)
+        case "list": code = try await GroupKind.share.printList(filter, arguments, admin, host)
         case "describe": code = try await describe(arguments, admin, host)
         case "delete": code = try await delete(arguments, admin, host)
         case "delete-offsets": code = try await deleteOffsets(arguments, admin, host)
@@ -80,40 +77,12 @@ enum ShareGroupCommand: Tool {
         }
     }
 
-    // MARK: Listing
-
-    private static func states(_ arguments: Arguments) throws(ToolFailure) -> [String] {
-        try ConsumerGroupCommand.parseChoices("state", ["Stable", "Empty", "Dead"], arguments)
-    }
-
-    private static func listShareGroups(
-        _ admin: Admin, states: [String] = []
-    ) async throws(ToolFailure) -> [GroupListing] {
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.listGroups(states: states, types: ["Share"])
-        }
-    }
-
-    private static func list(
-        _ states: [String], _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
-    ) async throws(ToolFailure) -> Int32 {
-        let groups = try await listShareGroups(admin, states: states)
-        if arguments.isJSON {
-            host.output.json(["groups": groups])
-            return ExitCode.success
-        }
-        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id.text)
-        for line in lines { host.output.line(line) }
-        return ExitCode.success
-    }
-
     // MARK: Describing
 
     private static func describe(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        var names = arguments.identifiers("group")
-        if arguments.has("all-groups") { names = try await listShareGroups(admin).map(\.id) }
+        let names = try await GroupKind.share.selectedGroups(arguments, admin)
         let verbose = arguments.has("verbose")
         var code = ExitCode.success
         var groups: [JSONOutputValue] = []
@@ -176,10 +145,8 @@ enum ShareGroupCommand: Tool {
     private static func delete(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let known = try await listShareGroups(admin)
-        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
-        let deletion = GroupDeletion(kind: "share", host: host)
-        let (deletable, rejected) = deletion.classify(names, known: known)
+        let deletion = GroupDeletion(kind: .share, host: host)
+        let (deletable, rejected) = try await deletion.classifySelectedGroups(arguments, admin)
         return await deletion.run(deletable, rejected: rejected, admin).code
     }
 

@@ -4,23 +4,9 @@ internal import Model
 /// The `--reset-offsets` action of `kafka-share-groups`. It sets the start offsets of an empty group, or prints them in
 /// a dry run.
 struct ShareOffsetResetter {
-    static let flags = [
-        Flag("topic", .values("topic[:0,1]"), "A topic, optionally with partitions. Repeatable."),
-        Flag("all-topics", "Apply to all topics for which the group has offsets."),
-        Flag("to-earliest", "Reset to the earliest offset."),
-        Flag("to-latest", "Reset to the latest offset."),
-        Flag("to-current", "Reset to the current offset."),
-        Flag("to-offset", .value("offset"), "Reset to this offset."),
-        Flag(
-            "to-datetime", .value("time"),
-            "Reset to the offset at this time: YYYY-MM-DDThh:mm:ss.sss"),
-        Flag(
-            "from-file", .value("file"),
-            "Reset to the offsets in a CSV file, as written by --export."),
-        Flag("dry-run", "Show the new offsets without applying them."),
-        Flag("execute", "Apply the new offsets."),
-        Flag("export", "Print the new offsets as CSV."),
-    ]
+    static let flags = OffsetResetter.flags
+        .filter { !["shift-by", "by-duration"].contains($0.name) }
+        .map { $0.name == "dry-run" ? GroupFlags.dryRun : $0 }
     private static let methods = [
         "from-file", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset",
     ]
@@ -35,12 +21,7 @@ struct ShareOffsetResetter {
         self.arguments = arguments
         self.host = host
         group = try Self.group(arguments)
-        guard arguments.has("dry-run") != arguments.has("execute") else {
-            throw .usage(
-                arguments.has("execute")
-                    ? "Option [reset-offsets] only accepts one of [execute] and [dry-run]"
-                    : "Option [reset-offsets] takes the option: [execute] or [dry-run]")
-        }
+        try arguments.checkDryRunOrExecute()
         try Self.checkOne(of: Self.scopes, arguments)
         try Self.checkOne(of: Self.methods, arguments)
         targets = try OffsetResetter(arguments, host)
@@ -68,10 +49,7 @@ struct ShareOffsetResetter {
         let current = try await current(admin)
         let offsets: [TopicPartition: Offset]
         if let plans = try targets.filePlans([group]) {
-            let mine = plans[group] ?? [:]
-            _ = try await OffsetResetter.resolveExistingPartitions(
-                mine.keys.sorted().map { "\($0.topic):\($0.partition)" }, admin)
-            offsets = try await targets.clampToLogRange(mine, admin)
+            offsets = try await targets.plannedOffsets(plans[group] ?? [:], admin)
         } else {
             offsets = try await targets.offsets(current, admin)
         }

@@ -9,22 +9,19 @@ enum StreamsGroupCommand: Tool {
     static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig,
-            Flag("timeout", .value("ms"), "How long to wait for the cluster. Default: 30000."),
+            GroupFlags.timeout,
             Flag("list", "List streams groups."),
-            Flag("describe", "Describe groups, including offsets and lag."),
-            Flag("delete", "Delete groups that have no members."),
+            GroupFlags.describe,
+            GroupFlags.delete,
             Flag("delete-offsets", "Delete committed offsets of a group that has no members."),
-            Flag("reset-offsets", "Reset the offsets of groups that have no members."),
+            GroupFlags.resetOffsets,
             Flag.json(with: "--list", "--describe"),
-            Flag("group", .values("id"), "A group id. Repeatable."),
+            GroupFlags.group,
             Flag("all-groups", "Apply to all streams groups."),
-            Flag("offsets", "With --describe: show offsets and lag. This is the default view."),
-            Flag("members", "With --describe: show the members and their assignments."),
-            Flag(
-                "state", .optional("states"),
-                "With --describe: show the group state. With --list: show states, or filter by them."
-            ),
-            Flag("verbose", "With --describe: show more columns."),
+            GroupFlags.offsets,
+            GroupFlags.members,
+            GroupFlags.state,
+            GroupFlags.verbose,
             Flag(
                 "topology", .unimplemented(requires: "the topology descriptions of Kafka 4.4"), ""),
             Flag(
@@ -40,7 +37,7 @@ enum StreamsGroupCommand: Tool {
         ]
         + OffsetResetter.flags.filter {
             !["topic", "all-topics", "dry-run"].contains($0.name)
-        } + [Flag("dry-run", "Show the new offsets without applying them.")]
+        } + [GroupFlags.dryRun]
 
     private static let actions = [
         "list", "describe", "delete", "reset-offsets", "delete-offsets",
@@ -53,11 +50,11 @@ enum StreamsGroupCommand: Tool {
         try check(arguments, action)
         // Validate the arguments before connecting to the cluster.
         let resetter = action == "reset-offsets" ? try resetter(arguments, host) : nil
-        let states = action == "list" ? try states(arguments) : []
+        let filter = action == "list" ? try GroupKind.streams.filter(arguments) : GroupKind.Filter()
         let admin = try await host.admin(arguments, limit: try arguments.groupTimeout())
         let code: Int32
         switch action {
-        case "list": code = try await list(states, arguments, admin, host)
+        case "list": code = try await GroupKind.streams.printList(filter, arguments, admin, host)
         case "describe": code = try await StreamsGroupDescriber(arguments).run(admin, host)
         case "delete": code = try await delete(arguments, admin, host)
         case "delete-offsets": code = try await deleteOffsets(arguments, admin, host)
@@ -113,56 +110,23 @@ enum StreamsGroupCommand: Tool {
         }
     }
 
-    private static func states(_ arguments: Arguments) throws(ToolFailure) -> [String] {
-        try ConsumerGroupCommand.parseChoices(
-            "state", ["NotReady", "Assigning", "Reconciling", "Stable", "Empty", "Dead"], arguments)
-    }
-
     /// Creates the `OffsetResetter`, renaming `--input-topic` and `--all-input-topics` to the flags that it expects.
     private static func resetter(
         _ arguments: Arguments, _ host: ToolContext
     ) throws(ToolFailure) -> OffsetResetter {
-        guard arguments.has("dry-run") != arguments.has("execute") else {
-            throw .usage(
-                arguments.has("execute")
-                    ? "Option [reset-offsets] only accepts one of [execute] and [dry-run]"
-                    : "Option [reset-offsets] takes the option: [execute] or [dry-run]")
-        }
+        try arguments.checkDryRunOrExecute()
         return try OffsetResetter(
             arguments.renaming("input-topic", to: "topic")
                 .renaming("all-input-topics", to: "all-topics"), host)
     }
 
-    // MARK: Listing and deleting
-
-    static func listStreamsGroups(
-        _ admin: Admin, states: [String] = []
-    ) async throws(ToolFailure) -> [GroupListing] {
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.listGroups(states: states, types: ["Streams"])
-        }
-    }
-
-    private static func list(
-        _ states: [String], _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
-    ) async throws(ToolFailure) -> Int32 {
-        let groups = try await listStreamsGroups(admin, states: states)
-        if arguments.isJSON {
-            host.output.json(["groups": groups])
-            return ExitCode.success
-        }
-        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id.text)
-        for line in lines { host.output.line(line) }
-        return ExitCode.success
-    }
+    // MARK: Deleting
 
     private static func delete(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let known = try await listStreamsGroups(admin)
-        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
-        let deletion = GroupDeletion(kind: "streams", host: host)
-        let (deletable, rejected) = deletion.classify(names, known: known)
+        let deletion = GroupDeletion(kind: .streams, host: host)
+        let (deletable, rejected) = try await deletion.classifySelectedGroups(arguments, admin)
         // Look up the internal topics first, because a deleted group no longer has a topology that lists them.
         var topics: [(group: Identifier, topics: [Identifier])] = []
         if arguments.has("delete-all-internal-topics") {
@@ -195,13 +159,9 @@ enum StreamsGroupCommand: Tool {
 
 /// The offset reset operations for streams groups.
 struct StreamsGroupOffsetResetHandler: GroupOffsetResetHandler {
+    let kind = GroupKind.streams
     let arguments: Arguments
     let host: ToolContext
-
-    func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
-        guard arguments.has("all-groups") else { return arguments.identifiers("group") }
-        return try await StreamsGroupCommand.listStreamsGroups(admin).map(\.id)
-    }
 
     func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String {
         try await admin.describeStreamsGroup(group).state

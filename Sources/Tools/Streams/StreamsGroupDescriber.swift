@@ -8,10 +8,7 @@ struct StreamsGroupDescriber {
     init(_ arguments: Arguments) { self.arguments = arguments }
 
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
-        var names = arguments.identifiers("group")
-        if arguments.has("all-groups") {
-            names = try await StreamsGroupCommand.listStreamsGroups(admin).map(\.id)
-        }
+        let names = try await GroupKind.streams.selectedGroups(arguments, admin)
         var allSucceeded = true
         var groups: [JSONOutputValue] = []
         for name in Set(names).sorted() {
