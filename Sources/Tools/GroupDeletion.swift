@@ -19,7 +19,7 @@ struct GroupDeletion {
         for name in names where seen.insert(name).inserted {
             guard let group = known.first(where: { $0.id == name }) else {
                 let unknown = kind == .streams ? "does not exist or is not" : "is not"
-                rejected.append((name, "Group '\(name)' \(unknown) a \(kind) group."))
+                rejected.append((name, "Group '\(name)' \(unknown) a \(kind.rawValue) group."))
                 continue
             }
             guard group.state == "Empty" || group.state.isEmpty else {
@@ -56,15 +56,16 @@ struct GroupDeletion {
         }
         let list = deleted.map { "'\($0)'" }.joined(separator: ", ")
         guard !failed.isEmpty else {
-            host.output.line("Deletion of requested \(kind) groups (\(list)) was successful.")
+            host.output.line(
+                "Deletion of requested \(kind.rawValue) groups (\(list)) was successful.")
             return (deleted, ExitCode.success)
         }
-        host.output.line("\nError: Deletion of some \(kind) groups failed:")
+        host.output.line("\nError: Deletion of some \(kind.rawValue) groups failed:")
         for (group, reason) in failed {
             host.output.line("* Group '\(group)' could not be deleted due to: \(reason)")
         }
         if !deleted.isEmpty {
-            host.output.line("\nThese \(kind) groups were deleted successfully: \(list)")
+            host.output.line("\nThese \(kind.rawValue) groups were deleted successfully: \(list)")
         }
         return (deleted, ExitCode.failure)
     }

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Client
+internal import Model
 internal import Ports
 
 /// The parameters of new SCRAM credentials, which the `configs` and `storage` tools share.
