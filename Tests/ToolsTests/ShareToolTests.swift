@@ -172,6 +172,18 @@ struct StreamsResetTests {
                 ["--application-id", "app"] + words, flags: StreamsApplicationReset.flags))
     }
 
+    @Test func `active members are removed only with --force and never in a dry run`() throws {
+        let group = GroupToolTests.group([GroupToolTests.member("m-1", [])])
+        let output = ToolOutput(isImmediate: true, sink: { _ in }, errorSink: { _ in })
+        func removed(_ plan: StreamsResetPlan) throws -> [MemberToRemove] {
+            try plan.membersToRemove(from: group, output: output)
+        }
+        #expect(try removed(Self.plan("--force")) == [.memberID("m-1")])
+        #expect(try removed(Self.plan("--force", "--dry-run")).isEmpty)
+        #expect(throws: ToolFailure.self) { try removed(Self.plan()) }
+        #expect(throws: ToolFailure.self) { try removed(Self.plan("--dry-run")) }
+    }
+
     @Test func `Kafka Streams internal topics are recognized by name`() throws {
         let plan = try Self.plan("--input-topics", "app-in-changelog,b", "--input-topics", "b,c")
         #expect(plan.inputTopics == ["app-in-changelog", "b", "c"])

@@ -32,7 +32,7 @@ enum StreamsApplicationReset: Tool {
         let method = try StreamsOffsetResetter.method(arguments)
         let plan = try StreamsResetPlan(arguments)
         let admin = try await host.admin(arguments)
-        try await emptyGroup(group, arguments, admin, host)
+        try await emptyGroup(group, plan, admin, host)
         let topics = try await mapClientError("ERROR: ") { () async throws(ClientError) in
             try await admin.listTopics()
         }
@@ -60,7 +60,7 @@ enum StreamsApplicationReset: Tool {
     /// Throws if the group has members, or removes them with `--force`. Active members would ignore the reset and
     /// continue from their current positions.
     private static func emptyGroup(
-        _ id: Identifier, _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+        _ id: Identifier, _ plan: StreamsResetPlan, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) {
         let group: GroupDescription
         do {
@@ -70,19 +70,8 @@ enum StreamsApplicationReset: Tool {
         } catch {
             throw .failed("ERROR: \(error.description)")
         }
-        guard !group.members.isEmpty else { return }
-        guard arguments.has("force") else {
-            let members = group.members.map(\.id).joined(separator: ", ")
-            throw .failed(
-                "ERROR: Consumer group '\(id)' is still active and has following members: "
-                    + "[\(members)]. Make sure to stop all running application instances before "
-                    + "running the reset tool. You can use option '--force' to remove active "
-                    + "members from the group.")
-        }
-        host.output.line("Force deleting all active members in the group: \(id)")
-        let names = group.members.map { member in
-            member.instanceID.map { MemberToRemove.instanceID($0) } ?? .memberID(member.id)
-        }
+        let names = try plan.membersToRemove(from: group, output: host.output)
+        guard !names.isEmpty else { return }
         let results = try await mapClientError("ERROR: ") { () async throws(ClientError) in
             try await admin.removeMembers(names, from: id, reason: "the application is reset")
         }
@@ -123,12 +112,40 @@ struct StreamsResetPlan: Hashable {
     /// The internal topics to delete. If empty, all internal topics of the application are deleted.
     let internalTopics: [Identifier]
     let isDryRun: Bool
+    /// True if `--force` allows the removal of active members.
+    let isForced: Bool
 
     init(_ arguments: Arguments) throws(ToolFailure) {
         inputTopics = Self.names(arguments.values("input-topics"))
         intermediateTopics = Self.names(arguments.values("intermediate-topics"))
         internalTopics = Self.names(arguments.values("internal-topics"))
         isDryRun = arguments.has("dry-run")
+        isForced = arguments.has("force")
+    }
+
+    /// Returns the members to remove before the reset, and prints that action. Throws if the group has members and
+    /// `--force` is absent. A dry run removes no members, unlike Kafka's `StreamsResetter`.
+    func membersToRemove(
+        from group: GroupDescription, output: ToolOutput
+    ) throws(ToolFailure) -> [MemberToRemove] {
+        guard !group.members.isEmpty else { return [] }
+        guard isForced else {
+            let members = group.members.map(\.id).joined(separator: ", ")
+            throw .failed(
+                "ERROR: Consumer group '\(group.id)' is still active and has following members: "
+                    + "[\(members)]. Make sure to stop all running application instances before "
+                    + "running the reset tool. You can use option '--force' to remove active "
+                    + "members from the group.")
+        }
+        guard !isDryRun else {
+            output.line(
+                "Dry run: --force would delete all active members in the group: \(group.id)")
+            return []
+        }
+        output.line("Force deleting all active members in the group: \(group.id)")
+        return group.members.map { member in
+            member.instanceID.map { MemberToRemove.instanceID($0) } ?? .memberID(member.id)
+        }
     }
 
     private static func names(_ values: [String]) -> [Identifier] {
