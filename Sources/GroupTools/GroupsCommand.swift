@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-groups` tool, which lists groups of all types.
-enum GroupsCommand: Tool {
-    static let name = "groups"
-    static let summary = "List groups of all types."
-    static let flags = [
+package enum GroupsCommand: Tool {
+    package static let name = "groups"
+    package static let summary = "List groups of all types."
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
         Flag("list", "List groups."),
         Flag.json(with: "--list"),
@@ -18,7 +20,7 @@ enum GroupsCommand: Tool {
         Flag("streams", "Only streams groups."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard arguments.has("list") else {

@@ -1,6 +1,8 @@
+internal import ToolIO
+
 extension Tool {
     /// Parses the tool's arguments, runs the tool and prints any failure. Returns the exit code.
-    static func execute(_ words: [String], on host: ToolContext) async -> Int32 {
+    package static func execute(_ words: [String], on host: ToolContext) async -> Int32 {
         let code = await parseAndRun(words, on: host)
         host.output.flush()
         await host.health.finish()

@@ -1,5 +1,7 @@
+internal import ToolIO
+
 /// A command-line tool. It declares its flags and prints its results in the format of Kafka's equivalent tool.
-protocol Tool: Sendable {
+package protocol Tool: Sendable {
     /// Kafka's script name without `kafka-` and `.sh`.
     static var name: String { get }
     /// Alternative names of the tool.
@@ -26,22 +28,22 @@ protocol Tool: Sendable {
 }
 
 extension Tool {
-    static var aliases: [String] { [] }
-    static var scripts: [String] { ["kafka-\(name).sh"] }
-    static var synopsis: String { "" }
-    static var maxPositionals: Int { 0 }
-    static var lastValueWins: Bool { false }
-    static var helpExitCode: Int32 { ExitCode.failure }
-    static var handlesInterrupts: Bool { false }
+    package static var aliases: [String] { [] }
+    package static var scripts: [String] { ["kafka-\(name).sh"] }
+    package static var synopsis: String { "" }
+    package static var maxPositionals: Int { 0 }
+    package static var lastValueWins: Bool { false }
+    package static var helpExitCode: Int32 { ExitCode.failure }
+    package static var handlesInterrupts: Bool { false }
 
     /// The subcommands that the synopsis lists.
-    static var subcommands: [String] {
+    package static var subcommands: [String] {
         ToolDescription(name: name, summary: summary, synopsis: synopsis, flags: [], scripts: [])
             .subcommands
     }
 
     /// The error for a subcommand that is missing (nil) or unknown.
-    static func invalidSubcommand(_ word: String?) -> ToolFailure {
+    package static func invalidSubcommand(_ word: String?) -> ToolFailure {
         let choices = "(choose from \(subcommands.map { "'\($0)'" }.joined(separator: ", ")))"
         guard let word else {
             return .usage("too few arguments: a subcommand is required \(choices)")
@@ -67,7 +69,7 @@ extension Tool {
     }
 
     /// Returns the text of `--help`.
-    static func help() -> String {
+    package static func help() -> String {
         var lines = [
             summary, "", "usage: martlet \(name)\(synopsis.isEmpty ? "" : " " + synopsis)",
         ]

@@ -1,3 +1,5 @@
+internal import ToolKit
+
 /// The generator of manual pages in roff format.
 enum ManualPage {
     /// Returns the `martlet-TOOL(1)` page of one tool.

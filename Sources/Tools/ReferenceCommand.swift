@@ -1,3 +1,6 @@
+internal import ToolIO
+internal import ToolKit
+
 /// The `martlet reference` tool, which generates completions, manual pages and script names from the tool declarations,
 /// for `make install` and the documentation.
 enum ReferenceCommand: Tool {

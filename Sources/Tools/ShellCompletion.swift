@@ -1,3 +1,5 @@
+internal import ToolKit
+
 /// The generator of shell completion scripts for tool names, subcommands and flags.
 enum ShellCompletion: String {
     case bash

@@ -1,4 +1,11 @@
+internal import AdminTools
+internal import ClientTools
+internal import GroupTools
+internal import NodeTools
 internal import Platform
+internal import StorageTools
+internal import ToolIO
+public import ToolKit
 
 /// The registry and dispatcher of all tools. A tool runs as `martlet topics …`, or as `kafka-topics.sh …` through a
 /// link with that name.

@@ -5,9 +5,10 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import StorageTools
 internal import Synchronization
 internal import Telemetry
-internal import Tools
+internal import ToolKit
 
 /// The `martlet server-start FILE [--override k=v]…` command. It runs a node in the foreground until SIGTERM or Ctrl-C.
 enum ServerStart {

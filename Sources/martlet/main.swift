@@ -1,8 +1,9 @@
+internal import Platform
+internal import ToolKit
+internal import Tools
+
 // The entry point of the `martlet` executable. It dispatches the command line to the server or to a tool. A node runs
 // on its own event loops, and only the tools use Swift concurrency.
-
-internal import Platform
-internal import Tools
 
 HostProcess.openStandardStreams()
 if let words = Tools.serverArguments(CommandLine.arguments) {

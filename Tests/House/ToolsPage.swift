@@ -1,3 +1,4 @@
+@testable import ToolKit
 @testable import Tools
 
 /// Renders `docs/tools.md` from the tools' tables.

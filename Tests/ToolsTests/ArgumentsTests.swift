@@ -1,5 +1,6 @@
 import Testing
 
+@testable import ToolKit
 @testable import Tools
 
 @Suite("Command-line argument parsing")

@@ -4,7 +4,8 @@ import InternalRecords
 import Model
 import Testing
 
-@testable import Tools
+@testable import StorageTools
+@testable import ToolKit
 
 @Suite("SCRAM credentials added by storage format")
 struct BootstrapScramCredentialTests {

@@ -4,6 +4,10 @@ import Model
 import TestSupport
 import Testing
 
+@testable import AdminTools
+@testable import NodeTools
+@testable import ToolIO
+@testable import ToolKit
 @testable import Tools
 
 /// Runs a tool's argument validation on `words` and returns the usage error, or nil if the arguments are valid.

@@ -1,7 +1,7 @@
 import Configuration
 import Testing
 
-@testable import Tools
+@testable import ToolKit
 
 @Suite("Config provider variables")
 struct ConfigVariableResolverTests {

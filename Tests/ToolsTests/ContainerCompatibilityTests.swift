@@ -2,7 +2,8 @@ import Configuration
 import Model
 import Testing
 
-@testable import Tools
+@testable import NodeTools
+@testable import ToolKit
 
 extension ContainerHost {
     static func example(files: [String: String] = [:], mounts: Set<String> = []) -> ContainerHost {

@@ -4,7 +4,8 @@ import TestSupport
 import Testing
 
 @testable import Client
-@testable import Tools
+@testable import NodeTools
+@testable import ToolKit
 
 @Suite("Cluster checks of martlet doctor")
 struct DoctorTests {

@@ -2,8 +2,9 @@ import Metadata
 import TestSupport
 import Testing
 
+@testable import AdminTools
 @testable import Client
-@testable import Tools
+@testable import ToolKit
 
 @Suite("The features tool")
 struct FeaturesTests {

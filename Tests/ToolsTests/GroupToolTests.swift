@@ -6,7 +6,10 @@ import Testing
 import Wire
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import GroupTools
+@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Consumer group tools")
 struct GroupToolTests {

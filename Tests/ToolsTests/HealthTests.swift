@@ -3,7 +3,9 @@ import TestSupport
 import Testing
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import NodeTools
+@testable import ToolKit
 
 @Suite("The cluster probe's interpretation of responses")
 struct ProbeRoundTests {

@@ -4,8 +4,10 @@ import TestSupport
 import Testing
 
 @testable import Client
+@testable import ClientTools
+@testable import NodeTools
 @testable import Telemetry
-@testable import Tools
+@testable import ToolKit
 
 @Suite("Mapping of metrics to Kafka MBeans")
 struct JmxTests {

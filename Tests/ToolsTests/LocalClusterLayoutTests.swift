@@ -2,7 +2,7 @@ import Configuration
 import Model
 import Testing
 
-@testable import Tools
+@testable import NodeTools
 
 @Suite("Cluster plan of martlet up")
 struct LocalClusterLayoutTests {

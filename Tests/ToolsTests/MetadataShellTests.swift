@@ -5,7 +5,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Tools
+@testable import StorageTools
 
 @Suite("The metadata shell")
 struct MetadataShellTests {

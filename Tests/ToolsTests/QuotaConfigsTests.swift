@@ -3,7 +3,10 @@ import Client
 import Model
 import Testing
 
-@testable import Tools
+@testable import AdminTools
+@testable import ClientTools
+@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Client quotas in the configs tool")
 struct QuotaConfigsTests {

@@ -2,8 +2,9 @@ import Model
 import TestSupport
 import Testing
 
+@testable import AdminTools
 @testable import Client
-@testable import Tools
+@testable import ToolKit
 
 @Suite("The reassign-partitions tool")
 struct ReassignPartitionsTests {

@@ -7,7 +7,9 @@ import Testing
 import Wire
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Formatting of coordinator records")
 struct CoordinatorRecordTests {

@@ -1,6 +1,8 @@
 import TestSupport
 import Testing
 
+@testable import NodeTools
+@testable import ToolKit
 @testable import Tools
 
 @Suite("Generated manual pages and shell completions")

@@ -5,7 +5,8 @@ import TestSupport
 import Testing
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import ToolIO
 
 @Suite("Replica comparison")
 struct ReplicaComparisonTests {

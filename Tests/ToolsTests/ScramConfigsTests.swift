@@ -3,7 +3,8 @@ import Client
 import Model
 import Testing
 
-@testable import Tools
+@testable import AdminTools
+@testable import ToolKit
 
 @Suite("The configs tool for SCRAM credentials")
 struct ScramConfigsTests {

@@ -6,7 +6,10 @@ import TestSupport
 import Testing
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import GroupTools
+@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Share group tools")
 struct ShareToolTests {

@@ -6,7 +6,7 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Tools
+@testable import StorageTools
 
 @Suite("Storage formatting")
 struct StorageFormatTests {

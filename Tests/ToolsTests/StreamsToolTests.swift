@@ -3,6 +3,8 @@ import TestSupport
 import Testing
 
 @testable import Client
+@testable import GroupTools
+@testable import ToolKit
 @testable import Tools
 
 @Suite("The streams-groups tool")

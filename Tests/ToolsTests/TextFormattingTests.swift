@@ -2,7 +2,8 @@ import Model
 import Testing
 import Wire
 
-@testable import Tools
+@testable import ClientTools
+@testable import ToolIO
 
 @Suite("Output formatting")
 struct FormatTests {

@@ -4,7 +4,10 @@ import Model
 import Records
 import Testing
 
-@testable import Tools
+@testable import AdminTools
+@testable import ClientTools
+@testable import StorageTools
+@testable import ToolKit
 
 @Suite("Parsing of tool input")
 struct ToolInputTests {

@@ -5,8 +5,10 @@ import TestSupport
 import Testing
 import Wire
 
+@testable import AdminTools
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import ToolKit
 
 @Suite("Tool output")
 struct ToolOutputTests {

@@ -5,7 +5,8 @@ import TestSupport
 import Testing
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import ToolKit
 
 @Suite("Verifiable producer and consumer")
 struct VerifiableTests {

@@ -1,18 +1,20 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 internal import Wire
 
 /// The `kafka-broker-api-versions` tool, which lists the API versions that each node supports and the version that this
 /// client would use.
-enum BrokerApiVersionsCommand: Tool {
-    static let name = "broker-api-versions"
-    static let summary = "List the API versions that each broker supports."
-    static let flags = [
+package enum BrokerApiVersionsCommand: Tool {
+    package static let name = "broker-api-versions"
+    package static let summary = "List the API versions that each broker supports."
+    package static let flags = [
         Flag.bootstrapServer, Flag.bootstrapController, Flag.commandConfig, Flag.zookeeper,
         Flag.timeout, Flag.json(),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let admin = try await host.admin(arguments)

@@ -1,14 +1,16 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned brokers.
-enum ClusterTool: Tool {
-    static let name = "cluster"
-    static let summary = "Show the cluster id, list nodes or unregister a broker."
-    static let synopsis = "(cluster-id | unregister | list-endpoints | api-versions)"
-    static let maxPositionals = 1
-    static let lastValueWins = true
-    static let flags = [
+package enum ClusterTool: Tool {
+    package static let name = "cluster"
+    package static let summary = "Show the cluster id, list nodes or unregister a broker."
+    package static let synopsis = "(cluster-id | unregister | list-endpoints | api-versions)"
+    package static let maxPositionals = 1
+    package static let lastValueWins = true
+    package static let flags = [
         Flag.bootstrapServerFlag(letter: "b"),
         Flag(
             "bootstrap-controller", .value("host:port,..."),
@@ -21,7 +23,7 @@ enum ClusterTool: Tool {
         Flag("include-fenced-brokers", "With list-endpoints: include fenced brokers."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let word = arguments.positionals.first

@@ -1,18 +1,20 @@
 internal import Client
 internal import Metadata
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-features` tool, which describes, upgrades and downgrades finalized feature levels (Kafka's
 /// `FeatureCommand`).
-enum FeatureCommand: Tool {
-    static let name = "features"
-    static let summary = "Describe, upgrade or downgrade feature levels."
-    static let synopsis =
+package enum FeatureCommand: Tool {
+    package static let name = "features"
+    package static let summary = "Describe, upgrade or downgrade feature levels."
+    package static let synopsis =
         "(describe | upgrade | downgrade | disable | version-mapping | feature-dependencies)"
-    static let maxPositionals = 1
-    static let lastValueWins = true
-    static let helpExitCode: Int32 = ExitCode.success
-    static let flags = [
+    package static let maxPositionals = 1
+    package static let lastValueWins = true
+    package static let helpExitCode: Int32 = ExitCode.success
+    package static let flags = [
         Flag.bootstrapServer, Flag.bootstrapController, Flag.commandConfig, Flag.zookeeper,
         Flag.json(with: "describe", "version-mapping", "feature-dependencies"),
         Flag("node-id", .value("id"), "With describe: the node to query."),
@@ -32,7 +34,7 @@ enum FeatureCommand: Tool {
         case disable
     }
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         switch arguments.positionals.first {

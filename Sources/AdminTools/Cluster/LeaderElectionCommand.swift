@@ -1,12 +1,14 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 internal import Wire
 
 /// The `kafka-leader-election` tool, which triggers preferred or unclean leader elections.
-enum LeaderElectionCommand: Tool {
-    static let name = "leader-election"
-    static let summary = "Run a preferred or unclean leader election for partitions."
-    static let flags = [
+package enum LeaderElectionCommand: Tool {
+    package static let name = "leader-election"
+    package static let summary = "Run a preferred or unclean leader election for partitions."
+    package static let flags = [
         Flag.bootstrapServer, Flag.bootstrapController, Flag.zookeeper,
         Flag(
             "command-config", .value("file"), "Client properties.",
@@ -20,7 +22,7 @@ enum LeaderElectionCommand: Tool {
             "Partitions as {\"partitions\":[{\"topic\":\"t\",\"partition\":0}]}."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let type = try electionType(arguments)

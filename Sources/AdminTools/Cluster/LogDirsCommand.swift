@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-log-dirs` tool, which describes the log directories of brokers and the replicas in them.
-enum LogDirsCommand: Tool {
-    static let name = "log-dirs"
-    static let summary = "Show the log directories of brokers and the size of each replica."
-    static let flags = [
+package enum LogDirsCommand: Tool {
+    package static let name = "log-dirs"
+    package static let summary = "Show the log directories of brokers and the size of each replica."
+    package static let flags = [
         Flag.bootstrapServerFlag(),
         Flag.commandConfig, Flag.zookeeper,
         Flag("describe", "Describe the log directories of the brokers."),
@@ -14,7 +16,7 @@ enum LogDirsCommand: Tool {
         Flag("topic-list", .value("names"), "The topics to show, such as a,b. Default: all."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard arguments.has("describe") else {

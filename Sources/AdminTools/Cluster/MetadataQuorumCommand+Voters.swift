@@ -4,6 +4,8 @@ internal import LogStorage
 internal import Model
 internal import Networking
 internal import Platform
+internal import ToolIO
+internal import ToolKit
 
 /// The `add-controller` and `remove-controller` subcommands (KIP-853).
 extension MetadataQuorumCommand {

@@ -1,16 +1,18 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-metadata-quorum` tool, which describes the KRaft quorum's leader, voters and replication lag, and adds or
 /// removes controllers.
-enum MetadataQuorumCommand: Tool {
-    static let name = "metadata-quorum"
-    static let summary = "Describe the controller quorum; add or remove controllers."
-    static let synopsis = "(describe | add-controller | remove-controller)"
-    static let maxPositionals = 1
-    static let lastValueWins = true
-    static let helpExitCode: Int32 = ExitCode.success
-    static let flags = [
+package enum MetadataQuorumCommand: Tool {
+    package static let name = "metadata-quorum"
+    package static let summary = "Describe the controller quorum; add or remove controllers."
+    package static let synopsis = "(describe | add-controller | remove-controller)"
+    package static let maxPositionals = 1
+    package static let lastValueWins = true
+    package static let helpExitCode: Int32 = ExitCode.success
+    package static let flags = [
         Flag.bootstrapServerFlag(letter: "b", aliases: ["broker-list"]),
         Flag(
             "bootstrap-controller", .value("host:port,..."),
@@ -33,7 +35,7 @@ enum MetadataQuorumCommand: Tool {
         Flag("unregister", .unimplemented(requires: "a metadata.version of Kafka 4.4"), ""),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         switch arguments.positionals.first {

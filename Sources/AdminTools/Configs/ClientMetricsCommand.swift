@@ -1,13 +1,16 @@
 internal import Client
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-client-metrics` tool, which manages client metrics subscriptions (KIP-714). Each subscription is a config
 /// resource.
-enum ClientMetricsCommand: Tool {
-    static let name = "client-metrics"
-    static let summary = "Manage client metrics subscriptions. No metrics are collected yet."
-    static let flags = [
+package enum ClientMetricsCommand: Tool {
+    package static let name = "client-metrics"
+    package static let summary =
+        "Manage client metrics subscriptions. No metrics are collected yet."
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag("alter", "Create or change a subscription."),
         Flag("describe", "Show subscriptions."),
@@ -23,7 +26,7 @@ enum ClientMetricsCommand: Tool {
         Flag("match", .value("k=v,..."), "With --alter: the selectors that clients must match."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: ["alter", "describe", "list", "delete"])

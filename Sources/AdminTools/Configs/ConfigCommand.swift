@@ -2,13 +2,15 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-configs` tool, which describes and alters the configs of topics, brokers, loggers, client metrics and
 /// groups (Kafka's `ConfigCommand`).
-enum ConfigCommand: Tool {
-    static let name = "configs"
-    static let summary = "Describe or alter configurations, quotas and SCRAM credentials."
-    static let flags =
+package enum ConfigCommand: Tool {
+    package static let name = "configs"
+    package static let summary = "Describe or alter configurations, quotas and SCRAM credentials."
+    package static let flags =
         [
             Flag.bootstrapServer, Flag.bootstrapController, Flag.zookeeper,
             Flag(
@@ -32,7 +34,7 @@ enum ConfigCommand: Tool {
             Flag("force", "Ignored. Accepted for compatibility."),
         ] + ConfigEntity.shortFlags
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: ["alter", "describe"])

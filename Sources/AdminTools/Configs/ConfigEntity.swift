@@ -1,8 +1,9 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 /// The entity that `kafka-configs` describes or alters: an entity type and an optional name.
-struct ConfigEntity: Sendable {
+package struct ConfigEntity: Sendable {
     let kind: ConfigResource.Kind
     /// The entity name. Nil if no name was given, and empty for the cluster-wide default entity.
     let name: String?

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Client
 internal import Model
 internal import Ports
+internal import ToolKit
 
 /// The part of `kafka-configs` that handles SCRAM credentials (KIP-554), such as
 /// `SCRAM-SHA-256=[iterations=8192,password=secret]`.

@@ -1,11 +1,12 @@
+internal import Bytes
+package import Client
+package import Model
+package import ToolIO
+
 // The `--json` representations of the admin client's results. `GroupJSON.swift` has those of groups.
 
-internal import Bytes
-internal import Client
-internal import Model
-
 extension ConfigEntry: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "name": name, "value": value, "source": source.name, "isSensitive": isSensitive,
             "isReadOnly": isReadOnly, "synonyms": synonyms,
@@ -14,17 +15,19 @@ extension ConfigEntry: JSONConvertible {
 }
 
 extension ConfigEntry.Synonym: JSONConvertible {
-    var jsonValue: JSONOutputValue { ["name": name, "value": value, "source": source.name] }
+    package var jsonValue: JSONOutputValue {
+        ["name": name, "value": value, "source": source.name]
+    }
 }
 
 extension ScramCredentialInfo: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         ["mechanism": ScramMechanism(rawValue: mechanism)?.name, "iterations": iterations]
     }
 }
 
 extension AclBinding: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "resourceType": kind.text, "resourceName": name, "patternType": pattern.text,
             "principal": principal, "host": host, "operation": operation.text,
@@ -34,7 +37,7 @@ extension AclBinding: JSONConvertible {
 }
 
 extension DelegationToken: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "tokenId": id, "hmac": hmac.base64, "owner": owner,
             "requester": JSONOutputValue.nonEmpty(requester.text), "renewers": renewers,
@@ -44,7 +47,7 @@ extension DelegationToken: JSONConvertible {
 }
 
 extension OngoingReassignment: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         partition.jsonValue.merging([
             "replicas": replicas, "addingReplicas": adding, "removingReplicas": removing,
         ])
@@ -52,7 +55,7 @@ extension OngoingReassignment: JSONConvertible {
 }
 
 extension DirectoryReplica: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         partition.jsonValue.merging([
             "sizeBytes": size, "offsetLag": JSONOutputValue.nonNegative(offsetLag),
             "isFuture": isFuture,
@@ -61,7 +64,7 @@ extension DirectoryReplica: JSONConvertible {
 }
 
 extension TransactionListing: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "transactionalId": id, "coordinatorId": coordinator, "producerId": producerID,
             "state": state,
@@ -82,7 +85,7 @@ extension TransactionDescription {
 }
 
 extension ProducerDescription: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "producerId": id, "producerEpoch": epoch,
             "coordinatorEpoch": JSONOutputValue.nonNegative(coordinatorEpoch),

@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-reassign-partitions` tool, which moves replicas between brokers or between a broker's log directories.
-enum ReassignPartitionsCommand: Tool {
-    static let name = "reassign-partitions"
-    static let summary = "Move partition replicas between brokers or log directories."
-    static let flags = [
+package enum ReassignPartitionsCommand: Tool {
+    package static let name = "reassign-partitions"
+    package static let summary = "Move partition replicas between brokers or log directories."
+    package static let flags = [
         Flag.bootstrapServerFlag(),
         Flag.bootstrapController, Flag.commandConfig, Flag.zookeeper,
         Flag("generate", "Propose a reassignment of topics to the given brokers."),
@@ -36,7 +38,7 @@ enum ReassignPartitionsCommand: Tool {
         ),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--execute`, `--verify` and `--cancel` actions of `kafka-reassign-partitions` for one reassignment plan.
 struct ReassignmentExecutor {

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 internal import Wire
 
 /// A target replica assignment, in the JSON format that `kafka-reassign-partitions` reads and writes.

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The replication throttles of a reassignment (KIP-73). This type sets and clears the brokers' rate limits and each
 /// topic's lists of throttled replicas.

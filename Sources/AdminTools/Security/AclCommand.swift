@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-acls` tool, which adds, removes and lists ACLs (Kafka's `AclCommand`).
-enum AclCommand: Tool {
-    static let name = "acls"
-    static let summary = "Add, remove or list ACLs."
-    static let flags =
+package enum AclCommand: Tool {
+    package static let name = "acls"
+    package static let summary = "Add, remove or list ACLs."
+    package static let flags =
         [
             Flag.bootstrapServer, Flag.bootstrapController, Flag.commandConfig,
             Flag("add", "Add ACLs."),
@@ -51,7 +53,8 @@ enum AclCommand: Tool {
             "A user resource, for operations on that user's delegation tokens."),
     ]
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
+        -> Int32
     {
         let action = try arguments.exactlyOne(of: ["add", "list", "remove"])
         let request = try AclCommandOptions(arguments, action)

@@ -1,4 +1,5 @@
 internal import Model
+internal import ToolKit
 
 /// The validated arguments of `kafka-acls`: the ACLs to add, remove or list.
 struct AclCommandOptions {

@@ -1,12 +1,14 @@
 internal import Bytes
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-delegation-tokens` tool, which creates, renews, expires and describes delegation tokens (KIP-48).
-enum DelegationTokenCommand: Tool {
-    static let name = "delegation-tokens"
-    static let summary = "Create, renew, expire or describe delegation tokens."
-    static let flags = [
+package enum DelegationTokenCommand: Tool {
+    package static let name = "delegation-tokens"
+    package static let summary = "Create, renew, expire or describe delegation tokens."
+    package static let flags = [
         Flag.bootstrapServerFlag(),
         Flag(
             "command-config", .value("file"),
@@ -45,7 +47,8 @@ enum DelegationTokenCommand: Tool {
         "describe": ([], ["owner-principal"]),
     ]
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
+        -> Int32
     {
         let action = try action(arguments)
         let owners = try principals("owner-principal", arguments)

@@ -1,12 +1,14 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 internal import Wire
 
 /// The `kafka-delete-records` tool, which deletes the records before a given offset in each partition.
-enum DeleteRecordsCommand: Tool {
-    static let name = "delete-records"
-    static let summary = "Delete the records before a given offset in each partition."
-    static let flags = [
+package enum DeleteRecordsCommand: Tool {
+    package static let name = "delete-records"
+    package static let summary = "Delete the records before a given offset in each partition."
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
         Flag(
             "offset-json-file", .value("file"),
@@ -14,7 +16,7 @@ enum DeleteRecordsCommand: Tool {
                 + "the high watermark.", isRequired: true),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let path = try arguments.required("offset-json-file")

@@ -1,12 +1,14 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-get-offsets` tool, which prints the earliest or latest offset of partitions, or the offset for a
 /// timestamp (Kafka's `GetOffsetShell`).
-enum GetOffsetsCommand: Tool {
-    static let name = "get-offsets"
-    static let summary = "Print partition offsets: latest, earliest or by timestamp."
-    static let flags = [
+package enum GetOffsetsCommand: Tool {
+    package static let name = "get-offsets"
+    package static let summary = "Print partition offsets: latest, earliest or by timestamp."
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
         Flag.json(),
         Flag("topic", .value("regex"), "The topics to query. Default: all."),
@@ -21,7 +23,7 @@ enum GetOffsetsCommand: Tool {
         Flag("exclude-internal-topics", "Exclude internal topics."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         if arguments.has("topic-partitions"),

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--create`, `--alter` and `--delete` actions of `kafka-topics`.
 enum TopicActions {

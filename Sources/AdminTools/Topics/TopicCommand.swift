@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-topics` tool, which creates, lists, describes, alters and deletes topics (Kafka's `TopicCommand`).
-enum TopicCommand: Tool {
-    static let name = "topics"
-    static let summary = "Create, list, describe, alter or delete topics."
-    static let flags = [
+package enum TopicCommand: Tool {
+    package static let name = "topics"
+    package static let summary = "Create, list, describe, alter or delete topics."
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
         Flag("list", "List topics."),
         Flag("create", "Create a topic."),
@@ -41,7 +43,7 @@ enum TopicCommand: Tool {
         Flag("force", "Ignored. Accepted for compatibility."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: ["create", "delete", "alter", "describe", "list"])

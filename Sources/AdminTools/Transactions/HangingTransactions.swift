@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `find-hanging` command. A transaction is hanging if it has been open on a partition for longer than the maximum
 /// transaction timeout and its coordinator does not list that partition.

@@ -1,18 +1,20 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-transactions` tool, which describes transactions and active producers, and finds and aborts hanging
 /// transactions (KIP-664).
-enum TransactionsCommand: Tool {
-    static let name = "transactions"
-    static let summary = "List, describe or abort transactions; find hanging ones."
-    static let synopsis =
+package enum TransactionsCommand: Tool {
+    package static let name = "transactions"
+    package static let summary = "List, describe or abort transactions; find hanging ones."
+    package static let synopsis =
         "(list | describe | describe-producers | find-hanging | abort "
         + "| forceTerminateTransaction)"
-    static let maxPositionals = 1
-    static let lastValueWins = true
-    static let helpExitCode: Int32 = ExitCode.success
-    static let flags = [
+    package static let maxPositionals = 1
+    package static let lastValueWins = true
+    package static let helpExitCode: Int32 = ExitCode.success
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag.json(with: "list", "describe", "describe-producers", "find-hanging"),
         Flag("transactional-id", .value("id"), "With describe: the transactional id."),
@@ -44,7 +46,7 @@ enum TransactionsCommand: Tool {
     /// The result of a read-only subcommand, as a table with a header row and as a JSON document.
     typealias Report = (rows: [[String]], json: JSONOutputValue)
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard let action = arguments.positionals.first, subcommands.contains(action) else {

@@ -4,13 +4,15 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Records
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-console-consumer` tool, which consumes records and prints them to standard output.
-enum ConsoleConsumer: Tool {
-    static let name = "console-consumer"
-    static let summary = "Consume records and print them to standard output."
-    static let handlesInterrupts = true
-    static let flags = [
+package enum ConsoleConsumer: Tool {
+    package static let name = "console-consumer"
+    package static let summary = "Consume records and print them to standard output."
+    package static let handlesInterrupts = true
+    package static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,
         Flag.consumerConfig,
         Flag(
@@ -46,7 +48,7 @@ enum ConsoleConsumer: Tool {
         Flag("enable-systest-events", "Ignored. Accepted for compatibility."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let format = try ConsoleRecordFormat(arguments, host)

@@ -5,13 +5,15 @@ internal import Model
 internal import Platform
 internal import Records
 internal import Synchronization
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-console-producer` tool, which produces each line of standard input as a record.
-enum ConsoleProducer: Tool {
-    static let name = "console-producer"
-    static let summary = "Produce each line of standard input to a topic."
-    static let handlesInterrupts = true
-    static let flags = [
+package enum ConsoleProducer: Tool {
+    package static let name = "console-producer"
+    package static let summary = "Produce each line of standard input to a topic."
+    package static let handlesInterrupts = true
+    package static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,
         Flag.producerConfig,
         Flag(
@@ -48,7 +50,7 @@ enum ConsoleProducer: Tool {
     /// How long the final flush may take after a signal.
     private static let flushTimeout = Duration.seconds(5)
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         InterruptHandler.onSignal { HostProcess.exit(ExitCode.interrupted) }

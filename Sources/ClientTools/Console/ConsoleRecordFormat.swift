@@ -3,6 +3,8 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Records
+internal import ToolIO
+internal import ToolKit
 
 /// The output format of `kafka-console-consumer`, as configured by `--formatter` and `--formatter-property`.
 struct ConsoleRecordFormat: Sendable {

@@ -2,13 +2,15 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-console-share-consumer` tool, which consumes a topic in a share group and prints the records.
-enum ConsoleShareConsumer: Tool {
-    static let name = "console-share-consumer"
-    static let summary = "Consume records in a share group and print them."
-    static let handlesInterrupts = true
-    static let flags = [
+package enum ConsoleShareConsumer: Tool {
+    package static let name = "console-share-consumer"
+    package static let summary = "Consume records in a share group and print them."
+    package static let handlesInterrupts = true
+    package static let flags = [
         Flag.bootstrapServer,
         Flag(
             "command-config", .value("file"), "Consumer properties.", aliases: ["consumer-config"]),
@@ -35,7 +37,7 @@ enum ConsoleShareConsumer: Tool {
         Flag("enable-systest-events", "Ignored. Accepted for compatibility."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard !(arguments.has("reject") && arguments.has("release")) else {

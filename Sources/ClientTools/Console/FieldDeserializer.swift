@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import ToolKit
 
 /// A converter from the bytes of a key, value or header to text. It emulates Kafka's built-in deserializers and is
 /// selected by their class names.

@@ -3,13 +3,15 @@ internal import Model
 internal import Platform
 internal import Records
 internal import Synchronization
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-consumer-perf-test` tool, which measures consumer throughput (Kafka's `ConsumerPerformance`).
-enum ConsumerPerfTest: Tool {
-    static let name = "consumer-perf-test"
-    static let summary = "Measure consumer throughput."
-    static let handlesInterrupts = true
-    static let flags = [
+package enum ConsumerPerfTest: Tool {
+    package static let name = "consumer-perf-test"
+    package static let summary = "Measure consumer throughput."
+    package static let handlesInterrupts = true
+    package static let flags = [
         Flag.bootstrapServer,
         Flag.consumerConfig,
         Flag("command-property", .values("k=v"), "A consumer property."),
@@ -32,7 +34,7 @@ enum ConsumerPerfTest: Tool {
             "The timestamp format. Default: yyyy-MM-dd HH:mm:ss:SSS."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard let wanted = try arguments.number("num-records", in: 1 ... .max) else {

@@ -3,17 +3,19 @@ internal import Client
 internal import Model
 internal import Platform
 internal import Records
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-e2e-latency` tool, which measures the latency from producer to consumer, one record at a time.
-enum EndToEndLatency: Tool {
-    static let name = "e2e-latency"
-    static let aliases = ["end-to-end-latency"]
-    static let summary = "Measure the latency from producing a record to consuming it."
-    static let synopsis =
+package enum EndToEndLatency: Tool {
+    package static let name = "e2e-latency"
+    package static let aliases = ["end-to-end-latency"]
+    package static let summary = "Measure the latency from producing a record to consuming it."
+    package static let synopsis =
         "[broker_list topic num_records producer_acks record_size [properties_file]]"
-    static let maxPositionals = 6
-    static let helpExitCode = ExitCode.success
-    static let flags = [
+    package static let maxPositionals = 6
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
         Flag.bootstrapServer,
         Flag("command-config", .value("file"), "Client properties."),
         Flag("topic", .value("name"), "The topic. It is created if it does not exist."),
@@ -32,7 +34,7 @@ enum EndToEndLatency: Tool {
         "command-config",
     ]
 
-    static func run(
+    package static func run(
         _ given: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let arguments = try convertPositionals(given, on: host)

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 /// The transaction control of the producer performance test. It initializes the producer ID and commits through the
 /// admin client, separately from the produce path.

@@ -3,6 +3,7 @@ internal import Client
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolIO
 
 /// One run of the producer performance test. It runs on the client's event loop and passes records directly to the
 /// `ClientDriver`, so that the measurement excludes the handoff to that loop.

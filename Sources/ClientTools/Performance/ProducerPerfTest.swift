@@ -2,14 +2,16 @@ internal import Bytes
 internal import Client
 internal import Model
 internal import Ports
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-producer-perf-test` tool, which produces records at maximum speed or at a fixed rate (Kafka's
 /// `ProducerPerformance`).
-enum ProducerPerfTest: Tool {
-    static let name = "producer-perf-test"
-    static let summary = "Measure producer throughput and latency."
-    static let lastValueWins = true
-    static let flags = [
+package enum ProducerPerfTest: Tool {
+    package static let name = "producer-perf-test"
+    package static let summary = "Measure producer throughput and latency."
+    package static let lastValueWins = true
+    package static let flags = [
         Flag.bootstrapServer,
         Flag.producerConfig,
         Flag(
@@ -42,7 +44,7 @@ enum ProducerPerfTest: Tool {
     /// The transactional ID that Kafka's tool uses if only a transaction duration is given.
     private static let transactionalID = "performance-producer-default-transactional-id"
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         var settings = ProducerConfiguration()

@@ -4,13 +4,15 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Synchronization
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-share-consumer-perf-test` tool, which measures the throughput of a share group's members.
-enum ShareConsumerPerfTest: Tool {
-    static let name = "share-consumer-perf-test"
-    static let summary = "Measure share consumer throughput."
-    static let handlesInterrupts = true
-    static let flags = [
+package enum ShareConsumerPerfTest: Tool {
+    package static let name = "share-consumer-perf-test"
+    package static let summary = "Measure share consumer throughput."
+    package static let handlesInterrupts = true
+    package static let flags = [
         Flag.bootstrapServer, Flag.consumerConfig,
         Flag("command-property", .values("k=v"), "A consumer property."),
         Flag("topic", .value("name"), "The topic to consume.", isRequired: true),
@@ -33,7 +35,7 @@ enum ShareConsumerPerfTest: Tool {
     /// The maximum value of `--threads`. Each member runs on its own thread.
     private static let threadsMax: Int64 = 256
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard let targetRecordCount = try arguments.number("num-records", in: 1 ... .max) else {

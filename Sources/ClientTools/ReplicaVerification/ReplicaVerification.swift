@@ -2,6 +2,7 @@ internal import Client
 internal import Model
 internal import Platform
 internal import Records
+internal import ToolIO
 
 /// One run of `martlet verify`, which fetches each partition from all its replicas and compares them.
 struct ReplicaVerification: Sendable {

@@ -1,16 +1,18 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `martlet verify` tool, which checks that the replicas of each partition hold the same records. It replaces
 /// `kafka-replica-verification`, but makes a single pass and reports the result in its exit code.
-enum ReplicaVerificationTool: Tool {
-    static let name = "verify"
-    static let summary = "Check that the replicas of each partition hold the same records."
-    static let aliases = ["replica-verification"]
-    static let scripts = ["kafka-replica-verification.sh"]
-    static let helpExitCode = ExitCode.success
-    static let handlesInterrupts = true
-    static let flags = [
+package enum ReplicaVerificationTool: Tool {
+    package static let name = "verify"
+    package static let summary = "Check that the replicas of each partition hold the same records."
+    package static let aliases = ["replica-verification"]
+    package static let scripts = ["kafka-replica-verification.sh"]
+    package static let helpExitCode = ExitCode.success
+    package static let handlesInterrupts = true
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag("topic", .values("name"), "A topic to verify. Repeatable."),
         Flag(
@@ -22,7 +24,7 @@ enum ReplicaVerificationTool: Tool {
         Flag.timeout,
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         try arguments.checkMutuallyExclusive("topic", "topics-include")

@@ -2,15 +2,17 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-verifiable-consumer` tool, which consumes in a consumer group and prints each event as JSON.
-enum VerifiableConsumer: Tool {
-    static let name = "verifiable-consumer"
-    static let summary = "Consume in a consumer group and print each event as JSON."
-    static let helpExitCode = ExitCode.success
-    static let handlesInterrupts = true
-    static let lastValueWins = true
-    static let flags = [
+package enum VerifiableConsumer: Tool {
+    package static let name = "verifiable-consumer"
+    package static let summary = "Consume in a consumer group and print each event as JSON."
+    package static let helpExitCode = ExitCode.success
+    package static let handlesInterrupts = true
+    package static let lastValueWins = true
+    package static let flags = [
         Flag.bootstrapServer,
         Flag.consumerConfig,
         Flag("command-property", .values("k=v"), "A consumer property."),
@@ -29,7 +31,7 @@ enum VerifiableConsumer: Tool {
             "The assignor of a classic group, by name or Java class. Default: range."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let limit = try arguments.number("max-messages", in: -1 ... .max) ?? -1

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Client
 internal import Model
 internal import Platform
+internal import ToolIO
 
 /// The events of the verifiable clients, printed as one JSON object per line for test harnesses to parse.
 enum VerifiableEvent {

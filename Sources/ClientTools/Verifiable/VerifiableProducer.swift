@@ -3,15 +3,17 @@ internal import Client
 internal import Model
 internal import Platform
 internal import Synchronization
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-verifiable-producer` tool, which produces increasing integers and prints the result of each send as JSON.
-enum VerifiableProducer: Tool {
-    static let name = "verifiable-producer"
-    static let summary = "Produce increasing integers and print each result as JSON."
-    static let helpExitCode = ExitCode.success
-    static let handlesInterrupts = true
-    static let lastValueWins = true
-    static let flags = [
+package enum VerifiableProducer: Tool {
+    package static let name = "verifiable-producer"
+    package static let summary = "Produce increasing integers and print each result as JSON."
+    package static let helpExitCode = ExitCode.success
+    package static let handlesInterrupts = true
+    package static let lastValueWins = true
+    package static let flags = [
         Flag.bootstrapServer,
         Flag.producerConfig,
         Flag("command-property", .values("k=v"), "A producer property."),
@@ -29,7 +31,7 @@ enum VerifiableProducer: Tool {
             "Cycle through keys from 0 to this number, exclusive."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let plan = try VerifiableProducerWorkload(arguments)

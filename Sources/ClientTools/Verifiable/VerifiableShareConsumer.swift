@@ -1,15 +1,17 @@
 internal import Client
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-verifiable-share-consumer` tool, which consumes in a share group and prints each event as JSON.
-enum VerifiableShareConsumer: Tool {
-    static let name = "verifiable-share-consumer"
-    static let summary = "Consume in a share group and print each event as JSON."
-    static let helpExitCode = ExitCode.success
-    static let handlesInterrupts = true
-    static let lastValueWins = true
-    static let flags = [
+package enum VerifiableShareConsumer: Tool {
+    package static let name = "verifiable-share-consumer"
+    package static let summary = "Consume in a share group and print each event as JSON."
+    package static let helpExitCode = ExitCode.success
+    package static let handlesInterrupts = true
+    package static let lastValueWins = true
+    package static let flags = [
         Flag.bootstrapServer, Flag.consumerConfig,
         Flag("topic", .value("name"), "The topic to consume.", isRequired: true),
         Flag("group-id", .value("id"), "The share group.", isRequired: true),
@@ -26,7 +28,7 @@ enum VerifiableShareConsumer: Tool {
             "The group's reset strategy: earliest or latest."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let limit = try arguments.number("max-messages", in: -1 ... .max) ?? -1

@@ -1,3 +1,5 @@
+internal import ToolKit
+
 /// Argument validation that the group tools share. The error messages match Kafka's.
 extension Arguments {
     /// Returns the value of `--timeout`, which limits the wait for the cluster. The default is 30 seconds.

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--delete` action that the group tools share. Its messages match Kafka's.
 struct GroupDeletion {

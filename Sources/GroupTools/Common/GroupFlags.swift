@@ -1,5 +1,7 @@
+internal import ToolKit
+
 /// The flags that the `consumer-groups`, `share-groups` and `streams-groups` tools share.
-enum GroupFlags {
+package enum GroupFlags {
     static let timeout = Flag(
         "timeout", .value("ms"), "How long to wait for the cluster. Default: 30000.")
     static let describe = Flag("describe", "Describe groups, including offsets and lag.")

@@ -1,5 +1,6 @@
-internal import Client
+package import Client
 internal import Model
+package import ToolIO
 
 /// The `--json` output of the tools for consumer groups, share groups and streams groups.
 enum GroupJSON {
@@ -44,7 +45,7 @@ enum GroupJSON {
 }
 
 extension GroupListing: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "groupId": id, "type": JSONOutputValue.nonEmpty(type),
             "state": JSONOutputValue.nonEmpty(state),
@@ -54,7 +55,7 @@ extension GroupListing: JSONConvertible {
 }
 
 extension GroupDescription.Member: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "memberId": id, "groupInstanceId": instanceID, "clientId": clientID, "host": host,
             "memberEpoch": epoch, "isUpgraded": isUpgraded, "assignment": assignment,
@@ -78,7 +79,7 @@ extension GroupReport.OffsetRow: JSONConvertible {
 }
 
 extension GroupRebalance: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "startTimestamp": startTime, "durationMs": duration.inMilliseconds,
             "generation": generation,
@@ -91,7 +92,7 @@ extension GroupRebalance: JSONConvertible {
 }
 
 extension StreamsGroupDescription.Member: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         [
             "memberId": id, "processId": processID, "clientId": clientID, "memberEpoch": epoch,
             "isClassic": isClassic, "assignment": assignment, "targetAssignment": target,
@@ -100,11 +101,13 @@ extension StreamsGroupDescription.Member: JSONConvertible {
 }
 
 extension StreamsGroupDescription.Assignment: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    package var jsonValue: JSONOutputValue {
         ["activeTasks": active, "standbyTasks": standby, "warmupTasks": warmup]
     }
 }
 
 extension StreamsGroupDescription.Tasks: JSONConvertible {
-    var jsonValue: JSONOutputValue { ["subtopologyId": subtopology, "partitions": partitions] }
+    package var jsonValue: JSONOutputValue {
+        ["subtopologyId": subtopology, "partitions": partitions]
+    }
 }

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The kind of group that a group tool manages, with the listing and selection that these tools share.
 enum GroupKind: String {

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolIO
 
 /// The output tables of `kafka-consumer-groups --describe`, in Kafka's format. Kafka prints the line break before each
 /// row, so its output starts with an empty line.

@@ -1,13 +1,16 @@
 internal import Client
 internal import Model
 internal import Patterns
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-consumer-groups` tool, which lists, describes and deletes consumer groups and resets their offsets
 /// (Kafka's `ConsumerGroupCommand`).
-enum ConsumerGroupCommand: Tool {
-    static let name = "consumer-groups"
-    static let summary = "List, describe or delete consumer groups; show lag; reset offsets."
-    static let flags =
+package enum ConsumerGroupCommand: Tool {
+    package static let name = "consumer-groups"
+    package static let summary =
+        "List, describe or delete consumer groups; show lag; reset offsets."
+    package static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
             GroupFlags.timeout,
@@ -45,7 +48,7 @@ enum ConsumerGroupCommand: Tool {
         "validate-regex",
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: actions)

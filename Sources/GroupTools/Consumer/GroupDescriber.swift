@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--describe` action of `kafka-consumer-groups`.
 struct GroupDescriber {

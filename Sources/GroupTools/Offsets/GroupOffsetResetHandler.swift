@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 /// The operations of an offset reset that depend on the group type.
 protocol GroupOffsetResetHandler: Sendable {

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--delete-offsets` action for groups that commit per-partition offsets.
 enum OffsetDeletion {

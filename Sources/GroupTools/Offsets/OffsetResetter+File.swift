@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 extension OffsetResetter {
     /// Reads the reset plans of `--from-file`. Returns nil for any other reset method.

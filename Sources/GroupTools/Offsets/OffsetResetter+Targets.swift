@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 extension OffsetResetter {
     /// Returns the target offsets for a group with the given committed offsets.

@@ -1,9 +1,11 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--reset-offsets` action of `kafka-consumer-groups`. It sets the committed offsets of inactive groups, or prints
 /// the new offsets in a dry run.
-struct OffsetResetter {
+package struct OffsetResetter {
     static let flags = [
         Flag("topic", .values("topic[:0,1]"), "A topic, optionally with partitions. Repeatable."),
         Flag("all-topics", "Apply to all topics for which the group has offsets."),

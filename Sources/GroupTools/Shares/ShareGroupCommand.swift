@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-share-groups` tool, which lists, describes and deletes share groups and manages their offsets.
-enum ShareGroupCommand: Tool {
-    static let name = "share-groups"
-    static let summary = "List, describe or delete share groups; reset offsets."
-    static let flags =
+package enum ShareGroupCommand: Tool {
+    package static let name = "share-groups"
+    package static let summary = "List, describe or delete share groups; reset offsets."
+    package static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig,
             GroupFlags.timeout,
@@ -29,7 +31,7 @@ enum ShareGroupCommand: Tool {
         "list", "describe", "delete", "reset-offsets", "delete-offsets",
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: actions)

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolIO
 
 /// The output tables of `kafka-share-groups`, in Kafka's format. The last column of each table is not padded.
 enum ShareGroupReport {

@@ -1,9 +1,11 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The `--reset-offsets` action of `kafka-share-groups`. It sets the start offsets of an empty group, or prints them in
 /// a dry run.
-struct ShareOffsetResetter {
+package struct ShareOffsetResetter {
     static let flags = OffsetResetter.flags
         .filter { !["shift-by", "by-duration"].contains($0.name) }
         .map { $0.name == "dry-run" ? GroupFlags.dryRun : $0 }

@@ -1,12 +1,15 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-streams-application-reset` tool, which makes a Kafka Streams application reprocess its input (Kafka's
 /// `StreamsResetter`). It resets the group's committed offsets and deletes the application's internal topics.
-enum StreamsApplicationReset: Tool {
-    static let name = "streams-application-reset"
-    static let summary = "Reset a Kafka Streams application so that it reprocesses its input."
-    static let flags =
+package enum StreamsApplicationReset: Tool {
+    package static let name = "streams-application-reset"
+    package static let summary =
+        "Reset a Kafka Streams application so that it reprocesses its input."
+    package static let flags =
         [
             Flag(
                 "application-id", .value("id"), "The application.id, which is also the group id.",
@@ -24,7 +27,7 @@ enum StreamsApplicationReset: Tool {
             Flag("dry-run", "Show the actions without performing them.")
         ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let group = try arguments.requiredIdentifier("application-id")

@@ -1,12 +1,14 @@
 internal import Client
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-streams-groups` tool, which lists, describes and deletes streams groups and manages their offsets
 /// (KIP-1071).
-enum StreamsGroupCommand: Tool {
-    static let name = "streams-groups"
-    static let summary = "List, describe or delete streams groups; reset offsets."
-    static let flags =
+package enum StreamsGroupCommand: Tool {
+    package static let name = "streams-groups"
+    package static let summary = "List, describe or delete streams groups; reset offsets."
+    package static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig,
             GroupFlags.timeout,
@@ -43,7 +45,7 @@ enum StreamsGroupCommand: Tool {
         "list", "describe", "delete", "reset-offsets", "delete-offsets",
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: actions)

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolIO
 
 /// The output tables of `kafka-streams-groups`, in Kafka's format.
 enum StreamsGroupReport {

@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The lookup and deletion of a Kafka Streams application's internal topics, which accompany a group deletion or an
 /// offset reset.

@@ -1,8 +1,10 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The part of `kafka-streams-application-reset` that resets the committed offsets of the application's group.
-struct StreamsOffsetResetter {
+package struct StreamsOffsetResetter {
     static let flags = [
         Flag("to-earliest", "Reset to the earliest offset. This is the default."),
         Flag("to-latest", "Reset to the latest offset."),

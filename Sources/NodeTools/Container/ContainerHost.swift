@@ -1,6 +1,7 @@
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolKit
 
 /// The host name, mounts and files of a container, which its configuration depends on.
 ///

@@ -3,17 +3,20 @@ internal import LogStorage
 internal import Model
 internal import Platform
 internal import Ports
+internal import StorageTools
+internal import ToolIO
+package import ToolKit
 
 /// `martlet container-start`, the default command of the container image.
 ///
 /// It writes `server.properties`, formats new storage, and then replaces itself with `martlet server-start`, so that
 /// the node receives the engine's signals directly.
-enum ContainerStartCommand: Tool {
-    static let name = "container-start"
-    static let summary = "Start a node that is configured by KAFKA_* environment variables."
-    static let scripts: [String] = []
-    static let helpExitCode: Int32 = ExitCode.success
-    static let flags = [
+package enum ContainerStartCommand: Tool {
+    package static let name = "container-start"
+    package static let summary = "Start a node that is configured by KAFKA_* environment variables."
+    package static let scripts: [String] = []
+    package static let helpExitCode: Int32 = ExitCode.success
+    package static let flags = [
         Flag(
             "mounted", .value("directory"),
             "The directory of a mounted server.properties. Default: /mnt/shared/config."
@@ -35,7 +38,8 @@ enum ContainerStartCommand: Tool {
     private static let pendingTopicsSuffix = ".topics-pending"
     private static let initScriptsDirectory = "/docker-entrypoint-initdb.d"
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
+        -> Int32
     {
         let container = try ContainerHost.current(host)
         if let file = arguments.value("create-topics") {

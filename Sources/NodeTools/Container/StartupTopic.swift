@@ -4,6 +4,8 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import SASL
+internal import ToolIO
+internal import ToolKit
 internal import Wire
 internal import WireMessages
 

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Client
 internal import Model
 internal import Ports
+internal import ToolKit
 
 /// A broker's claim to be the only broker of a ZooKeeper ensemble (decision 71).
 ///

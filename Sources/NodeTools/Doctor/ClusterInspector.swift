@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 /// The collector of the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, its data is omitted or the
 /// failure is recorded in the snapshot.

@@ -1,15 +1,17 @@
 internal import Client
 internal import Configuration
 internal import Model
+internal import ToolIO
+package import ToolKit
 
 /// The `martlet doctor` tool, which checks a running cluster, or a node's configuration before startup, for common
 /// problems. Each finding states the problem, the evidence and the remedy.
-enum DoctorCommand: Tool {
-    static let name = "doctor"
-    static let summary = "Diagnose problems in a cluster, or in a node before it starts."
-    static let scripts: [String] = []
-    static let helpExitCode = ExitCode.success
-    static let flags = [
+package enum DoctorCommand: Tool {
+    package static let name = "doctor"
+    package static let summary = "Diagnose problems in a cluster, or in a node before it starts."
+    package static let scripts: [String] = []
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag(
             "config", .value("file"), "Check this local server.properties instead of a cluster.",
@@ -18,7 +20,7 @@ enum DoctorCommand: Tool {
         Flag.timeout,
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let report: DoctorReport

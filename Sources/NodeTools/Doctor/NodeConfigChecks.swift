@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Model
+internal import ToolKit
 
 /// The checks that need only a node's configuration. They perform no I/O.
 enum NodeConfigChecks {

@@ -5,6 +5,7 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import ToolKit
 
 /// The checks of a node's configuration against the machine that it runs on, normally run before the node starts.
 struct NodeInspector: Sendable {

@@ -1,13 +1,15 @@
 internal import Client
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-jmx` tool, which prints a node's metrics periodically. Kafka's `JmxTool` reads them over JMX, whereas
 /// this tool scrapes the node's HTTP metrics endpoint.
-enum JmxTool: Tool {
-    static let name = "jmx"
-    static let summary = "Print a node's metrics under Kafka's JMX names."
-    static let flags = [
+package enum JmxTool: Tool {
+    package static let name = "jmx"
+    package static let summary = "Print a node's metrics under Kafka's JMX names."
+    package static let flags = [
         Flag(
             "jmx-url", .value("url"),
             "The URL of the node's metrics endpoint. Default: \(MetricsAddress.standard)."),
@@ -28,7 +30,7 @@ enum JmxTool: Tool {
         Flag("jmx-ssl-enable", .value("false"), "Metrics are served without TLS."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         guard arguments.value("jmx-ssl-enable")?.lowercased() != "true" else {

@@ -1,3 +1,5 @@
+internal import ToolKit
+
 /// An MBean name or name pattern in the syntax of Java's `ObjectName`: `domain:key=value,…`.
 struct MBeanName: Hashable, Sendable, CustomStringConvertible {
     struct Property: Hashable, Sendable {

@@ -2,9 +2,10 @@ internal import Bytes
 internal import Client
 internal import Model
 internal import Ports
+internal import ToolKit
 
 /// The URL of a node's HTTP metrics endpoint.
-struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
+package struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
     /// The metrics URL for the default value of `http.listener`.
     static let standard = "http://localhost:9644/metrics"
 
@@ -32,7 +33,7 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
         self.path = path.isEmpty || path == "/" ? "/metrics" : String(path)
     }
 
-    var description: String { "http://\(server)\(path)" }
+    package var description: String { "http://\(server)\(path)" }
 }
 
 /// The result of one scrape of a node's metrics.

@@ -1,15 +1,17 @@
 internal import Configuration
 internal import Networking
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-server-start` tool. This type declares the flags and implements `--daemon`. The executable runs a
 /// foreground node itself (see `Tools.serverArguments`).
-enum ServerStartCommand: Tool {
-    static let name = "server-start"
-    static let summary = "Run a node in the foreground, until SIGTERM or Ctrl-C."
-    static let synopsis = "server.properties"
-    static let maxPositionals = 1
-    static let flags = [
+package enum ServerStartCommand: Tool {
+    package static let name = "server-start"
+    package static let summary = "Run a node in the foreground, until SIGTERM or Ctrl-C."
+    package static let synopsis = "server.properties"
+    package static let maxPositionals = 1
+    package static let flags = [
         Flag("override", .values("property=value"), "Override a property of the file."),
         Flag(
             "daemon",
@@ -18,14 +20,15 @@ enum ServerStartCommand: Tool {
     ]
 
     /// Returns true if the arguments start a node in the foreground, in this process.
-    static func isForeground(_ words: [String]) -> Bool {
+    package static func isForeground(_ words: [String]) -> Bool {
         !words.contains { word in
             word.hasPrefix("-")
                 && ["daemon", "help", "version"].contains(word.drop { $0 == "-" })
         }
     }
 
-    static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
+    package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
+        -> Int32
     {
         guard let file = arguments.positionals.first else {
             throw .usage("Missing required argument \"[server.properties]\"")

@@ -3,13 +3,15 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-server-stop` tool, which signals the nodes on this machine to shut down gracefully.
-enum ServerStopCommand: Tool {
-    static let name = "server-stop"
-    static let summary = "Stop nodes on this machine: all, by role or by id."
-    static let helpExitCode = ExitCode.success
-    static let flags = [
+package enum ServerStopCommand: Tool {
+    package static let name = "server-stop"
+    package static let summary = "Stop nodes on this machine: all, by role or by id."
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
         Flag("process-role", .value("role"), "Only nodes with this role: broker or controller."),
         Flag("node-id", .value("id"), "Only the node with this id."),
     ]
@@ -17,7 +19,7 @@ enum ServerStopCommand: Tool {
     /// The maximum number of bytes to read from a process's command line.
     private static let commandBytesMax = 64 << 10
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         try arguments.checkMutuallyExclusive("process-role", "node-id")

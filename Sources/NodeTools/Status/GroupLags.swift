@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 /// The lag of a cluster's groups, as far as the reachable brokers report it. Share groups are not included.
 struct GroupLags: Sendable {

@@ -1,15 +1,17 @@
 internal import Client
 internal import Model
 internal import Platform
+internal import ToolIO
+package import ToolKit
 
 /// `martlet status`: the nodes, the quorum, under-replicated partitions and lagging groups on one screen.
-enum StatusCommand: Tool {
-    static let name = "status"
-    static let summary =
+package enum StatusCommand: Tool {
+    package static let name = "status"
+    package static let summary =
         "Show nodes, quorum, under-replicated partitions and lagging groups on one screen."
-    static let scripts: [String] = []
-    static let helpExitCode = ExitCode.success
-    static let flags = [
+    package static let scripts: [String] = []
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag("watch", .optional("seconds"), "Refresh until Ctrl-C, by default every 2 seconds."),
         Flag("json", "Print one JSON object per refresh instead of text."),
@@ -22,7 +24,7 @@ enum StatusCommand: Tool {
 
     /// Exits with 0 if the cluster is healthy, 2 if it is degraded, 3 if some of it is unavailable, and 1 if no
     /// broker can be inspected. `doctor` uses the same codes.
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let seconds = try arguments.number("watch", in: 1...86_400) ?? defaultIntervalSeconds

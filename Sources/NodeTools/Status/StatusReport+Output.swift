@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 extension StatusReport {
     /// The maximum number of partitions, and of groups, in the text. The JSON object lists all of them.

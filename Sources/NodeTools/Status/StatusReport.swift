@@ -1,5 +1,7 @@
 internal import Client
 internal import Model
+internal import ToolIO
+internal import ToolKit
 
 /// The content of `martlet status`, derived from a probe's snapshot. This type performs no I/O.
 struct StatusReport: Sendable {

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolKit
 
 /// The state machine that turns successive probe results into the events that `martlet up` prints. It performs
 /// no I/O.

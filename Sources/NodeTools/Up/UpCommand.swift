@@ -2,6 +2,8 @@ internal import Client
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolIO
+package import ToolKit
 
 /// `martlet up`: a cluster of combined nodes on this machine, one process each, for trying out failover.
 ///
@@ -9,13 +11,14 @@ internal import Ports
 /// metrics 552 above it (9644 for 9092). Its files are in `DIR/node-n`. A second start with the same directory
 /// continues the same cluster. The command prints every change of controller and of partition leader. Nodes
 /// are killed and restarted with a key, or with `--kill` and `--start`; they never restart automatically.
-enum UpCommand: Tool {
-    static let name = "up"
-    static let summary = "Run a local cluster: kill and restart its nodes, and watch the failover."
-    static let scripts: [String] = []
-    static let handlesInterrupts = true
-    static let helpExitCode: Int32 = ExitCode.success
-    static let flags = [
+package enum UpCommand: Tool {
+    package static let name = "up"
+    package static let summary =
+        "Run a local cluster: kill and restart its nodes, and watch the failover."
+    package static let scripts: [String] = []
+    package static let handlesInterrupts = true
+    package static let helpExitCode: Int32 = ExitCode.success
+    package static let flags = [
         Flag("nodes", .value("number"), "The number of nodes, 1 to 9. Default: 3."),
         Flag("base-port", .value("port"), "The first node's client port. Default: 9092."),
         Flag("dir", .value("directory"), "The data directory. Default: ./martlet-data."),
@@ -23,7 +26,7 @@ enum UpCommand: Tool {
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let count = Int(try arguments.number("nodes", in: 1...9) ?? 3)

@@ -2,12 +2,14 @@ internal import Bytes
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-dump-log` tool, which prints log segments, indexes and snapshots (Kafka's `DumpLogSegments`).
-enum DumpLogSegments: Tool {
-    static let name = "dump-log"
-    static let summary = "Print the contents of log segments, indexes and snapshots."
-    static let flags = [
+package enum DumpLogSegments: Tool {
+    package static let name = "dump-log"
+    package static let summary = "Print the contents of log segments, indexes and snapshots."
+    package static let flags = [
         Flag("files", .value("a,b,..."), "The files to dump.", isRequired: true),
         Flag("print-data-log", "Show keys and values."),
         Flag("deep-iteration", "Show each record, not only the batches."),
@@ -27,7 +29,7 @@ enum DumpLogSegments: Tool {
             .unimplemented(requires: "tiered storage"), ""),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let options = try LogDump.Options(arguments)

@@ -4,6 +4,8 @@ internal import InternalRecords
 internal import Model
 internal import Ports
 internal import Records
+internal import ToolIO
+internal import ToolKit
 internal import Wire
 
 /// Prints a `.log` or `.checkpoint` file batch by batch, holding one batch in memory at a time.

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cryptography
 internal import InternalRecords
 internal import Model
+internal import ToolKit
 
 /// A SCRAM credential from `--add-scram`, such as `SCRAM-SHA-256=[name=ann,password=secret]`, which is stored at format
 /// time (KIP-900). Nodes that authenticate to each other with SCRAM need credentials before the cluster is running.

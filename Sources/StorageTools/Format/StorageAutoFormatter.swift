@@ -3,6 +3,8 @@ internal import Metadata
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolIO
+public import ToolKit
 
 /// Formatting at the first start of a single-node development cluster (`controller.quorum.auto.format.enable`).
 ///

@@ -1,39 +1,64 @@
 internal import Bytes
-internal import InternalRecords
+package import InternalRecords
 internal import LogStorage
 internal import Metadata
-internal import Model
-internal import Ports
+package import Model
+package import Ports
 internal import Records
+package import ToolKit
 internal import Wire
 
 /// The plan of `storage format`, which initializes a node's empty directories before its first start (Kafka's
 /// `Formatter`).
 ///
 /// All directories are validated before any is written, so a validation failure leaves the disk unchanged.
-struct StorageFormatter: Sendable {
+package struct StorageFormatter: Sendable {
     /// An initial voter of a dynamic quorum, which stores its voter set in the metadata log (KIP-853).
-    struct InitialController: Hashable, Sendable {
-        let id: BrokerID
-        let host: String
-        let port: UInt16
-        let directoryID: DirectoryID
+    package struct InitialController: Hashable, Sendable {
+        package let id: BrokerID
+        package let host: String
+        package let port: UInt16
+        package let directoryID: DirectoryID
+
+        package init(id: BrokerID, host: String, port: UInt16, directoryID: DirectoryID) {
+            self.id = id
+            self.host = host
+            self.port = port
+            self.directoryID = directoryID
+        }
     }
 
-    let clusterID: String
-    let nodeID: BrokerID
+    package let clusterID: String
+    package let nodeID: BrokerID
     /// The directories to format, without duplicates.
-    let directories: [String]
-    let metadataDirectory: String
+    package let directories: [String]
+    package let metadataDirectory: String
     /// The name of the controller listener.
-    let controllerListener: String
+    package let controllerListener: String
     /// The initial voters. Empty if the voters are configured statically or discovered from an existing quorum.
-    let initialControllers: [InitialController]
+    package let initialControllers: [InitialController]
     /// The initial feature levels, which become the first records of the metadata log.
-    let levels: [(name: String, level: Int16)]
+    package let levels: [(name: String, level: Int16)]
     /// The SCRAM credentials that are available from the first start.
     var credentials: [UserScramCredentialRecord] = []
-    let ignoresFormatted: Bool
+    package let ignoresFormatted: Bool
+
+    package init(
+        clusterID: String, nodeID: BrokerID, directories: [String], metadataDirectory: String,
+        controllerListener: String, initialControllers: [InitialController],
+        levels: [(name: String, level: Int16)], credentials: [UserScramCredentialRecord] = [],
+        ignoresFormatted: Bool
+    ) {
+        self.clusterID = clusterID
+        self.nodeID = nodeID
+        self.directories = directories
+        self.metadataDirectory = metadataDirectory
+        self.controllerListener = controllerListener
+        self.initialControllers = initialControllers
+        self.levels = levels
+        self.credentials = credentials
+        self.ignoresFormatted = ignoresFormatted
+    }
 
     /// The role of a directory. The raw values match Kafka's output.
     enum DirectoryRole: String {
@@ -52,7 +77,7 @@ struct StorageFormatter: Sendable {
     // MARK: Formatting
 
     /// Formats the directories that are not formatted yet, and returns the lines to print.
-    func run(
+    package func run(
         on fileSystem: any FileSystem, entropy: any RandomSource, now: Timestamp
     ) throws(ToolFailure) -> [String] {
         var empty: [String] = []

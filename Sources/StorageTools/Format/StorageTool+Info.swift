@@ -3,6 +3,8 @@ internal import LogStorage
 internal import Model
 internal import Platform
 internal import Ports
+internal import ToolIO
+internal import ToolKit
 
 extension StorageTool {
     /// Runs `storage info`, which prints the log directories, their `meta.properties` and any problems.

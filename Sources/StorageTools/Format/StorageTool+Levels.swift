@@ -1,4 +1,5 @@
 internal import Metadata
+internal import ToolKit
 
 extension StorageTool {
     /// Returns the feature levels that `--release-version` and `--feature` select, with `metadata.version` first.

@@ -6,17 +6,20 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-storage` tool, which formats and describes the log directories in a node's `server.properties` (Kafka's
 /// `StorageTool`).
-enum StorageTool: Tool {
-    static let name = "storage"
-    static let summary = "Format or inspect the log directories of a node."
-    static let synopsis = "(info | format | version-mapping | feature-dependencies | random-uuid)"
-    static let maxPositionals = 1
-    static let lastValueWins = true
-    static let helpExitCode: Int32 = ExitCode.success
-    static let flags = [
+package enum StorageTool: Tool {
+    package static let name = "storage"
+    package static let summary = "Format or inspect the log directories of a node."
+    package static let synopsis =
+        "(info | format | version-mapping | feature-dependencies | random-uuid)"
+    package static let maxPositionals = 1
+    package static let lastValueWins = true
+    package static let helpExitCode: Int32 = ExitCode.success
+    package static let flags = [
         Flag("config", .value("file"), "The node's server.properties.", letter: "c"),
         Flag.json(with: "info", "version-mapping", "feature-dependencies"),
         Flag(
@@ -40,7 +43,7 @@ enum StorageTool: Tool {
             "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
     ]
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         switch arguments.positionals.first {

@@ -5,16 +5,18 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import Records
+internal import ToolIO
+package import ToolKit
 
 /// The `kafka-metadata-shell` tool, which presents a metadata snapshot as a file tree.
-enum MetadataShell: Tool {
-    static let name = "metadata-shell"
-    static let summary = "Browse a metadata snapshot like a file system."
-    static let synopsis = "[command...]"
-    static let maxPositionals = Int.max
-    static let lastValueWins = true
-    static let helpExitCode = ExitCode.success
-    static let flags = [
+package enum MetadataShell: Tool {
+    package static let name = "metadata-shell"
+    package static let summary = "Browse a metadata snapshot like a file system."
+    package static let synopsis = "[command...]"
+    package static let maxPositionals = Int.max
+    package static let lastValueWins = true
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
         Flag(
             "snapshot", .value("file"), "A metadata snapshot (.checkpoint) or log segment.",
             letter: "s", isRequired: true)
@@ -23,7 +25,7 @@ enum MetadataShell: Tool {
     private static let prompt = ">> "
     private static let fileBytesMax: Int64 = 4 << 30
 
-    static func run(
+    package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let path = try arguments.required("snapshot")

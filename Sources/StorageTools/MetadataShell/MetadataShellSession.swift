@@ -1,3 +1,5 @@
+internal import ToolIO
+
 /// The command interpreter of the metadata shell. It maps an input line to output lines and performs no I/O.
 struct MetadataShellSession {
     struct CommandResult: Equatable {

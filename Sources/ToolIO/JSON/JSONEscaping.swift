@@ -1,6 +1,6 @@
 /// String escaping for the JSON output of the tools.
-enum JSONEscaping {
-    static func quoted(_ text: String) -> String {
+package enum JSONEscaping {
+    package static func quoted(_ text: String) -> String {
         var result = "\""
         for scalar in text.unicodeScalars {
             switch scalar {

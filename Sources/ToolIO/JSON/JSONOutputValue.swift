@@ -1,5 +1,5 @@
 /// A JSON value for output. Object members keep their insertion order.
-indirect enum JSONOutputValue: Sendable {
+package indirect enum JSONOutputValue: Sendable {
     /// A string, or `null` if the value is nil.
     case text(String?)
     case number(Int64)
@@ -9,7 +9,7 @@ indirect enum JSONOutputValue: Sendable {
     case object([(name: String, value: JSONOutputValue)])
 
     /// The value as compact, single-line JSON.
-    var rendered: String {
+    package var rendered: String {
         switch self {
         case .text(let text): text.map(JSONEscaping.quoted) ?? "null"
         case .number(let number): String(number)

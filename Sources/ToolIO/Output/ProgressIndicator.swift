@@ -2,7 +2,7 @@ internal import Model
 internal import Platform
 
 /// A progress indicator on standard error. It redraws one line on a terminal and prints periodic lines otherwise.
-struct ProgressIndicator {
+package struct ProgressIndicator {
     private let total: Int
     private let itemName: String
     private let interval: Duration
@@ -15,7 +15,9 @@ struct ProgressIndicator {
 
     private static let barWidth = 30
 
-    init(of total: Int, _ itemName: String, every interval: Duration?, on output: ToolOutput) {
+    package init(
+        of total: Int, _ itemName: String, every interval: Duration?, on output: ToolOutput
+    ) {
         self.total = total
         self.itemName = itemName
         self.output = output
@@ -23,10 +25,10 @@ struct ProgressIndicator {
         self.interval = interval ?? (isTerminal ? .milliseconds(200) : .seconds(10))
     }
 
-    mutating func advance(by count: Int) { done += count }
+    package mutating func advance(by count: Int) { done += count }
 
     /// Prints the progress, followed by `detail`, if the reporting interval has elapsed.
-    mutating func report(_ detail: String) {
+    package mutating func report(_ detail: String) {
         let now = SystemClock.monotonic()
         guard now - lastLine >= interval else { return }
         lastLine = now
@@ -40,7 +42,7 @@ struct ProgressIndicator {
     }
 
     /// Erases the progress line, so that other output can be printed.
-    mutating func clear() {
+    package mutating func clear() {
         guard isShown else { return }
         output.errorText("\r\u{1b}[K")
         isShown = false

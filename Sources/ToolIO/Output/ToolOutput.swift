@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Synchronization
 internal import Platform
+internal import Synchronization
 
 /// The output streams of a tool. Standard output is buffered, and standard error is unbuffered.
 public final class ToolOutput: Sendable {
@@ -31,13 +31,13 @@ public final class ToolOutput: Sendable {
     }
 
     /// Writes a line to standard output.
-    func line(_ text: String = "") { write(Array(text.utf8) + [UInt8(ascii: "\n")]) }
+    package func line(_ text: String = "") { write(Array(text.utf8) + [UInt8(ascii: "\n")]) }
 
     /// Writes text to standard output without a newline.
-    func text(_ text: String) { write(Array(text.utf8)) }
+    package func text(_ text: String) { write(Array(text.utf8)) }
 
     /// Writes bytes to standard output.
-    func write(_ bytes: [UInt8]) {
+    package func write(_ bytes: [UInt8]) {
         let isFull = pending.withLock { pending in
             pending += bytes
             return pending.count >= Self.flushThreshold
@@ -46,7 +46,7 @@ public final class ToolOutput: Sendable {
     }
 
     /// Writes a line to standard error.
-    func error(_ text: String) { errorText(text + "\n") }
+    package func error(_ text: String) { errorText(text + "\n") }
 
     /// Flushes standard output, then writes text to standard error without a newline.
     func errorText(_ text: String) {
@@ -56,19 +56,19 @@ public final class ToolOutput: Sendable {
 
     /// Writes lines to standard error from a background task. This method does not flush standard output,
     /// because two concurrent flushes could reorder the tool's output.
-    func diagnostic(_ lines: [String]) {
+    package func diagnostic(_ lines: [String]) {
         if !lines.isEmpty { errorSink(lines.map { $0 + "\n" }.joined()) }
     }
 
     /// Writes lines to standard output immediately. If the reader has closed standard output, the lines go to
     /// standard error and the process continues, so that a supervisor does not abandon its child processes.
-    func progress(_ lines: [String]) {
+    package func progress(_ lines: [String]) {
         guard !lines.isEmpty else { return }
         do { try sink(Array(lines.map { $0 + "\n" }.joined().utf8)) } catch { diagnostic(lines) }
     }
 
     /// Flushes standard output. If the write fails because the reader has closed it, the process exits with 141.
-    func flush() {
+    package func flush() {
         let bytes = pending.withLock { pending in
             defer { pending.removeAll(keepingCapacity: true) }
             return pending
@@ -79,11 +79,11 @@ public final class ToolOutput: Sendable {
 }
 
 /// The exit codes of the tools.
-enum ExitCode {
-    static let success: Int32 = 0
-    static let failure: Int32 = 1
+package enum ExitCode {
+    package static let success: Int32 = 0
+    package static let failure: Int32 = 1
     /// The status that a shell reports for a process killed by SIGPIPE.
-    static let outputClosed: Int32 = 141
+    package static let outputClosed: Int32 = 141
     /// The status that a shell reports for a process killed by SIGINT.
-    static let interrupted: Int32 = 130
+    package static let interrupted: Int32 = 130
 }

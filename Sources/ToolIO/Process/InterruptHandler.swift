@@ -2,7 +2,7 @@ internal import Platform
 internal import Synchronization
 
 /// The process-wide handler for SIGINT (Ctrl-C), SIGTERM and SIGHUP, which lets a tool shut down gracefully.
-enum InterruptHandler {
+package enum InterruptHandler {
     private struct State {
         var count = 0
         var action: (@Sendable () -> Void)?
@@ -10,7 +10,7 @@ enum InterruptHandler {
     private static let state = Mutex(State())
 
     /// Installs the signal handling. Call this method on the main thread, before other threads start.
-    static func install() {
+    package static func install() {
         do {
             try Signals.watch([.interrupt, .terminate, .hangUp]) { handleSignal($0) }
         } catch {
@@ -30,13 +30,13 @@ enum InterruptHandler {
     }
 
     /// True if the process has received a signal.
-    static var isInterrupted: Bool { state.withLock { $0.count > 0 } }
+    package static var isInterrupted: Bool { state.withLock { $0.count > 0 } }
 
     /// The number of signals received. Tools treat a second Ctrl-C as a request to exit immediately.
-    static var count: Int { state.withLock { $0.count } }
+    package static var count: Int { state.withLock { $0.count } }
 
     /// Runs `action` on every later signal. Also runs it immediately if a signal has already arrived.
-    static func onSignal(_ action: @escaping @Sendable () -> Void) {
+    package static func onSignal(_ action: @escaping @Sendable () -> Void) {
         let isLate = state.withLock { state in
             state.action = action
             return state.count > 0
@@ -46,7 +46,7 @@ enum InterruptHandler {
 
     /// Runs `action` when the reader of standard output closes it, as `| head` does. Otherwise an idle tool would
     /// notice only on its next write.
-    static func whenOutputCloses(_ action: @escaping @Sendable () -> Void) {
+    package static func whenOutputCloses(_ action: @escaping @Sendable () -> Void) {
         do {
             _ = try SystemThread(name: "output") {
                 StandardStreams.waitForOutputToClose()

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Platform
+package import Bytes
+package import Platform
 
 /// Suspends the current task. Returns false if the task was cancelled first.
 @discardableResult
-func pause(for duration: Duration) async -> Bool {
+package func pause(for duration: Duration) async -> Bool {
     do {
         try await Task.sleep(for: duration)
         return true
@@ -15,7 +15,7 @@ func pause(for duration: Duration) async -> Bool {
 extension StandardStreams {
     /// Reads standard input on a separate thread. A blocking read on the cooperative pool would stop every
     /// other task on a machine with one processor, including the health monitor.
-    static func readOnThread(atMost limit: Int) async throws(Errno) -> SharedBytes {
+    package static func readOnThread(atMost limit: Int) async throws(Errno) -> SharedBytes {
         let result: Result<SharedBytes, Errno> = await withCheckedContinuation { continuation in
             do throws(Errno) {
                 try SystemThread(name: "input") {

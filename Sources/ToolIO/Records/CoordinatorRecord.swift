@@ -1,4 +1,4 @@
-internal import Bytes
+package import Bytes
 internal import InternalRecords
 internal import Model
 internal import Wire
@@ -6,9 +6,9 @@ internal import Wire
 /// A record of a coordinator's internal topic, decoded to JSON.
 ///
 /// In the log, the key is prefixed with an int16 record type and the value with an int16 version.
-struct CoordinatorRecord {
+package struct CoordinatorRecord {
     /// The internal topic that holds the record. Each topic numbers its record types independently.
-    enum InternalTopic: Sendable {
+    package enum InternalTopic: Sendable {
         /// `__consumer_offsets`.
         case groups
         /// `__transaction_state`.
@@ -17,19 +17,19 @@ struct CoordinatorRecord {
         case shares
     }
 
-    enum Failure: Error {
+    package enum Failure: Error {
         case unknownType(Int16)
         case unreadable(DecodeError)
     }
 
-    let type: Int16
-    let key: String
+    package let type: Int16
+    package let key: String
     /// Nil for a tombstone.
-    let value: (version: Int16, json: String)?
+    package let value: (version: Int16, json: String)?
 
     /// - Parameter decodesMemberMetadata: If true, the subscriptions and assignments of classic group members are also decoded
     ///   to JSON.
-    init(
+    package init(
         _ log: InternalTopic, key: SharedBytes, value: SharedBytes?,
         decodesMemberMetadata: Bool = false
     ) throws(Failure) {
@@ -60,7 +60,7 @@ struct CoordinatorRecord {
     }
 
     /// The record as one JSON object, in the format of the `kafka-console-consumer` formatters.
-    var line: String {
+    package var line: String {
         let value = value.map { "{\"version\":\($0.version),\"data\":\($0.json)}" } ?? "null"
         return "{\"key\":{\"type\":\(type),\"data\":\(key)},\"value\":\(value)}"
     }

@@ -1,7 +1,7 @@
 /// Number and column formatting that reproduces the `printf` formats of Kafka's tools.
-enum TextFormatting {
+package enum TextFormatting {
     /// Formats a number like `%.<digits>f`.
-    static func fixed(_ value: Double, _ digits: Int) -> String {
+    package static func fixed(_ value: Double, _ digits: Int) -> String {
         guard value.isFinite else {
             return value.isNaN ? "NaN" : value < 0 ? "-Infinity" : "Infinity"
         }
@@ -19,7 +19,7 @@ enum TextFormatting {
     }
 
     /// Formats a number like Java's `Double.toString`, which uses an exponent from 1e7 upward and below 1e-3.
-    static func java(_ value: Double) -> String {
+    package static func java(_ value: Double) -> String {
         let size = abs(value)
         guard size.isFinite, size != 0, size >= 1e7 || size < 1e-3 else { return "\(value)" }
         var exponent = 0
@@ -41,12 +41,12 @@ enum TextFormatting {
     }
 
     /// Left-aligns text like `%-<width>s`.
-    static func padRight(_ text: String, _ width: Int) -> String {
+    package static func padRight(_ text: String, _ width: Int) -> String {
         text + String(repeating: " ", count: max(0, width - text.count))
     }
 
     /// Formats a table in which each cell is padded to its column's width and followed by a tab.
-    static func tabbed(_ rows: [[String]]) -> [String] {
+    package static func tabbed(_ rows: [[String]]) -> [String] {
         let columns = rows.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
             rows.map { column < $0.count ? $0[column].count : 0 }.max() ?? 0

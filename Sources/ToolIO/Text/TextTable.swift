@@ -1,7 +1,7 @@
 /// Tables with padded columns, in the format of Kafka's tools.
-enum TextTable {
+package enum TextTable {
     /// Formats rows as a table. Each cell that has an entry in `widths` is padded to that width.
-    static func lines(_ rows: [[String]], widths: [Int]) -> [String] {
+    package static func lines(_ rows: [[String]], widths: [Int]) -> [String] {
         rows.map { row in
             row.enumerated().map { index, cell in
                 index < widths.count ? TextFormatting.padRight(cell, widths[index]) : cell
@@ -10,7 +10,7 @@ enum TextTable {
     }
 
     /// Returns the width of a column: the length of its longest cell, but at least `least`.
-    static func width(_ cells: [String], least: Int = 15) -> Int {
+    package static func width(_ cells: [String], least: Int = 15) -> Int {
         max(least, cells.map(\.count).max() ?? 0)
     }
 }

@@ -1,9 +1,9 @@
-internal import Model
+package import Model
 
 /// Formatting and parsing of UTC timestamps, in the formats of Kafka's tools.
-enum TimestampFormat {
+package enum TimestampFormat {
     /// Formats a time such as `2026-11-21 10:15:30:123`.
-    static func render(_ time: Timestamp) -> String {
+    package static func render(_ time: Timestamp) -> String {
         let milliseconds = time.rawValue
         let days = Self.floorDivide(milliseconds, 86_400_000)
         let rest = milliseconds - days * 86_400_000
@@ -17,14 +17,14 @@ enum TimestampFormat {
     }
 
     /// Formats a time to the minute, such as `2026-11-21T10:15`.
-    static func minute(_ time: Timestamp) -> String {
+    package static func minute(_ time: Timestamp) -> String {
         let words = render(time).split(separator: " ")
         return "\(words[0])T\(words[1].prefix(5))"
     }
 
     /// Parses `YYYY-MM-DDThh:mm:ss` with an optional `.sss` and an optional zone (`Z`, `+01:00` or `+0100`). The
     /// default zone is UTC. Returns nil for invalid input.
-    static func parse(_ text: String) -> Timestamp? {
+    package static func parse(_ text: String) -> Timestamp? {
         guard let split = text.firstIndex(of: "T") else { return nil }
         let date = text[..<split].split(separator: "-", omittingEmptySubsequences: false)
         var rest = text[text.index(after: split)...]
@@ -65,7 +65,7 @@ enum TimestampFormat {
     }
 
     /// Returns the days since 1970-01-01 for a date. This is the inverse of `civil`.
-    static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
+    package static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
         let year = month <= 2 ? year - 1 : year
         let era = floorDivide(year, 400)
         let yearOfEra = year - era * 400
@@ -75,13 +75,13 @@ enum TimestampFormat {
             - 719_468
     }
 
-    static func floorDivide(_ a: Int64, _ b: Int64) -> Int64 {
+    package static func floorDivide(_ a: Int64, _ b: Int64) -> Int64 {
         a >= 0 ? a / b : (a - b + 1) / b
     }
 
     /// Converts days since 1970-01-01 to a Gregorian date. The calculation starts each year in March, so that the leap
     /// day is the last day of the year.
-    static func civil(_ days: Int64) -> (year: Int64, month: Int64, day: Int64) {
+    package static func civil(_ days: Int64) -> (year: Int64, month: Int64, day: Int64) {
         let shifted = days + 719_468
         let era = floorDivide(shifted, 146_097)
         let dayOfEra = shifted - era * 146_097

@@ -1,19 +1,19 @@
 /// A parsed command line, validated against the flags that a tool declares.
 ///
 /// The syntax is that of Kafka's tools: `--name value`, `--name=value` or `-x value`. `--` ends the flags.
-struct Arguments: Sendable {
+package struct Arguments: Sendable {
     private var valuesByName: [String: [String]] = [:]
     /// The names of the given flags in command-line order, with one entry per occurrence.
-    private(set) var order: [String] = []
+    package private(set) var order: [String] = []
     /// The positional arguments, such as subcommands.
-    private(set) var positionals: [String] = []
+    package private(set) var positionals: [String] = []
     /// The deprecated flag names on the command line, each with its current name.
     private(set) var deprecatedFlags: [(old: String, new: String)] = []
 
     /// - Parameter lastValueWins: If true, the last value wins when a single-valued flag is repeated. If false, the
     ///   repetition is an error.
     /// - Throws: `usage` if a flag is unknown, has been removed, lacks its value, or is required but missing.
-    init(
+    package init(
         _ words: [String], flags: [Flag], maxPositionals: Int = 0, lastValueWins: Bool = false
     ) throws(ToolFailure) {
         var rest = words[...]
@@ -124,22 +124,22 @@ struct Arguments: Sendable {
     // MARK: Reading
 
     /// Whether the flag was given.
-    func has(_ name: String) -> Bool { valuesByName[name] != nil }
+    package func has(_ name: String) -> Bool { valuesByName[name] != nil }
 
     var isHelpRequested: Bool { has("help") }
 
     /// True if the command must print a JSON document instead of text.
-    var isJSON: Bool { has("json") }
+    package var isJSON: Bool { has("json") }
 
     /// Returns a copy of the arguments without the flag `name`.
-    func without(_ name: String) -> Arguments {
+    package func without(_ name: String) -> Arguments {
         var others = self
         others.valuesByName[name] = nil
         return others
     }
 
     /// Returns a copy of the arguments in which the values of the flag `name` belong to the flag `other`.
-    func renaming(_ name: String, to other: String) -> Arguments {
+    package func renaming(_ name: String, to other: String) -> Arguments {
         guard let values = valuesByName[name] else { return self }
         var others = without(name)
         others.valuesByName[other] = values
@@ -147,13 +147,13 @@ struct Arguments: Sendable {
     }
 
     /// The flag's last value.
-    func value(_ name: String) -> String? { valuesByName[name]?.last }
+    package func value(_ name: String) -> String? { valuesByName[name]?.last }
 
     /// All values of the flag.
-    func values(_ name: String) -> [String] { valuesByName[name] ?? [] }
+    package func values(_ name: String) -> [String] { valuesByName[name] ?? [] }
 
     /// Parses the flag's value as an integer within `range`. Returns nil if the flag is absent.
-    func number(
+    package func number(
         _ name: String, in range: ClosedRange<Int64> = .min ... .max
     ) throws(ToolFailure) -> Int64? {
         guard let text = value(name) else { return nil }
@@ -170,14 +170,14 @@ struct Arguments: Sendable {
 
     /// Parses the flag's value as a limit. Returns nil if the flag is absent or negative. As in Kafka, a negative value
     /// means unlimited.
-    func limit(
+    package func limit(
         _ name: String, atMost most: Int64 = .max
     ) throws(ToolFailure) -> Int64? {
         try number(name, in: .min...most).flatMap { $0 < 0 ? nil : $0 }
     }
 
     /// Returns the flag's value. Throws a usage error if the flag is absent.
-    func required(_ name: String) throws(ToolFailure) -> String {
+    package func required(_ name: String) throws(ToolFailure) -> String {
         guard let value = value(name) else {
             throw .usage("Missing required argument \"[\(name)]\"")
         }
@@ -185,12 +185,12 @@ struct Arguments: Sendable {
     }
 
     /// Throws a usage error if both flags were given.
-    func checkMutuallyExclusive(_ a: String, _ b: String) throws(ToolFailure) {
+    package func checkMutuallyExclusive(_ a: String, _ b: String) throws(ToolFailure) {
         if has(a), has(b) { throw .usage("Option \"[\(a)]\" can't be used with option \"[\(b)]\"") }
     }
 
     /// Returns the one flag of `names` that was given. Throws a usage error unless exactly one was given.
-    func exactlyOne(of names: [String]) throws(ToolFailure) -> String {
+    package func exactlyOne(of names: [String]) throws(ToolFailure) -> String {
         let given = names.filter(has)
         let all = names.map { "--\($0)" }.joined(separator: ", ")
         guard let first = given.first, given.count == 1 else {

@@ -3,12 +3,12 @@ internal import Configuration
 internal import Platform
 
 /// The addresses that a tool connects to first.
-enum BootstrapServers {
+package enum BootstrapServers {
     /// The environment variable that holds the default. The name does not start with `KAFKA_`, because
     /// `container-start` maps such variables to broker settings.
-    static let variable = "MARTLET_BOOTSTRAP_SERVER"
+    package static let variable = "MARTLET_BOOTSTRAP_SERVER"
     /// The address to use when nothing else is configured.
-    static let fallback = "localhost:9092"
+    package static let fallback = "localhost:9092"
 
     /// Returns the first that is set of the flag, the `bootstrap.servers` client property, the environment
     /// variable and the fallback. An empty environment variable counts as unset.

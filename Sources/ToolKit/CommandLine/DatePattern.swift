@@ -1,7 +1,8 @@
-internal import Model
+package import Model
+internal import ToolIO
 
 /// A date format in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC with English names.
-struct DatePattern: Hashable, Sendable {
+package struct DatePattern: Hashable, Sendable {
     private enum Token: Hashable, Sendable {
         case text(String)
         case field(Character, width: Int)
@@ -39,7 +40,7 @@ struct DatePattern: Hashable, Sendable {
         self.tokens = tokens
     }
 
-    func render(_ time: Timestamp) -> String {
+    package func render(_ time: Timestamp) -> String {
         let moment = CalendarFields(time)
         return tokens.map { piece in
             switch piece {
@@ -50,7 +51,7 @@ struct DatePattern: Hashable, Sendable {
     }
 
     /// Parses `--date-format`. Returns nil if the flag is absent.
-    static func parse(from arguments: Arguments) throws(ToolFailure) -> DatePattern? {
+    package static func parse(from arguments: Arguments) throws(ToolFailure) -> DatePattern? {
         guard let pattern = arguments.value("date-format") else { return nil }
         return try DatePattern(pattern)
     }
@@ -135,5 +136,7 @@ struct DatePattern: Hashable, Sendable {
 
 extension DatePattern? {
     /// Formats `time` with the pattern or, if there is no pattern, in the default format of Kafka's performance tools.
-    func render(_ time: Timestamp) -> String { self?.render(time) ?? TimestampFormat.render(time) }
+    package func render(_ time: Timestamp) -> String {
+        self?.render(time) ?? TimestampFormat.render(time)
+    }
 }

@@ -1,6 +1,6 @@
 /// The declaration of a command-line flag, used for parsing and for the help text.
-struct Flag: Sendable {
-    enum Kind: Sendable, Hashable {
+package struct Flag: Sendable {
+    package enum Kind: Sendable, Hashable {
         /// A Boolean flag that takes no value.
         case boolean
         /// A flag that takes one value.
@@ -18,18 +18,18 @@ struct Flag: Sendable {
     }
 
     /// The long name, without leading dashes.
-    let name: String
-    let kind: Kind
+    package let name: String
+    package let kind: Kind
     let help: String
     /// The single-letter short form, which is written with one dash.
-    let letter: Character?
+    package let letter: Character?
     /// Deprecated names that are still accepted, without leading dashes.
-    let aliases: [String]
+    package let aliases: [String]
     let isRequired: Bool
     /// The actions that accept this flag, as they are typed: `--list` or `describe`. Empty if all actions do.
     private(set) var actions: [String] = []
 
-    init(
+    package init(
         _ name: String, _ kind: Kind, _ help: String, letter: Character? = nil,
         aliases: [String] = [], isRequired: Bool = false
     ) {
@@ -42,7 +42,7 @@ struct Flag: Sendable {
     }
 
     /// Creates a Boolean flag.
-    init(_ name: String, _ help: String, letter: Character? = nil, aliases: [String] = []) {
+    package init(_ name: String, _ help: String, letter: Character? = nil, aliases: [String] = []) {
         self.init(name, .boolean, help, letter: letter, aliases: aliases)
     }
 
@@ -55,7 +55,7 @@ struct Flag: Sendable {
     }
 
     /// The flag's syntax in the help text, such as `--topic <name>`.
-    var usage: String {
+    package var usage: String {
         let names = letter.map { "-\($0), --\(name)" } ?? "--\(name)"
         switch kind {
         case .boolean, .removed, .unimplemented: return names
@@ -68,7 +68,7 @@ struct Flag: Sendable {
 
 extension Flag {
     /// The `--json` flag of a tool. With no `actions`, the tool has a single action.
-    static func json(with actions: String...) -> Flag {
+    package static func json(with actions: String...) -> Flag {
         let help =
             actions.isEmpty
             ? "Print one JSON document instead of text."
@@ -79,7 +79,9 @@ extension Flag {
     }
 
     /// The `--bootstrap-server` flag, for tools that give it a short form or use `--broker-list` for broker ids.
-    static func bootstrapServerFlag(letter: Character? = nil, aliases: [String] = []) -> Flag {
+    package static func bootstrapServerFlag(letter: Character? = nil, aliases: [String] = [])
+        -> Flag
+    {
         Flag(
             "bootstrap-server", .value("host:port,..."),
             "Brokers to connect to. Default: $\(BootstrapServers.variable), then "
@@ -87,20 +89,21 @@ extension Flag {
             letter: letter, aliases: aliases)
     }
 
-    static let bootstrapServer = bootstrapServerFlag(aliases: ["broker-list"])
-    static let bootstrapController = Flag(
+    package static let bootstrapServer = bootstrapServerFlag(aliases: ["broker-list"])
+    package static let bootstrapController = Flag(
         "bootstrap-controller", .value("host:port,..."),
         "Controllers to connect to, instead of brokers.")
-    static let commandConfig = Flag(
+    package static let commandConfig = Flag(
         "command-config", .value("file"), "A file of client properties.",
         aliases: ["admin.config", "config-file"])
-    static let producerConfig = Flag(
+    package static let producerConfig = Flag(
         "command-config", .value("file"), "A file of producer properties.",
         aliases: ["producer.config"])
-    static let consumerConfig = Flag(
+    package static let consumerConfig = Flag(
         "command-config", .value("file"), "A file of consumer properties.",
         aliases: ["consumer.config"])
-    static let zookeeper = Flag("zookeeper", .removed(replacement: "--bootstrap-server"), "")
-    static let timeout = Flag(
+    package static let zookeeper = Flag(
+        "zookeeper", .removed(replacement: "--bootstrap-server"), "")
+    package static let timeout = Flag(
         "timeout-ms", .value("ms"), "How long to wait for the cluster.", aliases: ["timeout"])
 }

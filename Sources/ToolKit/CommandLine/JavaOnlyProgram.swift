@@ -1,6 +1,6 @@
 /// A Kafka program that loads Java classes and therefore cannot run in Martlet. Invoking it prints how to run Kafka's
 /// own version as a client of this cluster.
-struct JavaOnlyProgram: Sendable {
+package struct JavaOnlyProgram: Sendable {
     /// Kafka's script name without `.sh`.
     let name: String
     /// The program's function that requires Java, as a phrase for the error message.
@@ -8,7 +8,7 @@ struct JavaOnlyProgram: Sendable {
     /// Typical arguments for the example command, which refer to files in the current directory.
     let arguments: String
 
-    static let all = [
+    package static let all = [
         JavaOnlyProgram(
             name: "connect-distributed", purpose: "runs connectors",
             arguments: "/mnt/worker.properties"),
@@ -26,12 +26,12 @@ struct JavaOnlyProgram: Sendable {
             arguments: "agent -c /mnt/trogdor.conf -n node0"),
     ]
 
-    static func named(_ name: String) -> JavaOnlyProgram? { all.first { $0.name == name } }
+    package static func named(_ name: String) -> JavaOnlyProgram? { all.first { $0.name == name } }
 
-    var script: String { "\(name).sh" }
+    package var script: String { "\(name).sh" }
 
     /// The error message that is printed instead of running the program.
-    var errorMessage: String {
+    package var errorMessage: String {
         "\(name) \(purpose), which are Java classes. Martlet has no JVM. Run Kafka's version "
             + "with this cluster's bootstrap.servers, for example: \(command)"
     }

@@ -1,7 +1,7 @@
 /// The version numbers that the tools print.
-enum ProductVersion {
+package enum ProductVersion {
     /// Martlet's own version.
-    static let martlet = "0.1.0"
+    package static let martlet = "0.1.0"
     /// The Apache Kafka version that Martlet is compatible with.
-    static let kafka = "4.3.1"
+    package static let kafka = "4.3.1"
 }

@@ -1,12 +1,14 @@
 /// Spelling suggestions for a mistyped flag, subcommand or tool name.
-enum SpellingSuggestion {
+package enum SpellingSuggestion {
     /// The most names that one suggestion lists.
     private static let namesMax = 5
 
     /// A new line with "Did you mean …?", or an empty string if no candidate is similar to `word`.
     ///
     /// - Parameter prefix: Text to print before each name, such as the dashes of a flag.
-    static func line(for word: String, among candidates: [String], prefix: String = "") -> String {
+    package static func line(for word: String, among candidates: [String], prefix: String = "")
+        -> String
+    {
         let names = similar(to: word, among: candidates).map { prefix + $0 }
         return names.isEmpty ? "" : "\nDid you mean \(alternatives(names))?"
     }

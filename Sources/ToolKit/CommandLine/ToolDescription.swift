@@ -1,17 +1,26 @@
 /// The description of a tool's command line, from which completions and manual pages are generated.
-struct ToolDescription: Sendable {
-    let name: String
-    let summary: String
-    let synopsis: String
-    let flags: [Flag]
+package struct ToolDescription: Sendable {
+    package let name: String
+    package let summary: String
+    package let synopsis: String
+    package let flags: [Flag]
     /// The names of Kafka's scripts for the tool. Empty if Kafka has no such tool.
-    let scripts: [String]
+    package let scripts: [String]
+
+    package init(name: String, summary: String, synopsis: String, flags: [Flag], scripts: [String])
+    {
+        self.name = name
+        self.summary = summary
+        self.synopsis = synopsis
+        self.flags = flags
+        self.scripts = scripts
+    }
 
     /// The flags, excluding removed and unimplemented ones.
-    var shownFlags: [Flag] { flags.filter { !$0.isUnavailable } }
+    package var shownFlags: [Flag] { flags.filter { !$0.isUnavailable } }
 
     /// The subcommand names, parsed from a synopsis such as `(a | b X | c)`.
-    var subcommands: [String] {
+    package var subcommands: [String] {
         guard let open = synopsis.firstIndex(of: "("), let close = synopsis.firstIndex(of: ")")
         else { return [] }
         return synopsis[synopsis.index(after: open)..<close].split(separator: "|").compactMap {
@@ -22,7 +31,7 @@ struct ToolDescription: Sendable {
 
 extension Flag {
     /// The flags that every tool accepts.
-    static let common = [
+    package static let common = [
         Flag("help", "Print this text.", letter: "h"), Flag("version", "Print the version."),
     ]
 
@@ -35,8 +44,8 @@ extension Flag {
     }
 
     /// The long and short spellings of the flag, including dashes.
-    var words: [String] { ["--\(name)"] + (letter.map { ["-\($0)"] } ?? []) }
+    package var words: [String] { ["--\(name)"] + (letter.map { ["-\($0)"] } ?? []) }
 
     /// The flag's description in the help text.
-    var explanation: String { (isRequired ? "Required. " : "") + help }
+    package var explanation: String { (isRequired ? "Required. " : "") + help }
 }

@@ -1,7 +1,7 @@
-internal import Client
+package import Client
 
 /// An error that makes a tool exit with a non-zero exit code.
-enum ToolFailure: Error, Sendable {
+package enum ToolFailure: Error, Sendable {
     /// The command line is invalid. The reason and a pointer to the tool's help go to stderr.
     case usage(String)
     /// The operation failed. The one-sentence message goes to stderr.
@@ -9,11 +9,11 @@ enum ToolFailure: Error, Sendable {
     /// The tool has already reported the failure and only needs to exit with this code.
     case exit(Int32)
 
-    init(_ error: ClientError) { self = .failed(error.description) }
+    package init(_ error: ClientError) { self = .failed(error.description) }
 }
 
 /// Runs `body` and converts a `ClientError` into a `ToolFailure` whose message starts with `prefix`.
-func mapClientError<R>(
+package func mapClientError<R>(
     _ prefix: String = "", _ body: () async throws(ClientError) -> R
 ) async throws(ToolFailure) -> R {
     do { return try await body() } catch { throw .failed(prefix + error.description) }

@@ -1,8 +1,8 @@
 /// The selection of a tool from the command line of a process.
-enum ToolInvocation {
+package enum ToolInvocation {
     /// Returns the tool's name and its arguments. The program name selects the tool if it is a Kafka script name.
     /// Otherwise the first argument does.
-    static func parse(_ arguments: [String]) -> (name: String, arguments: [String])? {
+    package static func parse(_ arguments: [String]) -> (name: String, arguments: [String])? {
         guard let program = arguments.first else { return nil }
         var base = program.split(separator: "/").last.map(String.init) ?? program
         if base.hasSuffix(".sh") { base.removeLast(3) }

@@ -1,10 +1,10 @@
 /// A topic name regular expression in the syntax of Kafka's tools. Commas separate alternatives, and the whole name
 /// must match.
-struct TopicPattern {
+package struct TopicPattern {
     private let regex: Regex<AnyRegexOutput>
     private let text: String
 
-    init(_ text: String) throws(ToolFailure) {
+    package init(_ text: String) throws(ToolFailure) {
         self.text = text
         do { regex = try Regex(Self.cleaned(text)) } catch {
             throw .failed("\(text) is an invalid regex.")
@@ -12,13 +12,13 @@ struct TopicPattern {
     }
 
     /// Converts commas to `|`, and removes whitespace and quotes.
-    static func cleaned(_ text: String) -> String {
+    package static func cleaned(_ text: String) -> String {
         text.split(separator: ",").map {
             $0.filter { !$0.isWhitespace && $0 != "\"" && $0 != "'" }
         }.joined(separator: "|")
     }
 
-    func matches(_ name: String) -> Bool {
+    package func matches(_ name: String) -> Bool {
         if name == text { return true }
         do { return try regex.wholeMatch(in: name) != nil } catch { return false }
     }

@@ -1,10 +1,11 @@
 internal import Client
 internal import Model
 internal import Platform
+internal import ToolIO
 
 /// A background task that runs beside every tool that connects to a cluster. It prints the root cause of an
 /// outage, and its remedy, on standard error. It prints nothing while the cluster is healthy.
-actor HealthMonitor {
+package actor HealthMonitor {
     /// The environment variable that disables the monitor if its value is `off`.
     static let environmentSwitch = "MARTLET_HEALTH_CHECK"
     /// The pause between rounds.
@@ -39,7 +40,7 @@ actor HealthMonitor {
     }
 
     /// Waits for the first confirmed result, and returns whether the metadata quorum has no leader.
-    func isQuorumLost() async -> Bool {
+    package func isQuorumLost() async -> Bool {
         await firstResult()
         return hasLostQuorum
     }

@@ -1,9 +1,10 @@
 internal import Client
-internal import Configuration
-internal import Model
+package import Configuration
+package import Model
 internal import Networking
 internal import Ports
-internal import SASL
+package import SASL
+internal import ToolIO
 
 extension ToolContext {
     /// Parses `security.protocol`. The default is `PLAINTEXT`.
@@ -37,7 +38,7 @@ extension ToolContext {
 
     /// Returns the SASL credentials from `sasl.mechanism` and `sasl.jaas.config`, or nil if the security protocol does
     /// not use SASL.
-    func credentials(
+    package func credentials(
         _ security: SecurityProtocol, _ properties: Properties
     ) throws(ToolFailure) -> ClientCredentials? {
         guard security.usesSASL else { return nil }

@@ -1,4 +1,5 @@
-internal import Client
+package import Client
+internal import ToolIO
 
 extension ToolContext {
     /// The monitor starts when the tool has connected, or after this delay. A tool with wrong credentials
@@ -27,7 +28,7 @@ extension ToolContext {
     }
 
     /// Returns a connected admin client for a tool that diagnoses the cluster itself.
-    func diagnosticAdmin(
+    package func diagnosticAdmin(
         _ configuration: ClientConfiguration, _ arguments: Arguments
     ) async throws(ToolFailure) -> Admin {
         try await connect(

@@ -1,17 +1,18 @@
-internal import Client
 internal import Bytes
-internal import Configuration
-internal import Model
+package import Client
+package import Configuration
+package import Model
 internal import Networking
-internal import Platform
+package import Platform
 internal import Ports
+public import ToolIO
 
 /// The environment that the executable provides to a tool: output streams, file system and client runtime.
 public struct ToolContext: Sendable {
     public let output: ToolOutput
-    let fileSystem: LinuxFileSystem
+    package let fileSystem: LinuxFileSystem
     /// Reports cluster outages on standard error. `admin(_:servers:limit:)` starts it.
-    let health = HealthMonitor()
+    package let health = HealthMonitor()
     private let makeRuntime: @Sendable () throws(Errno) -> ClientRuntime
 
     init(
@@ -35,28 +36,28 @@ public struct ToolContext: Sendable {
             })
     }
 
-    func runtime() throws(ToolFailure) -> ClientRuntime {
+    package func runtime() throws(ToolFailure) -> ClientRuntime {
         do { return try makeRuntime() } catch {
             throw .failed("the network cannot be used: \(error.reason)")
         }
     }
 
     /// Reads a whole file as text.
-    func text(ofFile path: String) throws(ToolFailure) -> String {
+    package func text(ofFile path: String) throws(ToolFailure) -> String {
         do { return try fileSystem.text(of: path) } catch {
             throw .failed("\(path): \(error.reason)")
         }
     }
 
     /// Reads and parses a Java properties file.
-    func properties(ofFile path: String) throws(ToolFailure) -> Properties {
+    package func properties(ofFile path: String) throws(ToolFailure) -> Properties {
         let text = try text(ofFile: path)
         do { return try Properties(parsing: text) } catch { throw .failed("\(path): \(error)") }
     }
 
     /// Reads a node's properties file, resolves its config provider variables, and applies the JAAS file of
     /// `KAFKA_OPTS`.
-    func nodeProperties(ofFile path: String) throws(ToolFailure) -> Properties {
+    package func nodeProperties(ofFile path: String) throws(ToolFailure) -> Properties {
         let properties = try properties(ofFile: path)
         do {
             return try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties))
@@ -66,14 +67,14 @@ public struct ToolContext: Sendable {
     }
 
     /// Creates a directory and its parents if they do not exist.
-    func makeDirectory(_ path: String) throws(ToolFailure) {
+    package func makeDirectory(_ path: String) throws(ToolFailure) {
         do { try fileSystem.createDirectory(path, withParents: true) } catch {
             throw .failed("\(path) cannot be created: \(error.reason)")
         }
     }
 
     /// Replaces a file's content and fsyncs it. Creates `directory` if it does not exist.
-    func write(
+    package func write(
         _ text: String, to path: String, in directory: String
     ) throws(ToolFailure) {
         do {
@@ -90,10 +91,10 @@ public struct ToolContext: Sendable {
     // MARK: Clients
 
     /// The timeout for the initial connection to a bootstrap server.
-    static let bootstrapTimeout = Duration.seconds(10)
+    package static let bootstrapTimeout = Duration.seconds(10)
 
     /// Builds the client configuration from a tool's connection flags and client properties.
-    func clientConfiguration(
+    package func clientConfiguration(
         _ arguments: Arguments, servers flag: String = "bootstrap-server",
         named clientID: String? = nil
     ) throws(ToolFailure) -> ClientConfiguration {
@@ -117,7 +118,7 @@ public struct ToolContext: Sendable {
     }
 
     /// Returns the properties of `--command-config`, overridden by the `--command-property` flags.
-    func clientProperties(_ arguments: Arguments) throws(ToolFailure) -> Properties {
+    package func clientProperties(_ arguments: Arguments) throws(ToolFailure) -> Properties {
         var properties = Properties()
         do {
             if let path = arguments.value("command-config") {
@@ -136,7 +137,7 @@ public struct ToolContext: Sendable {
     }
 
     /// Returns an admin client that is connected to the cluster.
-    func admin(
+    package func admin(
         _ arguments: Arguments, servers flag: String = "bootstrap-server",
         limit: Duration? = nil
     ) async throws(ToolFailure) -> Admin {
@@ -150,7 +151,7 @@ extension Admin {
     /// Returns the topic's partitions, and triggers auto-creation if the brokers allow it. Otherwise a missing topic
     /// fails immediately.
     @discardableResult
-    func requireTopic(_ topic: Identifier) async throws(ToolFailure) -> [TopicPartition] {
+    package func requireTopic(_ topic: Identifier) async throws(ToolFailure) -> [TopicPartition] {
         do { return try await autoCreateTopic(topic) } catch {
             guard case .rejected(let code, _) = error else { throw ToolFailure(error) }
             throw .failed(

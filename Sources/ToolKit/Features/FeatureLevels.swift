@@ -1,9 +1,10 @@
 internal import Metadata
+package import ToolIO
 
 /// The parsing and printing of feature levels, which the `storage` and `features` tools share.
-enum FeatureLevels {
+package enum FeatureLevels {
     /// Returns the `metadata.version` level of `--release-version`, or the newest level if the flag is absent.
-    static func release(_ arguments: Arguments) throws(ToolFailure) -> Int16 {
+    package static func release(_ arguments: Arguments) throws(ToolFailure) -> Int16 {
         guard let text = arguments.value("release-version") else {
             return MetadataVersion.newest.level
         }
@@ -15,7 +16,8 @@ enum FeatureLevels {
         return level
     }
 
-    static func feature(_ text: String) throws(ToolFailure) -> (name: String, level: Int16) {
+    package static func feature(_ text: String) throws(ToolFailure) -> (name: String, level: Int16)
+    {
         let parts = text.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let level = Int16(parts[1]), level >= 0 else {
             throw .failed("Can't parse feature=level string \(text): level must be a number")
@@ -23,7 +25,7 @@ enum FeatureLevels {
         return (String(parts[0]), level)
     }
 
-    static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
+    package static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
         let release = try release(arguments)
         var levels: [(name: String, level: Int16)] = [
             (FeatureName.metadataVersion, release), (FeatureName.kraftVersion, 1),
@@ -37,7 +39,7 @@ enum FeatureLevels {
         return [document.rendered]
     }
 
-    static func dependencies(_ arguments: Arguments) throws(ToolFailure) -> [String] {
+    package static func dependencies(_ arguments: Arguments) throws(ToolFailure) -> [String] {
         let wanted = arguments.values("feature")
         guard !wanted.isEmpty else { throw .usage("argument --feature/-f is required") }
         var lines: [String] = []
@@ -67,7 +69,7 @@ enum FeatureLevels {
     }
 
     /// A feature level as `--json` prints it. Only known levels of `metadata.version` have a release name.
-    static func json(feature: String, level: Int16) -> JSONOutputValue {
+    package static func json(feature: String, level: Int16) -> JSONOutputValue {
         let release = MetadataVersionName.text(level)
         let isNamed = feature == FeatureName.metadataVersion && release != String(level)
         return [

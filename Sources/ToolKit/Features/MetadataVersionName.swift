@@ -1,7 +1,7 @@
 internal import Metadata
 
 /// The mapping between `metadata.version` levels and release names such as `4.3-IV0`.
-enum MetadataVersionName {
+package enum MetadataVersionName {
     /// The release name of each level. Level 7 is the lowest that Kafka 4 supports.
     private static let names: [Int16: String] = [
         7: "3.3-IV3", 8: "3.4-IV0", 9: "3.5-IV0", 10: "3.5-IV1", 11: "3.5-IV2", 12: "3.6-IV0",
@@ -11,14 +11,14 @@ enum MetadataVersionName {
     ]
 
     /// The range of supported versions, for error messages.
-    static var range: String {
+    package static var range: String {
         "\(text(MetadataVersion.lowest.level)) to \(text(MetadataVersion.newest.level))"
     }
 
-    static func text(_ level: Int16) -> String { names[level] ?? "\(level)" }
+    package static func text(_ level: Int16) -> String { names[level] ?? "\(level)" }
 
     /// Returns the level for a name such as `4.3-IV0`. For a release such as `4.3`, returns its highest level.
-    static func level(_ text: String) -> Int16? {
+    package static func level(_ text: String) -> Int16? {
         if let exact = names.first(where: { $0.value == text })?.key { return exact }
         let release = text.split(separator: ".").prefix(2).joined(separator: ".") + "-"
         return names.filter { $0.value.hasPrefix(release) }.keys.max()

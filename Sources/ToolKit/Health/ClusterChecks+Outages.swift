@@ -1,5 +1,6 @@
-internal import Client
-internal import Model
+package import Client
+package import Model
+internal import ToolIO
 
 /// The checks for failures that stop clients. Every tool reports these through the `HealthMonitor`.
 extension ClusterChecks {
@@ -67,7 +68,7 @@ extension ClusterChecks {
     }
 
     /// Reports that no server responded.
-    static func noServer(_ failures: [ProbeRound.Failure]) -> HealthFinding {
+    package static func noServer(_ failures: [ProbeRound.Failure]) -> HealthFinding {
         let isFrozen = failures.allSatisfy(\.error.isTimeout)
         return HealthFinding(
             .error, "no-broker",
@@ -93,7 +94,7 @@ extension ClusterChecks {
 
 extension ClusterSnapshot {
     /// True if no controller is active, or if the active one has lost its majority and is about to resign.
-    var isQuorumLost: Bool {
+    package var isQuorumLost: Bool {
         switch quorum {
         case .failure(let error): error.indicatesNoController
         case .success(let quorum):
@@ -118,7 +119,7 @@ extension QuorumDescription {
     }
 
     /// The followers that have not fetched recently. Empty if the response has no timestamps (version 0).
-    var absentVoters: [BrokerID] {
+    package var absentVoters: [BrokerID] {
         guard timeSinceFetch(of: leaderID) != nil else { return [] }
         return voters.map(\.id).filter { id in
             id != leaderID && timeSinceFetch(of: id).map { $0 > Self.fetchTimeout } ?? true
@@ -148,7 +149,7 @@ extension ClientError {
     }
 
     /// The cause of a failed probe request, without the server's address.
-    var probeReason: String {
+    package var probeReason: String {
         switch self {
         case .disconnected(_, let cause): cause
         case .unresponsive(_, let limit):

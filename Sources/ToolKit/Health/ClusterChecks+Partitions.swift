@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import ToolIO
 
 /// The checks of partition health. Findings are grouped by root cause rather than reported per partition.
 extension ClusterChecks {
@@ -271,7 +272,7 @@ extension ClusterChecks {
     }
 
     /// Returns a finding if the file system is nearly full.
-    static func lowDiskSpaceFinding(
+    package static func lowDiskSpaceFinding(
         _ usable: Int64, of total: Int64, at path: String, _ owner: String
     ) -> HealthFinding? {
         let share = Double(usable) / Double(max(total, 1))

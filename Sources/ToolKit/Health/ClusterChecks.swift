@@ -2,9 +2,9 @@ internal import Client
 internal import Model
 
 /// The health checks of a running cluster. Each check is a pure function from `ClusterSnapshot` to findings.
-enum ClusterChecks {
+package enum ClusterChecks {
     /// Runs all checks and returns their findings, with causes before their consequences.
-    static func findings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    package static func findings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let checks = [
             quorumLoss, listeners, isolation, disks, quorum, unknownTopics, leaderless,
             underReplicated, replication, clocks,
@@ -13,7 +13,7 @@ enum ClusterChecks {
     }
 
     /// Reports that the topics could not be examined, so that missing data is not mistaken for a healthy cluster.
-    static func unknownTopics(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    package static func unknownTopics(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard let failure = snapshot.topicsFailure else { return [] }
         return [
             HealthFinding(

@@ -1,6 +1,7 @@
-internal import Client
+package import Client
 internal import Model
 internal import Platform
+internal import ToolIO
 
 /// A health check of a cluster that finishes within seconds, whatever state the cluster is in.
 ///
@@ -8,9 +9,9 @@ internal import Platform
 /// broker, in parallel. The probe uses only standard requests, so it also works against Apache Kafka. It has
 /// its own connections, because a request that a broker forwards to a lost quorum blocks its connection.
 /// Callers run one round at a time.
-actor ClusterProbe {
+package actor ClusterProbe {
     /// The outcome of one round.
-    enum Outcome: Sendable {
+    package enum Outcome: Sendable {
         case snapshot(ClusterSnapshot)
         /// No server responded.
         case unreachable([ProbeRound.Failure])
@@ -18,14 +19,14 @@ actor ClusterProbe {
         case rejected(ClientError)
 
         /// An additional pause before the next round, which limits the Metadata traffic on a large cluster.
-        var extraDelay: Duration {
+        package var extraDelay: Duration {
             guard case .snapshot(let snapshot) = self else { return .zero }
             let partitions = snapshot.topics.reduce(0) { $0 + $1.description.partitions.count }
             return .microseconds(50) * partitions
         }
 
         /// Returns the snapshot, or throws the reason why the probe failed.
-        func get() throws(ToolFailure) -> ClusterSnapshot {
+        package func get() throws(ToolFailure) -> ClusterSnapshot {
             switch self {
             case .snapshot(let snapshot): return snapshot
             case .rejected(let error): throw ToolFailure(error)
@@ -62,14 +63,16 @@ actor ClusterProbe {
     /// The topics that the client is not authorized to describe, which are skipped for the same reason.
     var deniedTopics: Set<Identifier> = []
 
-    init(_ configuration: ClientConfiguration, runtime: ClientRuntime, topics: WatchedTopics) {
+    package init(
+        _ configuration: ClientConfiguration, runtime: ClientRuntime, topics: WatchedTopics
+    ) {
         self.configuration = configuration
         self.runtime = runtime
         self.topics = topics
     }
 
     /// Runs rounds until the cluster is healthy or a failure has lasted for `confirmationTime`.
-    func confirmedResult() async -> Outcome {
+    package func confirmedResult() async -> Outcome {
         let start = SystemClock.monotonic()
         while true {
             let outcome = await run()
@@ -83,7 +86,7 @@ actor ClusterProbe {
     /// Runs one round.
     ///
     /// - Parameter isQuick: if true, the round skips the listing of all topics while every broker is healthy.
-    func run(isQuick: Bool = false) async -> Outcome {
+    package func run(isQuick: Bool = false) async -> Outcome {
         let start = SystemClock.monotonic()
         var round = ProbeRound(isControllers: configuration.endpointType == .controllers)
         round = await query(
@@ -122,7 +125,7 @@ actor ClusterProbe {
     }
 
     /// Closes all connections.
-    func close() async {
+    package func close() async {
         for address in Array(connections.keys) { await disconnect(address) }
     }
 
@@ -130,7 +133,7 @@ actor ClusterProbe {
 
     /// Sends requests to one server. After a timeout the connection is closed, because later responses would
     /// queue behind the missing one.
-    func request<R: Sendable>(
+    package func request<R: Sendable>(
         to address: ServerAddress, _ body: @Sendable (Admin) async throws(ClientError) -> R
     ) async -> Result<R, ClientError> {
         await send(over: connection(to: address), to: address, body)

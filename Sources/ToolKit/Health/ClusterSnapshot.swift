@@ -1,10 +1,10 @@
-internal import Client
-internal import Model
+package import Client
+package import Model
 
 /// A snapshot of a running cluster's state, which is the input of the checks in `ClusterChecks`.
-struct ClusterSnapshot: Sendable {
+package struct ClusterSnapshot: Sendable {
     /// The result of connecting to a broker's advertised address.
-    enum Reachability: Hashable, Sendable {
+    package enum Reachability: Hashable, Sendable {
         case reachable
         /// The broker is running, but its advertised address is not reachable from this machine.
         case advertisedAddressUnreachable(reason: String)
@@ -18,42 +18,58 @@ struct ClusterSnapshot: Sendable {
         case notProbed
     }
 
-    struct Topic: Sendable {
-        let description: TopicDescription
-        let minInSync: Int?
-        let allowsUncleanElection: Bool
+    package struct Topic: Sendable {
+        package let description: TopicDescription
+        package let minInSync: Int?
+        package let allowsUncleanElection: Bool
+
+        package init(description: TopicDescription, minInSync: Int?, allowsUncleanElection: Bool) {
+            self.description = description
+            self.minInSync = minInSync
+            self.allowsUncleanElection = allowsUncleanElection
+        }
     }
 
-    struct BrokerLogDirectories: Sendable {
-        let broker: BrokerID
-        let result: Result<[LogDirectoryDescription], ClientError>
+    package struct BrokerLogDirectories: Sendable {
+        package let broker: BrokerID
+        package let result: Result<[LogDirectoryDescription], ClientError>
+
+        package init(broker: BrokerID, result: Result<[LogDirectoryDescription], ClientError>) {
+            self.broker = broker
+            self.result = result
+        }
     }
 
     /// The values of `replicaSettings` on one broker. Their valid range depends on the number of brokers.
-    struct BrokerReplicationConfigs: Sendable {
-        let broker: BrokerID
-        let settings: [String: Int]
+    package struct BrokerReplicationConfigs: Sendable {
+        package let broker: BrokerID
+        package let settings: [String: Int]
+
+        package init(broker: BrokerID, settings: [String: Int]) {
+            self.broker = broker
+            self.settings = settings
+        }
     }
 
-    var cluster: ClusterDescription
-    var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
-    var reachability: [BrokerID: Reachability] = [:]
+    package var cluster: ClusterDescription
+    package var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
+    package var reachability: [BrokerID: Reachability] = [:]
     /// Brokers that respond to clients but cannot reach the active controller.
-    var isolatedBrokers: [BrokerID] = []
-    var topics: [Topic] = []
+    package var isolatedBrokers: [BrokerID] = []
+    package var topics: [Topic] = []
     /// The error that prevented listing or describing the topics.
-    var topicsFailure: ClientError?
+    package var topicsFailure: ClientError?
     /// The replicas that ongoing reassignments are adding.
-    var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
-    var directories: [BrokerLogDirectories] = []
-    var replicationConfigs: [BrokerReplicationConfigs] = []
+    package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
+    package var directories: [BrokerLogDirectories] = []
+    package var replicationConfigs: [BrokerReplicationConfigs] = []
     /// The largest record timestamp of each partition for which a broker returned one.
-    var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
+    package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
     /// The local wall-clock time at which the quorum and the record timestamps were queried.
     var now: Timestamp
 
     /// The broker configs that specify a number of replicas.
-    static let replicaSettings = [
+    package static let replicaSettings = [
         "default.replication.factor", "offsets.topic.replication.factor",
         "transaction.state.log.replication.factor",
         "share.coordinator.state.topic.replication.factor",
@@ -62,10 +78,10 @@ struct ClusterSnapshot: Sendable {
     ]
 
     /// The unfenced brokers.
-    var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
+    package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
 
     /// Every partition with its topic.
-    var partitions: [(topic: Topic, partition: PartitionDescription)] {
+    package var partitions: [(topic: Topic, partition: PartitionDescription)] {
         topics.flatMap { topic in topic.description.partitions.map { (topic, $0) } }
     }
 }

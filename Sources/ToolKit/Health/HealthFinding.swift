@@ -1,6 +1,8 @@
+package import ToolIO
+
 /// The result of a health check: a problem, its evidence and its remedy.
-struct HealthFinding: Hashable, Sendable {
-    enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
+package struct HealthFinding: Hashable, Sendable {
+    package enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
         /// The finding is informational and requires no action.
         case note
         /// The cluster works, but will fail soon or after one more failure.
@@ -8,7 +10,7 @@ struct HealthFinding: Hashable, Sendable {
         /// Part of the cluster or node is not working.
         case error
 
-        static func < (a: Severity, b: Severity) -> Bool { a.rank < b.rank }
+        package static func < (a: Severity, b: Severity) -> Bool { a.rank < b.rank }
 
         private var rank: Int {
             switch self {
@@ -26,7 +28,7 @@ struct HealthFinding: Hashable, Sendable {
     let evidence: String
     let remedy: String
 
-    init(
+    package init(
         _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: String
     ) {
         self.severity = severity
@@ -36,14 +38,14 @@ struct HealthFinding: Hashable, Sendable {
         self.remedy = remedy
     }
 
-    var lines: [String] {
+    package var lines: [String] {
         [
             "\(severity.rawValue): \(problem) [\(check)]", "    evidence: \(evidence)",
             "    remedy:   \(remedy)",
         ]
     }
 
-    var json: JSONOutputValue {
+    package var json: JSONOutputValue {
         .object([
             ("severity", .text(severity.rawValue)), ("check", .text(check)),
             ("what", .text(problem)), ("evidence", .text(evidence)), ("remedy", .text(remedy)),
@@ -52,10 +54,15 @@ struct HealthFinding: Hashable, Sendable {
 }
 
 /// The findings of one `martlet doctor` run, with a summary of the examined resources.
-struct DoctorReport: Sendable {
-    var findings: [HealthFinding]
+package struct DoctorReport: Sendable {
+    package var findings: [HealthFinding]
     /// The number of examined resources of each type.
-    let examined: [(name: String, count: Int)]
+    package let examined: [(name: String, count: Int)]
+
+    package init(findings: [HealthFinding], examined: [(name: String, count: Int)]) {
+        self.findings = findings
+        self.examined = examined
+    }
 
     /// For each check, the checks whose findings can be its cause although they are less severe.
     private static let milderCauses = ["below-min-isr": ["under-replicated"]]
@@ -79,7 +86,7 @@ struct DoctorReport: Sendable {
     }
 
     /// 0 if healthy, 2 for warnings and 3 for errors. Exit code 1 means that the tool could not run its checks.
-    var exitCode: Int32 {
+    package var exitCode: Int32 {
         switch findings.map(\.severity).max() {
         case nil, .note: ExitCode.success
         case .warning: 2
@@ -88,7 +95,7 @@ struct DoctorReport: Sendable {
     }
 
     /// The report as human-readable text.
-    var lines: [String] {
+    package var lines: [String] {
         let seen = examined.map { "\($0.count) \($0.name)" }.joined(separator: ", ")
         let counts = HealthFinding.Severity.allCases.reversed().map { severity in
             "\(count(severity)) \(severity.rawValue)\(count(severity) == 1 ? "" : "s")"
@@ -98,7 +105,7 @@ struct DoctorReport: Sendable {
     }
 
     /// The report as a single line of JSON.
-    var json: String {
+    package var json: String {
         JSONOutputValue.object([
             ("examined", .object(examined.map { ($0.name, .number(Int64($0.count))) })),
             ("findings", .list(sorted.map(\.json))),

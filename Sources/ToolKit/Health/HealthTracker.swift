@@ -2,22 +2,22 @@ internal import Client
 internal import Model
 
 /// The findings of one probe round, classified by how soon a tool reports them.
-struct HealthAssessment: Sendable {
+package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover causes these
     /// briefly, so they are reported only if they persist.
-    var suspected: [HealthFinding] = []
+    package var suspected: [HealthFinding] = []
     /// Brokers that the controller has fenced. Clients are not necessarily affected.
     var fenced: [HealthFinding] = []
     /// Partitions that are unavailable according to the controller.
-    var unavailable: [HealthFinding] = []
+    package var unavailable: [HealthFinding] = []
     var isQuorumLost = false
 
     /// All findings, causes first.
-    var all: [HealthFinding] { suspected + fenced + unavailable }
+    package var all: [HealthFinding] { suspected + fenced + unavailable }
 }
 
 extension HealthAssessment {
-    init(_ outcome: ClusterProbe.Outcome) {
+    package init(_ outcome: ClusterProbe.Outcome) {
         self.init()
         switch outcome {
         case .rejected: break

@@ -2,9 +2,9 @@ internal import Client
 internal import Model
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.
-struct ProbeRound: Sendable {
+package struct ProbeRound: Sendable {
     /// A server that did not describe its cluster.
-    struct Failure: Hashable, Sendable {
+    package struct Failure: Hashable, Sendable {
         let address: ServerAddress
         let error: ClientError
     }

@@ -1,7 +1,7 @@
 internal import Model
 
 /// The topics whose partitions a `ClusterProbe` checks.
-struct WatchedTopics: Hashable, Sendable {
+package struct WatchedTopics: Hashable, Sendable {
     /// The rule that selects the topics.
     enum Selection: Hashable, Sendable {
         case named([Identifier])
@@ -13,8 +13,8 @@ struct WatchedTopics: Hashable, Sendable {
     /// The topic that stores the state of consumer groups.
     static let offsetsTopic: Identifier = "__consumer_offsets"
 
-    static let none = WatchedTopics(selection: .named([]))
-    static let all = WatchedTopics(selection: .all)
+    package static let none = WatchedTopics(selection: .named([]))
+    package static let all = WatchedTopics(selection: .all)
 
     let selection: Selection
     /// True if the command needs a group coordinator, and therefore the offsets topic.
