@@ -136,7 +136,8 @@ public enum Tools {
             "  \(TextFormatting.padRight(name, width))\(summary)"
         }
         var lines = [
-            "martlet \(ProductVersion.martlet): a broker and tools compatible with Apache Kafka \(ProductVersion.kafka).",
+            "martlet \(ProductVersion.martlet): a broker and tools compatible with "
+                + "Apache Kafka \(ProductVersion.kafka).",
             "", "usage: martlet TOOL [flags]",
         ]
         for section in sections {
