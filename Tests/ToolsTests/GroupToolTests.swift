@@ -6,7 +6,10 @@ import Testing
 import Wire
 
 @testable import Client
-@testable import Tools
+@testable import ClientTools
+@testable import GroupTools
+@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Consumer group tools")
 struct GroupToolTests {
@@ -194,7 +197,7 @@ struct GroupToolTests {
         let type = Admin.groupTypeName(reported)
         #expect(["Classic", "Consumer"].contains(type))
         let group = GroupListing(id: "g", protocolType: "consumer", state: "Empty", type: type)
-        #expect(GroupsCommand.isConsumerGroup(group))
+        #expect(GroupKind.isConsumerGroup(group))
     }
 
     @Test func `an option with an optional value is accepted with and without one`() throws {

@@ -1,0 +1,107 @@
+internal import Client
+internal import Model
+internal import ToolIO
+package import ToolKit
+
+/// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned brokers.
+package enum ClusterTool: Tool {
+    package static let name = "cluster"
+    package static let summary = "Show the cluster id, list nodes or unregister a broker."
+    package static let synopsis = "(cluster-id | unregister | list-endpoints | api-versions)"
+    package static let maxPositionals = 1
+    package static let lastValueWins = true
+    package static let flags = [
+        Flag.bootstrapServerFlag(letter: "b"),
+        Flag(
+            "bootstrap-controller", .value("host:port,..."),
+            "Controllers to connect to, instead of brokers.", letter: "C"),
+        Flag(
+            "command-config", .value("file"), "A file of client properties.", letter: "c",
+            aliases: ["config"]),
+        Flag.json(with: "cluster-id", "list-endpoints", "api-versions"),
+        Flag("id", .value("id"), "The id of the broker to unregister.", letter: "i"),
+        Flag("include-fenced-brokers", "With list-endpoints: include fenced brokers."),
+    ]
+
+    package static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let word = arguments.positionals.first
+        var unregistered: BrokerID?
+        switch word {
+        case "cluster-id", "list-endpoints", "api-versions": break
+        case "unregister":
+            guard let id = try arguments.number("id", in: 0...Int64(Int32.max)) else {
+                throw .usage("argument --id/-i is required")
+            }
+            unregistered = BrokerID(Int32(id))
+        case "unregister-controller":
+            throw .failed(
+                "unregister-controller requires a metadata.version of Kafka 4.4, which this "
+                    + "version does not support yet")
+        default: throw invalidSubcommand(word)
+        }
+        if word == "api-versions" {
+            return try await BrokerApiVersionsCommand.run(arguments, on: host)
+        }
+        let isController = arguments.has("bootstrap-controller")
+        let isWithFenced = arguments.has("include-fenced-brokers")
+        if isController, isWithFenced {
+            throw .failed(
+                "The option --include-fenced-brokers is only supported with --bootstrap-server option"
+            )
+        }
+        let admin = try await host.admin(arguments)
+        if let unregistered {
+            try await mapClientError { () async throws(ClientError) in
+                try await admin.unregisterBroker(unregistered)
+            }
+            host.output.line("Broker \(unregistered.rawValue) is no longer registered.")
+        } else {
+            let cluster = try await mapClientError { () async throws(ClientError) in
+                try await admin.describeCluster(includingFenced: isWithFenced)
+            }
+            let lines: [String]
+            if word == "cluster-id" {
+                let document: JSONOutputValue = ["clusterId": cluster.clusterID]
+                lines = [arguments.isJSON ? document.rendered : "Cluster ID: \(cluster.clusterID)"]
+            } else if arguments.isJSON {
+                lines = [json(cluster.nodes, ofControllers: isController).rendered]
+            } else {
+                lines = endpoints(cluster.nodes, ofControllers: isController)
+            }
+            for line in lines { host.output.line(line) }
+        }
+        await admin.close()
+        return ExitCode.success
+    }
+
+    private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONOutputValue {
+        let type = ofControllers ? "controller" : "broker"
+        let described = nodes.map { node in
+            node.jsonValue.merging([
+                "rack": node.rack, "isFenced": node.isFenced, "endpointType": type,
+            ])
+        }
+        return ["nodes": described]
+    }
+
+    /// Returns a table with one row per node. Controllers have no STATE column, because they are never fenced.
+    static func endpoints(_ nodes: [NodeDescription], ofControllers: Bool) -> [String] {
+        let hosts = TextTable.width(nodes.map(\.address.host), least: 0)
+        let racks = TextTable.width(nodes.map { ($0.rack ?? "null").text }, least: 0)
+        var rows = [["ID", "HOST", "PORT", "RACK"] + (ofControllers ? [] : ["STATE"])]
+        rows[0].append("ENDPOINT_TYPE")
+        for node in nodes {
+            var row = [
+                "\(node.id.rawValue)", node.address.host, "\(node.address.port)",
+                node.rack?.text ?? "null",
+            ]
+            if !ofControllers { row.append(node.isFenced ? "fenced" : "unfenced") }
+            row.append(ofControllers ? "controller" : "broker")
+            rows.append(row)
+        }
+        let widths = [10, hosts, 10, racks] + (ofControllers ? [] : [10]) + [15]
+        return TextTable.lines(rows, widths: widths)
+    }
+}

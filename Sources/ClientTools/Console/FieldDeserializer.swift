@@ -1,0 +1,51 @@
+internal import Bytes
+internal import Model
+internal import ToolKit
+
+/// A converter from the bytes of a key, value or header to text. It emulates Kafka's built-in deserializers and is
+/// selected by their class names.
+enum FieldDeserializer: Sendable, Hashable {
+    /// The bytes are printed unchanged.
+    case text
+    case int16, int32, int64
+    case float32, float64
+    case boolean
+    case uuid
+
+    private static let byClass: [String: FieldDeserializer] = [
+        "StringDeserializer": .text, "ByteArrayDeserializer": .text, "BytesDeserializer": .text,
+        "ByteBufferDeserializer": .text, "ShortDeserializer": .int16,
+        "IntegerDeserializer": .int32, "LongDeserializer": .int64, "FloatDeserializer": .float32,
+        "DoubleDeserializer": .float64, "BooleanDeserializer": .boolean, "UUIDDeserializer": .uuid,
+    ]
+
+    init(_ className: String) throws(ToolFailure) {
+        let name = className.split(separator: ".").last.map(String.init) ?? ""
+        guard let known = Self.byClass[name] else {
+            let all = Self.byClass.keys.sorted().joined(separator: ", ")
+            throw .usage("Unknown deserializer \(className). Supported deserializers: \(all)")
+        }
+        self = known
+    }
+
+    /// Returns the value as text, or nil if `bytes` has the wrong size for the type.
+    func text(of bytes: SharedBytes) -> String? {
+        switch self {
+        case .text: String(decoding: bytes.array, as: UTF8.self)
+        case .int16: bytes.count == 2 ? "\(bytes.integer(at: 0) as Int16)" : nil
+        case .int32: bytes.count == 4 ? "\(bytes.integer(at: 0) as Int32)" : nil
+        case .int64: bytes.count == 8 ? "\(bytes.integer(at: 0) as Int64)" : nil
+        case .float32:
+            bytes.count == 4 ? "\(Float(bitPattern: bytes.integer(at: 0)))" : nil
+        case .float64:
+            bytes.count == 8 ? "\(Double(bitPattern: bytes.integer(at: 0)))" : nil
+        case .boolean: bytes.count == 1 ? (bytes[0] == 0 ? "false" : "true") : nil
+        case .uuid: Self.canonical(bytes)
+        }
+    }
+
+    /// Kafka's `UUIDSerializer` writes a UUID as a 36-character string, not as 16 bytes.
+    private static func canonical(_ bytes: SharedBytes) -> String? {
+        bytes.count == 36 ? bytes.utf8 : nil
+    }
+}

@@ -1,0 +1,196 @@
+internal import Bytes
+internal import Client
+internal import Configuration
+internal import Model
+internal import Records
+internal import ToolKit
+
+/// The input format of `kafka-console-producer`, as configured by `--reader-property`.
+struct LineFormat: Sendable {
+    var parsesKey = false
+    var keySeparator = "\t"
+    var parsesHeaders = false
+    var headersDelimiter = "\t"
+    var headersSeparator = ","
+    var headerKeySeparator = ":"
+    /// If true, a line that lacks the expected separators becomes a plain value instead of causing an error.
+    var ignoresErrors = false
+    /// The text that represents null in the input.
+    var nullMarker: String?
+
+    init() {}
+
+    init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
+        var properties = Properties()
+        if let path = arguments.value("reader-config") {
+            properties = try host.properties(ofFile: path)
+        }
+        for setting in arguments.values("reader-property") {
+            do { try properties.override(setting) } catch { throw .failed("\(error)") }
+        }
+        for key in properties.keys {
+            guard let value = properties[key] else { continue }
+            let isOn = value.lowercased().filter { !$0.isWhitespace } == "true"
+            switch key {
+            case "parse.key": parsesKey = isOn
+            case "key.separator": keySeparator = value
+            case "parse.headers": parsesHeaders = isOn
+            case "headers.delimiter": headersDelimiter = value
+            case "headers.separator": headersSeparator = value
+            case "headers.key.separator": headerKeySeparator = value
+            case "ignore.error": ignoresErrors = isOn
+            case "null.marker": nullMarker = value
+            default: break
+            }
+        }
+        try check()
+    }
+
+    private func check() throws(ToolFailure) {
+        let ofHeaders = [
+            ("headers.delimiter", headersDelimiter), ("headers.separator", headersSeparator),
+            ("headers.key.separator", headerKeySeparator),
+        ]
+        let all = [("key.separator", keySeparator)] + ofHeaders
+        guard all.allSatisfy({ !$0.1.isEmpty }) else {
+            throw .failed("a separator must not be empty")
+        }
+        // The key follows the headers, so the key separator may equal one of the header separators.
+        for (index, (name, text)) in ofHeaders.enumerated() {
+            for (other, same) in ofHeaders[(index + 1)...] where same == text {
+                throw .failed("\(name) and \(other) may not be equal")
+            }
+        }
+        for (name, text) in all where text == nullMarker {
+            throw .failed("null.marker and \(name) may not be equal")
+        }
+    }
+}
+
+/// A parser that splits a byte stream into lines and converts each line to a record.
+struct LineReader: Sendable {
+    private let format: LineFormat
+    private let topic: Identifier
+    /// The buffered bytes of an incomplete line.
+    private var rest: [UInt8] = []
+    private var lineNumber = 0
+
+    /// The maximum size of a buffered incomplete line, in bytes.
+    static let lineBytesMax = 256 << 20
+
+    init(_ format: LineFormat, topic: Identifier) {
+        self.format = format
+        self.topic = topic
+    }
+
+    /// Appends a record for each line that ends in `block`. If a line is invalid, this method throws, and `records`
+    /// keeps the records of the preceding lines.
+    mutating func read(
+        _ block: SharedBytes, into records: inout [ProducerRecord]
+    ) throws(ToolFailure) {
+        var start = 0
+        let bytes = block.array
+        while let end = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
+            let line: SharedBytes
+            if rest.isEmpty {
+                line = block[start..<end]
+            } else {
+                line = SharedBytes(rest + bytes[start..<end])
+                rest = []
+            }
+            records.append(try record(line))
+            start = end + 1
+        }
+        rest += bytes[start...]
+        guard rest.count <= Self.lineBytesMax else {
+            throw .failed("line \(lineNumber + 1) is longer than \(Self.lineBytesMax) bytes")
+        }
+    }
+
+    /// Appends the record for a final line that has no trailing newline.
+    mutating func finish(into records: inout [ProducerRecord]) throws(ToolFailure) {
+        guard !rest.isEmpty else { return }
+        defer { rest = [] }
+        records.append(try record(SharedBytes(rest)))
+    }
+
+    private mutating func record(_ line: SharedBytes) throws(ToolFailure) -> ProducerRecord {
+        lineNumber += 1
+        var value = line
+        if value.count > 0, value[value.count - 1] == UInt8(ascii: "\r") {
+            value = value[0..<value.count - 1]
+        }
+        var record = ProducerRecord(topic: topic, value: nil)
+        if format.parsesHeaders {
+            let headers = try cut(&value, at: format.headersDelimiter, "headers delimiter", line)
+            if let headers, nilIfNullMarker(headers) != nil {
+                record.headers = try self.headers(headers)
+            }
+        }
+        if format.parsesKey {
+            let key = try cut(&value, at: format.keySeparator, "key separator", line)
+            record.key = key.flatMap(nilIfNullMarker)
+        }
+        record.value = nilIfNullMarker(value)
+        return record
+    }
+
+    /// Removes the text up to and including the first separator, and returns the part before the separator.
+    private func cut(
+        _ text: inout SharedBytes, at separator: String, _ what: String, _ line: SharedBytes
+    ) throws(ToolFailure) -> SharedBytes? {
+        guard let at = Self.position(of: Array(separator.utf8), in: text) else {
+            if format.ignoresErrors { return nil }
+            throw .failed(
+                "No \(what) found on line number \(lineNumber): "
+                    + "'\(line.utf8 ?? "not UTF-8")'")
+        }
+        defer { text = text.suffix(from: at + separator.utf8.count) }
+        return text[0..<at]
+    }
+
+    private func headers(_ text: SharedBytes) throws(ToolFailure) -> [RecordHeader] {
+        var pairs: [SharedBytes] = []
+        var rest = text
+        let separator = Array(format.headersSeparator.utf8)
+        while let end = Self.position(of: separator, in: rest) {
+            pairs.append(rest[0..<end])
+            rest = rest.suffix(from: end + separator.count)
+        }
+        pairs.append(rest)
+        // Drop trailing empty parts, as Java's `String.split` does.
+        if pairs.count > 1 { while pairs.last?.isEmpty == true { pairs.removeLast() } }
+        return try pairs.map(header)
+    }
+
+    private func header(_ pair: SharedBytes) throws(ToolFailure) -> RecordHeader {
+        let separator = Array(format.headerKeySeparator.utf8)
+        guard let end = Self.position(of: separator, in: pair) else {
+            if format.ignoresErrors { return RecordHeader(key: pair, value: nil) }
+            throw .failed(
+                "No header key separator found in pair '\(pair.utf8 ?? "not UTF-8")' on line "
+                    + "number \(lineNumber)")
+        }
+        let key = pair[0..<end]
+        guard nilIfNullMarker(key) != nil else {
+            throw .failed("The key of a header on line number \(lineNumber) must not be null")
+        }
+        return RecordHeader(
+            key: key, value: nilIfNullMarker(pair.suffix(from: end + separator.count)))
+    }
+
+    private func nilIfNullMarker(_ text: SharedBytes) -> SharedBytes? {
+        guard let marker = format.nullMarker else { return text }
+        return text == SharedBytes(utf8: marker) ? nil : text
+    }
+
+    private static func position(of part: [UInt8], in text: SharedBytes) -> Int? {
+        guard text.count >= part.count else { return nil }
+        for start in 0...(text.count - part.count) {
+            var index = 0
+            while index < part.count, text[start + index] == part[index] { index += 1 }
+            if index == part.count { return start }
+        }
+        return nil
+    }
+}

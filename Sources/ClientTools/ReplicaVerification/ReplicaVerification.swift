@@ -1,0 +1,205 @@
+internal import Client
+internal import Model
+internal import Platform
+internal import Records
+internal import ToolIO
+
+/// One run of `martlet verify`, which fetches each partition from all its replicas and compares them.
+struct ReplicaVerification: Sendable {
+    struct PartitionTarget: Sendable {
+        let partition: TopicPartition
+        let replicas: [BrokerID]
+        let isCompacted: Bool
+    }
+
+    /// The verification result of one partition.
+    struct Outcome: Sendable {
+        /// The compared offset range.
+        var range: Range<Offset> = Offset.zero..<Offset.zero
+        var compared: [BrokerID] = []
+        /// The descriptions of the problems found.
+        var findings: [String] = []
+    }
+
+    let admin: Admin
+    let output: ToolOutput
+    let fetchBytes: Int
+    /// The interval between progress reports, or nil for the default.
+    let interval: Duration?
+
+    /// The timeout of one request to a replica.
+    private static let responseTimeout = Duration.seconds(10)
+    /// How long to wait for followers to learn the high watermark.
+    private static let followerCatchUpTimeout = Duration.seconds(2)
+    private static let followerRetryBackoff = Duration.milliseconds(50)
+    /// The maximum number of restarts after retention has deleted offsets that were not compared yet.
+    private static let restartsMax = 5
+
+    /// Verifies the partitions. Returns exit code 0 if all replicas match, and 1 otherwise.
+    func run(_ plans: [PartitionTarget]) async -> Int32 {
+        var progress = ProgressIndicator(
+            of: plans.count, "partitions", every: interval, on: output)
+        var wrong = 0
+        for plan in plans {
+            guard !InterruptHandler.isInterrupted else { return ExitCode.interrupted }
+            let outcome = await verify(plan, &progress)
+            progress.advance(by: 1)
+            if !outcome.findings.isEmpty { wrong += 1 }
+            progress.clear()
+            for line in Self.lines(outcome, of: plan.partition) { output.line(line) }
+            output.flush()
+        }
+        progress.clear()
+        output.line(
+            wrong == 0
+                ? "The replicas of all \(plans.count) partitions agree."
+                : "The replicas of \(wrong) of \(plans.count) partitions do not agree.")
+        return wrong == 0 ? ExitCode.success : ExitCode.failure
+    }
+
+    static func lines(_ outcome: Outcome, of partition: TopicPartition) -> [String] {
+        guard outcome.findings.isEmpty else {
+            return outcome.findings.map { "\(partition): \($0)" }
+        }
+        let replicaList = outcome.compared.map { String($0.rawValue) }.joined(separator: ",")
+        guard !outcome.range.isEmpty else {
+            return ["\(partition): replicas \(replicaList) are empty"]
+        }
+        return [
+            "\(partition): replicas \(replicaList) agree on offsets \(outcome.range.lowerBound.rawValue) to "
+                + "\(outcome.range.upperBound.rawValue - 1)"
+        ]
+    }
+
+    private func verify(_ plan: PartitionTarget, _ progress: inout ProgressIndicator) async
+        -> Outcome
+    {
+        var outcome = Outcome()
+        for attempt in 0...Self.restartsMax {
+            await findRange(plan, &outcome)
+            guard !outcome.compared.isEmpty else { break }
+            do {
+                if let found = try await compare(plan, outcome, &progress) {
+                    outcome.findings.append("offset \(found.offset.rawValue): \(found.message)")
+                }
+                break
+            } catch {
+                let isOvertaken = error.cause == .rejected(.offsetOutOfRange, message: nil)
+                guard isOvertaken, attempt < Self.restartsMax else {
+                    outcome.findings.append(
+                        "replica \(error.replica.rawValue): \(error.cause.description)")
+                    break
+                }
+            }
+        }
+        return outcome
+    }
+
+    /// Finds the range to compare, from the highest log start offset to the lowest high watermark. Followers learn the
+    /// high watermark with a delay, so this method retries for up to `followerCatchUpTimeout`.
+    private func findRange(_ plan: PartitionTarget, _ outcome: inout Outcome) async {
+        let begin = SystemClock.monotonic()
+        var wanted: Offset?
+        while true {
+            outcome = Outcome()
+            let found = await bounds(plan, &outcome)
+            outcome.range = Self.common(found)
+            wanted = wanted ?? found.map(\.upperBound).max()
+            guard let wanted, outcome.range.upperBound < wanted,
+                SystemClock.monotonic() - begin < Self.followerCatchUpTimeout
+            else { return }
+            await admin.sleep(for: Self.followerRetryBackoff)
+        }
+    }
+
+    private func bounds(_ plan: PartitionTarget, _ outcome: inout Outcome) async -> [Range<Offset>]
+    {
+        var found: [Range<Offset>] = []
+        for replica in plan.replicas {
+            do {
+                found.append(
+                    try await admin.bounds(
+                        of: plan.partition, at: replica, within: Self.responseTimeout))
+                outcome.compared.append(replica)
+            } catch {
+                outcome.findings.append(
+                    "replica \(replica.rawValue) cannot be read: \(error.description)")
+            }
+        }
+        return found
+    }
+
+    /// Returns the intersection of the ranges, which may be empty.
+    static func common(_ ranges: [Range<Offset>]) -> Range<Offset> {
+        let start = ranges.map(\.lowerBound).max() ?? .zero
+        let end = ranges.map(\.upperBound).min() ?? start
+        return start..<max(start, end)
+    }
+
+    /// A failed fetch, with the replica and the cause.
+    private struct ReadFailure: Error {
+        let replica: BrokerID
+        let cause: ClientError
+    }
+
+    private func compare(
+        _ plan: PartitionTarget, _ outcome: Outcome, _ progress: inout ProgressIndicator
+    ) async throws(ReadFailure) -> ReplicaComparison.Difference? {
+        var comparison = ReplicaComparison(
+            of: outcome.compared, range: outcome.range, isCompacted: plan.isCompacted)
+        while case let wanted = comparison.pendingFetches, !wanted.isEmpty {
+            for (replica, offset) in wanted {
+                let (pieces, next) = try await read(plan, replica, offset, outcome.range)
+                if let found = comparison.add(pieces, of: replica, upTo: next) { return found }
+            }
+            progress.report("\(plan.partition) at offset \(comparison.position.rawValue)")
+        }
+        return nil
+    }
+
+    private func read(
+        _ plan: PartitionTarget, _ replica: BrokerID, _ offset: Offset, _ range: Range<Offset>
+    ) async throws(ReadFailure) -> (pieces: [ReplicaComparison.Fingerprint], next: Offset) {
+        do throws(ClientError) {
+            let slice = try await admin.read(
+                plan.partition, at: replica, from: offset, atMost: fetchBytes,
+                within: Self.responseTimeout)
+            guard let last = slice.batches.last else {
+                // An empty fetch means that no records remain in the range, unless the replica has fallen behind since.
+                guard slice.highWatermark >= range.upperBound else {
+                    throw ClientError.rejected(
+                        .replicaNotAvailable, message: "the replica fell behind during the fetch")
+                }
+                return ([], range.upperBound)
+            }
+            let pieces = try Self.pieces(slice.batches, plan, from: range.lowerBound)
+            return (pieces, max(last.nextOffset, offset + 1))
+        } catch {
+            throw ReadFailure(replica: replica, cause: error)
+        }
+    }
+
+    /// Returns the fingerprints of the batches or, for a compacted log, of their records from `start` onward.
+    private static func pieces(
+        _ batches: [RecordBatchView], _ plan: PartitionTarget, from start: Offset
+    ) throws(ClientError) -> [ReplicaComparison.Fingerprint] {
+        guard plan.isCompacted else { return batches.map { ReplicaComparison.Fingerprint($0) } }
+        var pieces: [ReplicaComparison.Fingerprint] = []
+        for batch in batches {
+            do {
+                var cursor = try batch.records()
+                while let record = try cursor.next() {
+                    guard record.offset >= start else { continue }
+                    pieces.append(
+                        ReplicaComparison.Fingerprint(
+                            record.offset, record.timestamp,
+                            [record.key, record.value]
+                                + record.headers.flatMap { [$0.key, $0.value] }))
+                }
+            } catch {
+                throw .corruptBatch(plan.partition, offset: batch.baseOffset, reason: "\(error)")
+            }
+        }
+        return pieces
+    }
+}

@@ -1,0 +1,149 @@
+internal import Client
+internal import Model
+internal import ToolIO
+internal import ToolKit
+
+extension StatusReport {
+    /// The maximum number of partitions, and of groups, in the text. The JSON object lists all of them.
+    static let rowsMax = 5
+
+    /// The report as text.
+    var lines: [String] {
+        let sections = [
+            ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine],
+            problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
+        ]
+        return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
+    }
+
+    private var quorumLine: String {
+        guard let quorum else {
+            guard !snapshot.isQuorumLost, case .failure(let error) = snapshot.quorum else {
+                return "Quorum: no leader; the leaders and replicas below are stale"
+            }
+            return "Quorum: unknown (\(error.description))"
+        }
+        let count = quorum.voters.count
+        return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
+            + "\(count - snapshot.inactiveVoters.count) of \(count) voters active"
+    }
+
+    private var nodeLines: [String] {
+        let rows = nodes.map { node in
+            [
+                String(node.id.rawValue), node.address ?? "-", node.state, node.quorumRole ?? "-",
+                String(node.leaders), String(node.replicas),
+            ]
+        }
+        return TextFormatting.aligned(
+            [["NODE", "ADDRESS", "STATE", "QUORUM", "LEADERS", "REPLICAS"]] + rows)
+    }
+
+    private var partitionLines: [String] {
+        func ids(_ brokers: [BrokerID]) -> String {
+            brokers.isEmpty ? "-" : brokers.map { String($0.rawValue) }.joined(separator: ",")
+        }
+        let underReplicated = partitions.count { entry in
+            entry.state != .unavailable
+                || entry.description.inSyncReplicas.count < entry.description.replicas.count
+        }
+        var summary =
+            "Partitions: \(snapshot.partitions.count) total, \(underReplicated) under-replicated, "
+            + "\(count(.underMinISR)) under min ISR, \(count(.offline)) offline"
+        if snapshot.isQuorumLost { summary += " (stale)" }
+        if count(.unavailable) > 0 {
+            summary += "; \(count(.unavailable)) unavailable (leader does not respond)"
+        }
+        let rows = partitions.map { entry in
+            let partition = entry.description
+            return [
+                "\(entry.topic)-\(partition.partition)", entry.state.rawValue,
+                partition.leader == .none ? "none" : ids([partition.leader]),
+                ids(partition.replicas), ids(partition.inSyncReplicas),
+            ]
+        }
+        return [summary] + Self.table(["PARTITION", "STATE", "LEADER", "REPLICAS", "ISR"], rows)
+    }
+
+    private var groupLines: [String] {
+        let lagging = groups.groups.count { $0.lag > 0 }
+        let errors =
+            groups.errors.isEmpty ? "" : " (incomplete: \(groups.errors.joined(separator: "; ")))"
+        let rows = laggingGroups.map { group in
+            let unknown = " + unknown in \(group.unknownPartitions) partitions"
+            return [
+                group.id.text, group.state,
+                String(group.lag) + (group.unknownPartitions > 0 ? unknown : ""),
+            ]
+        }
+        return ["Groups: \(groups.groups.count) total, \(lagging) lagging\(errors)"]
+            + Self.table(["GROUP", "STATE", "LAG"], rows)
+    }
+
+    private static func table(_ header: [String], _ rows: [[String]]) -> [String] {
+        guard !rows.isEmpty else { return [] }
+        let more = rows.count > rowsMax ? ["... and \(rows.count - rowsMax) more (see --json)"] : []
+        return (TextFormatting.aligned([header] + rows.prefix(rowsMax)) + more).map { "  " + $0 }
+    }
+
+    private func count(_ state: Partition.State) -> Int { partitions.count { $0.state == state } }
+
+    // MARK: JSON
+
+    /// The report as a JSON object.
+    var json: JSONOutputValue {
+        [
+            "clusterId": snapshot.cluster.clusterID, "health": health.rawValue,
+            "quorum": quorumJSON,
+            "nodes": nodes.map(Self.json(of:)), "partitionCount": snapshot.partitions.count,
+            "underReplicatedPartitions": partitions.map(Self.json(of:)),
+            "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),
+            "groupErrors": groups.errors, "problems": problems.map(\.json),
+        ]
+    }
+
+    private var quorumJSON: JSONOutputValue {
+        let state = snapshot.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
+        let absent: [BrokerID]? = quorum == nil ? nil : snapshot.inactiveVoters
+        return [
+            "state": state, "leaderId": quorum?.leaderID,
+            "leaderEpoch": quorum?.leaderEpoch.rawValue, "voters": quorum?.voters.map(\.id),
+            "absentVoters": absent,
+        ]
+    }
+
+    private static func json(of node: Node) -> JSONOutputValue {
+        [
+            "id": node.id, "address": node.address, "state": node.state,
+            "quorumRole": node.quorumRole, "leaders": node.leaders, "replicas": node.replicas,
+        ]
+    }
+
+    private static func json(of entry: Partition) -> JSONOutputValue {
+        let partition = entry.description
+        return [
+            "topic": entry.topic, "partition": partition.partition, "state": entry.state.rawValue,
+            "leader": partition.leader, "replicas": partition.replicas,
+            "isr": partition.inSyncReplicas,
+        ]
+    }
+
+    private static func json(of group: GroupLags.Group) -> JSONOutputValue {
+        [
+            "group": group.id, "state": group.state, "lag": group.lag,
+            "partitionsWithUnknownLag": group.unknownPartitions,
+        ]
+    }
+}
+
+extension TextFormatting {
+    /// Aligns rows of equal length in columns that are two spaces apart.
+    static func aligned(_ rows: [[String]]) -> [String] {
+        let widths = (rows.first ?? []).indices.map { column in
+            rows.map { $0[column].count }.max() ?? 0
+        }
+        return rows.map { row in
+            (zip(row.dropLast(), widths).map(padRight) + row.suffix(1)).joined(separator: "  ")
+        }
+    }
+}

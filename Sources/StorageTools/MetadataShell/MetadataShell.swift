@@ -1,0 +1,175 @@
+internal import Bytes
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import Platform
+internal import Ports
+internal import Records
+internal import ToolIO
+package import ToolKit
+
+/// The `kafka-metadata-shell` tool, which presents a metadata snapshot as a file tree.
+package enum MetadataShell: Tool {
+    package static let name = "metadata-shell"
+    package static let summary = "Browse a metadata snapshot like a file system."
+    package static let synopsis = "[command...]"
+    package static let maxPositionals = Int.max
+    package static let lastValueWins = true
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
+        Flag(
+            "snapshot", .value("file"), "A metadata snapshot (.checkpoint) or log segment.",
+            letter: "s", isRequired: true)
+    ]
+
+    private static let prompt = ">> "
+    private static let fileBytesMax: Int64 = 4 << 30
+
+    package static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let path = try arguments.required("snapshot")
+        let image = try image(ofFile: path, host)
+        var session = MetadataShellSession(MetadataTree(image))
+        guard arguments.positionals.isEmpty else {
+            let result = session.run(arguments.positionals.joined(separator: " "))
+            show(result, host.output)
+            return result.isFailure ? ExitCode.failure : ExitCode.success
+        }
+        do {
+            if StandardStreams.isInputTerminal, StandardStreams.isOutputTerminal {
+                host.output.line("[ Martlet's metadata shell: help shows the commands. ]")
+                try runInteractive(&session, host.output)
+            } else {
+                try read(&session, host.output)
+            }
+        } catch {
+            throw .failed("standard input: \(error.reason)")
+        }
+        return ExitCode.success
+    }
+
+    private static func show(_ result: MetadataShellSession.CommandResult, _ output: ToolOutput) {
+        for line in result.lines {
+            if result.isFailure { output.error(line) } else { output.line(line) }
+        }
+        output.flush()
+    }
+
+    // MARK: Input
+
+    /// Runs the commands on standard input when it is a file or a pipe.
+    private static func read(
+        _ session: inout MetadataShellSession, _ output: ToolOutput
+    ) throws(Errno) {
+        var rest: [UInt8] = []
+        while true {
+            let bytes = try StandardStreams.read(atMost: 64 << 10)
+            rest += bytes.array
+            // The last line may lack a trailing newline.
+            if bytes.count == 0, !rest.isEmpty { rest.append(UInt8(ascii: "\n")) }
+            while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
+                let result = session.run(String(decoding: rest[..<end], as: UTF8.self))
+                show(result, output)
+                if result.shouldExit { return }
+                rest.removeFirst(end + 1)
+            }
+            guard bytes.count > 0 else { return }
+        }
+    }
+
+    /// Runs the interactive command loop on a terminal.
+    private static func runInteractive(
+        _ session: inout MetadataShellSession, _ output: ToolOutput
+    ) throws(Errno) {
+        while true {
+            guard let line = try readEditedLine(session, output) else { return }
+            let result = session.run(line)
+            show(result, output)
+            if result.shouldExit { return }
+        }
+    }
+
+    /// Reads one line with line editing. Returns nil at the end of the input.
+    private static func readEditedLine(
+        _ session: MetadataShellSession, _ output: ToolOutput
+    ) throws(Errno) -> String? {
+        let mode = try TerminalMode()
+        defer { mode.restore() }
+        var editor = LineEditor(history: session.history)
+        output.text(prompt)
+        output.flush()
+        while true {
+            let bytes = try StandardStreams.read(atMost: 1)
+            guard let byte = bytes.array.first else { return nil }
+            switch editor.handleInput(byte, completing: { session.completions(of: $0) }) {
+            case nil: continue
+            case .changed: break
+            case .line(let line):
+                output.text("\r\n")
+                output.flush()
+                return line
+            case .choices(let found):
+                let names = found.map { $0.split(separator: " ").last.map(String.init) ?? $0 }
+                output.text("\r\n" + names.joined(separator: "  ") + "\r\n")
+            case .abandoned: output.text("^C\r\n")
+            case .ended:
+                output.text("\r\n")
+                output.flush()
+                return nil
+            }
+            let back = editor.text.count - editor.cursor
+            output.text("\r\u{1b}[K\(prompt)\(editor.line)" + (back > 0 ? "\u{1b}[\(back)D" : ""))
+            output.flush()
+        }
+    }
+
+    // MARK: Snapshot loading
+
+    /// Builds a metadata image by replaying all complete batches of a snapshot or metadata log segment.
+    private static func image(
+        ofFile path: String, _ host: ToolContext
+    ) throws(ToolFailure) -> MetadataImage {
+        do {
+            let file = try host.fileSystem.open(path, .read)
+            defer { file.close() }
+            let size = try file.size()
+            guard size <= fileBytesMax else {
+                throw ToolFailure.failed("\(path) is larger than \(fileBytesMax) bytes")
+            }
+            var sequence = RecordBatchSequence(try file.read(at: 0, count: Int(size)))
+            var replay = MetadataBatchLoader()
+            while let batch = try sequence.next() {
+                try batch.checkCRC()
+                try replay.replay(try records(of: batch), endingAt: position(of: batch))
+            }
+            guard sequence.position > 0 else {
+                throw ToolFailure.failed("\(path) is not a snapshot: it contains no record batch")
+            }
+            return replay.published
+        } catch let failure as ToolFailure {
+            throw failure
+        } catch let error as FileError {
+            throw .failed("\(path): \(error.reason)")
+        } catch {
+            throw .failed("\(path) is not a metadata snapshot, or is corrupt: \(error)")
+        }
+    }
+
+    private static func records(of batch: RecordBatchView) throws -> [MetadataRecord] {
+        guard !batch.isControl else { return [] }
+        var found: [MetadataRecord] = []
+        var cursor = try batch.records()
+        while let record = try cursor.next() {
+            guard let value = record.value else { continue }
+            found.append(try MetadataRecord(framed: value))
+        }
+        return found
+    }
+
+    private static func position(of batch: RecordBatchView) -> MetadataPosition {
+        MetadataPosition(
+            lastOffset: batch.lastOffset, term: Term(batch.partitionLeaderEpoch.rawValue),
+            timestamp: batch.maxTimestamp)
+    }
+}

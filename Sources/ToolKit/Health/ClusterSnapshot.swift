@@ -1,0 +1,87 @@
+package import Client
+package import Model
+
+/// A snapshot of a running cluster's state, which is the input of the checks in `ClusterChecks`.
+package struct ClusterSnapshot: Sendable {
+    /// The result of connecting to a broker's advertised address.
+    package enum Reachability: Hashable, Sendable {
+        case reachable
+        /// The broker is running, but its advertised address is not reachable from this machine.
+        case advertisedAddressUnreachable(reason: String)
+        /// The connection failed, and nothing indicates that the broker is running.
+        case down(reason: String)
+        /// The broker accepts connections but does not respond.
+        case unresponsive(reason: String)
+        case otherCluster(String)
+        case otherNode
+        /// The broker was not probed, because it is fenced.
+        case notProbed
+    }
+
+    package struct Topic: Sendable {
+        package let description: TopicDescription
+        package let minInSync: Int?
+        package let allowsUncleanElection: Bool
+
+        package init(description: TopicDescription, minInSync: Int?, allowsUncleanElection: Bool) {
+            self.description = description
+            self.minInSync = minInSync
+            self.allowsUncleanElection = allowsUncleanElection
+        }
+    }
+
+    package struct BrokerLogDirectories: Sendable {
+        package let broker: BrokerID
+        package let result: Result<[LogDirectoryDescription], ClientError>
+
+        package init(broker: BrokerID, result: Result<[LogDirectoryDescription], ClientError>) {
+            self.broker = broker
+            self.result = result
+        }
+    }
+
+    /// The values of `replicaSettings` on one broker. Their valid range depends on the number of brokers.
+    package struct BrokerReplicationConfigs: Sendable {
+        package let broker: BrokerID
+        package let settings: [String: Int]
+
+        package init(broker: BrokerID, settings: [String: Int]) {
+            self.broker = broker
+            self.settings = settings
+        }
+    }
+
+    package var cluster: ClusterDescription
+    package var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
+    package var reachability: [BrokerID: Reachability] = [:]
+    /// Brokers that respond to clients but cannot reach the active controller.
+    package var isolatedBrokers: [BrokerID] = []
+    package var topics: [Topic] = []
+    /// The error that prevented listing or describing the topics.
+    package var topicsFailure: ClientError?
+    /// The replicas that ongoing reassignments are adding.
+    package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
+    package var directories: [BrokerLogDirectories] = []
+    package var replicationConfigs: [BrokerReplicationConfigs] = []
+    /// The largest record timestamp of each partition for which a broker returned one.
+    package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
+    /// The local wall-clock time at which the quorum and the record timestamps were queried.
+    var now: Timestamp
+
+    /// The broker configs that specify a number of replicas.
+    package static let replicaSettings = [
+        "default.replication.factor", "offsets.topic.replication.factor",
+        "transaction.state.log.replication.factor",
+        "share.coordinator.state.topic.replication.factor",
+        "min.insync.replicas", "transaction.state.log.min.isr",
+        "share.coordinator.state.topic.min.isr",
+    ]
+
+    /// The unfenced brokers.
+    package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
+
+    /// Every partition with its topic.
+    package var partitions: [(topic: Topic, partition: PartitionDescription)] {
+        topics.flatMap { topic in topic.description.partitions.map { (topic, $0) } }
+    }
+}
