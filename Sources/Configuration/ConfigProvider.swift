@@ -1,3 +1,5 @@
+public import TextFormats
+
 /// A source of externalized configuration values: `${env:NAME}`, `${file:/path:key}` or `${directory:/path:name}`
 /// (KIP-297, KIP-421, KIP-887). The text before the first colon is a provider name listed in `config.providers`.
 public struct ConfigProvider: Hashable, Sendable {

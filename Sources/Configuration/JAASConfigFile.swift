@@ -1,3 +1,5 @@
+public import TextFormats
+
 /// A JAAS configuration file, as named by `java.security.auth.login.config`. Each section lists login modules.
 ///
 ///     KafkaServer {

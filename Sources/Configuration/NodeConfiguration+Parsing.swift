@@ -1,4 +1,5 @@
 internal import Model
+public import TextFormats
 
 extension NodeConfiguration {
     /// Parses and validates a node's configuration. An address without a host is advertised as `hostName`.

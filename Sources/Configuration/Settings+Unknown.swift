@@ -1,3 +1,5 @@
+internal import TextFormats
+
 extension Settings {
     /// The settings that no longer exist in Kafka 4, each with a hint about its replacement.
     private static let removedSettings: [String: String] = [
@@ -59,34 +61,14 @@ extension Settings {
 
     /// Returns the known name closest to a misspelled one, if the edit distance is at most a third of its length.
     public static func nearest(to name: String, in rows: [Setting]) -> String? {
-        let wanted = Array(name.utf8)
         var best: (distance: Int, name: String)?
         for row in rows where !row.isInternal {
-            let limit = (best?.distance ?? (wanted.count / 3 + 1)) - 1
+            let limit = (best?.distance ?? (name.utf8.count / 3 + 1)) - 1
             guard limit >= 0 else { break }
-            if let distance = editDistance(wanted, Array(row.name.utf8), limit: limit) {
+            if let distance = EditDistance.levenshtein.between(name, row.name, limit: limit) {
                 best = (distance, row.name)
             }
         }
         return best?.name
-    }
-
-    /// Returns the Levenshtein distance, or nil if it exceeds `limit`.
-    private static func editDistance(_ a: [UInt8], _ b: [UInt8], limit: Int) -> Int? {
-        guard abs(a.count - b.count) <= limit else { return nil }
-        var previous = Array(0...b.count)
-        var current = previous
-        for i in a.indices {
-            current[0] = i + 1
-            var least = current[0]
-            for j in b.indices {
-                let replaced = previous[j] + (a[i] == b[j] ? 0 : 1)
-                current[j + 1] = min(replaced, previous[j + 1] + 1, current[j] + 1)
-                least = min(least, current[j + 1])
-            }
-            if least > limit { return nil }
-            swap(&previous, &current)
-        }
-        return previous[b.count] <= limit ? previous[b.count] : nil
     }
 }

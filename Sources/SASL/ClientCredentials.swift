@@ -1,6 +1,6 @@
 internal import Bytes
 public import Model
-internal import Wire
+internal import TextFormats
 
 /// A client's SASL credentials, as configured by `sasl.mechanism` and `sasl.jaas.config`.
 public enum ClientCredentials: Hashable, Sendable {

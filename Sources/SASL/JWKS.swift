@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cryptography
 internal import Model
-internal import Wire
+internal import TextFormats
 
 /// A JSON Web Key Set (JWKS, RFC 7517 §5): the public keys of a token issuer.
 public struct JWKS: Sendable {

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cryptography
 public import Model
-internal import Wire
+internal import TextFormats
 
 /// The validation rules for OAUTHBEARER tokens.
 public struct JWTValidationRules: Hashable, Sendable {
@@ -127,7 +127,7 @@ struct JWT {
     /// Reads a time claim, given in seconds since 1970 with an optional fraction.
     private func time(_ claim: String) -> Timestamp? {
         // Bound the value so that later arithmetic cannot overflow.
-        guard let seconds = claims[claim]?.number, abs(seconds) < 1e14 else { return nil }
+        guard let seconds = claims[claim]?.number?.double, abs(seconds) < 1e14 else { return nil }
         return Timestamp(Int64(seconds * 1000))
     }
 

@@ -1,4 +1,5 @@
 internal import Model
+internal import TextFormats
 
 /// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {

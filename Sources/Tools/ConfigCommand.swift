@@ -2,6 +2,7 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Platform
+internal import TextFormats
 
 /// The `kafka-configs` tool, which describes and alters the configs of topics, brokers, loggers, client metrics and
 /// groups (Kafka's `ConfigCommand`).

@@ -2,6 +2,7 @@ public import Configuration
 internal import Patterns
 internal import Platform
 internal import Ports
+public import TextFormats
 
 /// The resolver of config provider variables in property files. It reads the local environment and files.
 public enum ConfigVariableResolver {

@@ -4,6 +4,7 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Records
+internal import TextFormats
 
 /// The `kafka-console-consumer` tool, which consumes records and prints them to standard output.
 enum ConsoleConsumer: Tool {

@@ -1,6 +1,7 @@
 internal import Client
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 extension ConsumerConfiguration {
     /// Applies the supported consumer properties and ignores all others.

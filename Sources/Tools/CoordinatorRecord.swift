@@ -1,6 +1,7 @@
 internal import Bytes
 internal import InternalRecords
 internal import Model
+internal import TextFormats
 internal import Wire
 
 /// A record of a coordinator's internal topic, decoded to JSON.

@@ -1,4 +1,5 @@
 internal import Model
+internal import TextFormats
 
 /// A date format in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC with English names.
 struct DatePattern: Hashable, Sendable {
@@ -69,16 +70,11 @@ struct DatePattern: Hashable, Sendable {
         let millisecond: Int64
 
         init(_ time: Timestamp) {
-            let days = TimestampFormat.floorDivide(time.rawValue, 86_400_000)
-            let rest = time.rawValue - days * 86_400_000
-            (year, month, day) = TimestampFormat.civil(days)
-            dayOfYear = days - TimestampFormat.days(year: year, month: 1, day: 1) + 1
-            // 1970 began on a Thursday.
-            weekday = (days + 3) - TimestampFormat.floorDivide(days + 3, 7) * 7 + 1
-            hour = rest / 3_600_000
-            minute = rest / 60_000 % 60
-            second = rest / 1_000 % 60
-            millisecond = rest % 1_000
+            let civil = CivilTime(time)
+            (year, month, day) = (civil.date.year, civil.date.month, civil.date.day)
+            (dayOfYear, weekday) = (civil.date.dayOfYear, civil.date.weekday)
+            (hour, minute, second) = (civil.hour, civil.minute, civil.second)
+            millisecond = civil.millisecond
         }
     }
 

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import TextFormats
 internal import Wire
 
 /// The `kafka-delete-records` tool, which deletes the records before a given offset in each partition.
@@ -44,8 +45,9 @@ enum DeleteRecordsCommand: Tool {
     ) throws(ToolFailure) -> [(partition: TopicPartition, before: Offset)] {
         let json: JSONValue
         do { json = try JSONValue(parsing: text) } catch { throw .failed("\(path): \(error)") }
-        if let version = json["version"], version.integer != 1 {
-            throw .failed("\(path): Not supported version field value \(version.integer ?? -1)")
+        if let version = json["version"], version.number?.int64 != 1 {
+            throw .failed(
+                "\(path): Not supported version field value \(version.number?.int64 ?? -1)")
         }
         guard let list = json["partitions"]?.array else {
             throw .failed("\(path): Missing partitions field")
@@ -53,8 +55,8 @@ enum DeleteRecordsCommand: Tool {
         var found: [(partition: TopicPartition, before: Offset)] = []
         for entry in list {
             guard let topic = entry["topic"]?.string,
-                let number = entry["partition"]?.integer.flatMap({ Int32(exactly: $0) }),
-                let offset = entry["offset"]?.integer, offset >= -1
+                let number = entry["partition"]?.number?.int64.flatMap({ Int32(exactly: $0) }),
+                let offset = entry["offset"]?.number?.int64, offset >= -1
             else {
                 throw .failed(
                     "\(path): each entry needs \"topic\", \"partition\" and \"offset\"")

@@ -1,6 +1,7 @@
 internal import Client
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 extension ConsumerConfiguration {
     /// Applies the consumer group properties for the group `id`. Does nothing if `id` is nil.

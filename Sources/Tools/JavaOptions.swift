@@ -1,6 +1,7 @@
 public import Configuration
 internal import Platform
 internal import Ports
+public import TextFormats
 
 /// Support for the JVM option in `KAFKA_OPTS` that a node also needs: the path of the JAAS configuration file.
 public enum JavaOptions {

@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import TextFormats
 internal import Wire
 
 /// The `kafka-leader-election` tool, which triggers preferred or unclean leader elections.
@@ -79,7 +80,7 @@ enum LeaderElectionCommand: Tool {
         var found: [TopicPartition] = []
         for entry in list {
             guard let topic = entry["topic"]?.string,
-                let number = entry["partition"]?.integer.flatMap({ Int32(exactly: $0) })
+                let number = entry["partition"]?.number?.int64.flatMap({ Int32(exactly: $0) })
             else { throw .failed("\(path): each entry needs \"topic\" and \"partition\"") }
             let partition = TopicPartition(Identifier(topic), number)
             guard !found.contains(partition) else {

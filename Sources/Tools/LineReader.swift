@@ -3,6 +3,7 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Records
+internal import TextFormats
 
 /// The input format of `kafka-console-producer`, as configured by `--reader-property`.
 struct LineFormat: Sendable {

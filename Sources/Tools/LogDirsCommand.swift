@@ -97,27 +97,26 @@ enum LogDirsCommand: Tool {
     static func json(
         _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> String {
-        let parts = brokers.map { broker, directories in
-            let inner = directories.map { json($0, topics) }.joined(separator: ",")
-            return "{\"broker\":\(broker.rawValue),\"logDirs\":[\(inner)]}"
+        let parts = brokers.map { broker, directories -> JSONOutputValue in
+            ["broker": broker.rawValue, "logDirs": directories.map { json($0, topics) }]
         }
-        return "{\"version\":1,\"brokers\":[\(parts.joined(separator: ","))]}"
+        let document: JSONOutputValue = ["version": 1, "brokers": parts]
+        return document.rendered
     }
 
     private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>)
-        -> String
+        -> JSONOutputValue
     {
-        let error =
-            directory.error == .none ? "null" : JSONEscaping.quoted(javaName(directory.error))
+        let error = directory.error == .none ? nil : javaName(directory.error)
         let partitions = directory.replicas.filter {
             topics.isEmpty || topics.contains($0.partition.topic)
-        }.map { replica in
-            "{\"partition\":\(JSONEscaping.quoted(replica.partition.description)),"
-                + "\"size\":\(replica.size),\"offsetLag\":\(replica.offsetLag),"
-                + "\"isFuture\":\(replica.isFuture)}"
+        }.map { replica -> JSONOutputValue in
+            [
+                "partition": replica.partition.description, "size": replica.size,
+                "offsetLag": replica.offsetLag, "isFuture": replica.isFuture,
+            ]
         }
-        return "{\"logDir\":\(JSONEscaping.quoted(directory.path)),\"error\":\(error),"
-            + "\"partitions\":[\(partitions.joined(separator: ","))]}"
+        return ["logDir": directory.path, "error": error, "partitions": partitions]
     }
 
     /// Returns the Java exception class name that Kafka's tool prints for a log directory error.

@@ -4,6 +4,7 @@ internal import LogStorage
 internal import Model
 internal import Networking
 internal import Platform
+internal import TextFormats
 
 /// The `add-controller` and `remove-controller` subcommands (KIP-853).
 extension MetadataQuorumCommand {

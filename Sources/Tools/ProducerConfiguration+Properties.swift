@@ -1,6 +1,7 @@
 internal import Client
 internal import Compression
 internal import Configuration
+internal import TextFormats
 
 extension ProducerConfiguration {
     /// Applies the supported producer properties and ignores all others.

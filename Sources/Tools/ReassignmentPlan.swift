@@ -1,6 +1,6 @@
 internal import Client
 internal import Model
-internal import Wire
+internal import TextFormats
 
 /// A target replica assignment, in the JSON format that `kafka-reassign-partitions` reads and writes.
 struct ReassignmentPlan: Equatable {
@@ -30,8 +30,9 @@ struct ReassignmentPlan: Equatable {
     init(parsing text: String, of path: String) throws(ToolFailure) {
         let json: JSONValue
         do { json = try JSONValue(parsing: text) } catch { throw .failed("\(path): \(error)") }
-        if let version = json["version"], version.integer != 1 {
-            throw .failed("\(path): Not supported version field value \(version.integer ?? -1)")
+        if let version = json["version"], version.number?.int64 != 1 {
+            throw .failed(
+                "\(path): Not supported version field value \(version.number?.int64 ?? -1)")
         }
         guard let list = json["partitions"]?.array, !list.isEmpty else {
             throw .failed("\(path): Partition reassignment list cannot be empty")
@@ -52,7 +53,7 @@ struct ReassignmentPlan: Equatable {
 
     private static func entry(_ item: JSONValue, _ path: String) throws(ToolFailure) -> Entry {
         guard let topic = item["topic"]?.string,
-            let number = item["partition"]?.integer.flatMap({ Int32(exactly: $0) }),
+            let number = item["partition"]?.number?.int64.flatMap({ Int32(exactly: $0) }),
             let replicas = item["replicas"]?.array
         else {
             throw .failed("\(path): each entry needs \"topic\", \"partition\" and \"replicas\"")
@@ -60,7 +61,7 @@ struct ReassignmentPlan: Equatable {
         let partition = TopicPartition(Identifier(topic), number)
         var brokers: [BrokerID] = []
         for replica in replicas {
-            guard let id = replica.integer.flatMap({ Int32(exactly: $0) }) else {
+            guard let id = replica.number?.int64.flatMap({ Int32(exactly: $0) }) else {
                 throw .failed("\(path): replicas of \(partition) are not numbers")
             }
             brokers.append(BrokerID(id))
@@ -85,14 +86,14 @@ struct ReassignmentPlan: Equatable {
 
     /// The plan as single-line JSON, with fields in Kafka's order.
     var json: String {
-        let parts = entries.map { entry in
-            let replicas = entry.replicas.map { "\($0.rawValue)" }.joined(separator: ",")
-            let directories = entry.directories.map(JSONEscaping.quoted).joined(separator: ",")
-            return "{\"topic\":\(JSONEscaping.quoted(entry.partition.topic.text)),"
-                + "\"partition\":\(entry.partition.partition),\"replicas\":[\(replicas)],"
-                + "\"log_dirs\":[\(directories)]}"
+        let partitions = entries.map { entry -> JSONOutputValue in
+            [
+                "topic": entry.partition.topic, "partition": entry.partition.partition,
+                "replicas": entry.replicas.map(\.rawValue), "log_dirs": entry.directories,
+            ]
         }
-        return "{\"version\":1,\"partitions\":[\(parts.joined(separator: ","))]}"
+        let document: JSONOutputValue = ["version": 1, "partitions": partitions]
+        return document.rendered
     }
 
     /// Parses `{"topics":[{"topic":"t"}],"version":1}` and returns the topics in file order. Duplicates are an error.

@@ -3,6 +3,7 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Ports
+internal import TextFormats
 
 /// The `kafka-server-stop` tool, which signals the nodes on this machine to shut down gracefully.
 enum ServerStopCommand: Tool {

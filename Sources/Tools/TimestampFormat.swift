@@ -1,19 +1,17 @@
 internal import Model
+internal import TextFormats
 
 /// Formatting and parsing of UTC timestamps, in the formats of Kafka's tools.
 enum TimestampFormat {
     /// Formats a time such as `2026-11-21 10:15:30:123`.
     static func render(_ time: Timestamp) -> String {
-        let milliseconds = time.rawValue
-        let days = Self.floorDivide(milliseconds, 86_400_000)
-        let rest = milliseconds - days * 86_400_000
-        let date = civil(days)
+        let civil = CivilTime(time)
+        let date = civil.date
         func two(_ number: Int64) -> String { number < 10 ? "0\(number)" : "\(number)" }
-        let fraction = rest % 1_000
+        let fraction = civil.millisecond
         let padding = fraction < 10 ? "00" : fraction < 100 ? "0" : ""
         return "\(date.year)-\(two(date.month))-\(two(date.day)) "
-            + "\(two(rest / 3_600_000)):\(two(rest / 60_000 % 60)):\(two(rest / 1_000 % 60))"
-            + ":\(padding)\(fraction)"
+            + "\(civil.clockText):\(padding)\(fraction)"
     }
 
     /// Formats a time to the minute, such as `2026-11-21T10:15`.
@@ -50,7 +48,7 @@ enum TimestampFormat {
         guard (1...12).contains(numbers[1]), (1...31).contains(numbers[2]), numbers[3] < 24,
             numbers[4] < 60, numbers[5] < 60
         else { return nil }
-        let days = days(year: numbers[0], month: numbers[1], day: numbers[2])
+        let days = CivilDate(year: numbers[0], month: numbers[1], day: numbers[2]).daysSince1970
         let minutes = numbers[3] * 60 + numbers[4] - offset
         let fraction = numbers.count > 6 ? numbers[6] : 0
         return Timestamp(days * 86_400_000 + minutes * 60_000 + numbers[5] * 1_000 + fraction)
@@ -62,34 +60,5 @@ enum TimestampFormat {
             return nil
         }
         return digits.count == 2 ? number * 60 : number / 100 * 60 + number % 100
-    }
-
-    /// Returns the days since 1970-01-01 for a date. This is the inverse of `civil`.
-    static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
-        let year = month <= 2 ? year - 1 : year
-        let era = floorDivide(year, 400)
-        let yearOfEra = year - era * 400
-        let shiftedMonth = (month + 9) % 12
-        let dayOfYear = (153 * shiftedMonth + 2) / 5 + day - 1
-        return era * 146_097 + yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear
-            - 719_468
-    }
-
-    static func floorDivide(_ a: Int64, _ b: Int64) -> Int64 {
-        a >= 0 ? a / b : (a - b + 1) / b
-    }
-
-    /// Converts days since 1970-01-01 to a Gregorian date. The calculation starts each year in March, so that the leap
-    /// day is the last day of the year.
-    static func civil(_ days: Int64) -> (year: Int64, month: Int64, day: Int64) {
-        let shifted = days + 719_468
-        let era = floorDivide(shifted, 146_097)
-        let dayOfEra = shifted - era * 146_097
-        let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let shiftedMonth = (5 * dayOfYear + 2) / 153
-        let day = dayOfYear - (153 * shiftedMonth + 2) / 5 + 1
-        let month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-        return (yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day)
     }
 }

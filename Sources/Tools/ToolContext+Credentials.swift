@@ -4,6 +4,7 @@ internal import Model
 internal import Networking
 internal import Ports
 internal import SASL
+internal import TextFormats
 
 extension ToolContext {
     /// Parses `security.protocol`. The default is `PLAINTEXT`.

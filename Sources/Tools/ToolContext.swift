@@ -5,6 +5,7 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import TextFormats
 
 /// The environment that the executable provides to a tool: output streams, file system and client runtime.
 public struct ToolContext: Sendable {

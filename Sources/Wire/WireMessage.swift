@@ -1,4 +1,5 @@
 public import Bytes
+public import TextFormats
 
 /// A message that is defined by a schema and is encoded and decoded as a whole at one version.
 public protocol WireMessage: Sendable, Equatable {

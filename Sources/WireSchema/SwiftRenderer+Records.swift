@@ -23,6 +23,7 @@ extension SwiftRenderer {
         code.line("// Written by wire-generator from the schemas in Definitions/Metadata/.")
         code.line()
         code.line("public import Bytes")
+        code.line("public import TextFormats")
         code.line("public import Wire")
         code.line()
         code.line("/// A record of the metadata log, `__cluster_metadata`.")

@@ -5,18 +5,14 @@ public enum SwiftRenderer {
         var code = header()
         code.line("public import Bytes")
         if file.messages.contains(where: usesModel) { code.line("public import Model") }
+        if file.messages.contains(where: isRecord) { code.line("public import TextFormats") }
         if file.messages.contains(where: { $0.kind != .header }) { code.line("public import Wire") }
         for message in file.messages {
             code.line()
-            let isRecord: Bool
-            switch message.kind {
-            case .request, .response, .header: isRecord = false
-            default: isRecord = true
-            }
             StructRenderer(
                 message: message, name: message.name, versions: message.versions,
                 fields: message.fields, isMessage: true, documentation: message.documentation,
-                writesJSON: isRecord
+                writesJSON: isRecord(message)
             ).render(&code)
         }
         return code.text
@@ -27,6 +23,13 @@ public enum SwiftRenderer {
         code.line("// Written by wire-generator from the schemas in Definitions/.")
         code.line()
         return code
+    }
+
+    private static func isRecord(_ message: Message) -> Bool {
+        switch message.kind {
+        case .request, .response, .header: false
+        default: true
+        }
     }
 
     private static func usesModel(_ message: Message) -> Bool {

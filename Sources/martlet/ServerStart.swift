@@ -7,6 +7,7 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 internal import Telemetry
+internal import TextFormats
 internal import Tools
 
 /// The `martlet server-start FILE [--override k=v]…` command. It runs a node in the foreground until SIGTERM or Ctrl-C.

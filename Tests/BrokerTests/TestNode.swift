@@ -3,6 +3,7 @@ import Model
 import Ports
 import Telemetry
 import TestSupport
+import TextFormats
 
 @testable import Broker
 

@@ -1,6 +1,7 @@
 import Configuration
 import Model
 import Testing
+import TextFormats
 
 @Suite("JAAS configuration file")
 struct JAASConfigFileTests {

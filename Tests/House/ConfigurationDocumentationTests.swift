@@ -1,5 +1,6 @@
 import Configuration
 import Testing
+import TextFormats
 
 @Suite("Configuration documentation and examples")
 struct ConfigurationDocumentationTests {

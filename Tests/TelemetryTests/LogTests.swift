@@ -32,16 +32,6 @@ struct LogTests {
             ])
     }
 
-    @Test(arguments: [
-        (Int64(0), "1970-01-01T00:00:00.000Z"), (951_782_399_999, "2000-02-28T23:59:59.999Z"),
-        (951_782_400_000, "2000-02-29T00:00:00.000Z"),
-        (1_709_251_199_000, "2024-02-29T23:59:59.000Z"),
-        (4_107_542_400_000, "2100-03-01T00:00:00.000Z"), (-1, "1969-12-31T23:59:59.999Z"),
-    ])
-    func `timestamps are formatted as ISO 8601 across leap years`(time: Int64, text: String) {
-        #expect(Timestamp(time).iso8601 == text)
-    }
-
     @Test func `a log line shows durations in milliseconds and rounds floating-point numbers`() {
         let sink = RecordingLogSink()
         sink.logging().log("broker").info(

@@ -1,6 +1,6 @@
+import Model
 import Testing
-
-@testable import Configuration
+import TextFormats
 
 @Suite("Properties")
 struct PropertiesTests {
@@ -39,5 +39,16 @@ struct PropertiesTests {
         #expect(throws: Properties.ParseError.malformedOverride("a")) {
             try properties.override("a")
         }
+    }
+
+    @Test func `both output formats escape properties so that they can be parsed again`() throws {
+        var properties = Properties()
+        properties["z key"] = "  a=b c\n"
+        properties["a"] = "\\"
+        #expect(properties.text == "z\\ key=\\ \\ a=b c\\n\na=\\\\\n")
+        #expect(try Properties(parsing: properties.text) == properties)
+        let stored = properties.storedText(at: Timestamp(0))
+        #expect(stored == "#\n#Thu Jan 01 00:00:00 UTC 1970\na=\\\\\nz\\ key=\\  a\\=b c\\n\n")
+        #expect(try Properties(parsing: stored)["z key"] == properties["z key"])
     }
 }

@@ -3,6 +3,7 @@ import Configuration
 import Model
 import TestSupport
 import Testing
+import TextFormats
 
 @testable import Tools
 

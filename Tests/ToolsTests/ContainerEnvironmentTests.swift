@@ -1,5 +1,6 @@
 import Configuration
 import Testing
+import TextFormats
 
 @testable import Tools
 

@@ -2,6 +2,7 @@ import Configuration
 import Model
 import TestSupport
 import Testing
+import TextFormats
 
 @testable import Client
 @testable import Tools

@@ -3,6 +3,7 @@ import Configuration
 import Model
 import TestSupport
 import Testing
+import TextFormats
 import Wire
 
 @testable import Client

@@ -4,6 +4,7 @@ import Model
 import Records
 import TestSupport
 import Testing
+import TextFormats
 
 @testable import Client
 @testable import Tools

@@ -1,6 +1,5 @@
 import Model
 import Testing
-import Wire
 
 @testable import Tools
 
@@ -43,26 +42,5 @@ struct FormatTests {
             ProducerPerfRun.total(latency, 1_048_576, .seconds(2), "records sent")
                 == "1000 records sent, 500.000000 records/sec (0.50 MB/sec), 2.00 ms avg latency, "
                 + "2.00 ms max latency, 2 ms 50th, 2 ms 95th, 2 ms 99th, 2 ms 99.9th.")
-    }
-}
-
-@Suite("JSON parsing")
-struct JSONValueTests {
-    @Test func `a JSON document is parsed into nested values`() throws {
-        let json = try JSONValue(
-            parsing: #"{"partitions":[{"topic":"t\u00e4\n","partition":3}],"version":1, "x":null}"#)
-        #expect(json["partitions"]?.array?.first?["topic"]?.string == "tä\n")
-        #expect(json["partitions"]?.array?.first?["partition"]?.integer == 3)
-        #expect(json["x"] == .null)
-    }
-
-    @Test(arguments: ["", "{", "[1,]", "{\"a\"}", "nul", "1 2", "\"\\q\"", "\"abc", "{1:2}"])
-    func `malformed JSON is rejected`(_ text: String) {
-        #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
-    }
-
-    @Test func `JSON that is nested too deeply is rejected`() {
-        let text = String(repeating: "[", count: 100_000)
-        #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import Model
+import TextFormats
 import Wire
 
 /// A JSON printer that reads a message's stored properties by reflection, independently of the generated code.

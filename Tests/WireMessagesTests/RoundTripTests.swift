@@ -2,6 +2,7 @@ import Bytes
 import FoundationEssentials
 import Model
 import Testing
+import TextFormats
 import Wire
 import WireMessages
 import WireSchema

@@ -2,6 +2,7 @@ import Bytes
 import InternalRecords
 import Model
 import Testing
+import TextFormats
 import Wire
 import WireMessages
 
@@ -155,28 +156,5 @@ struct MetadataRecordTests {
             json.text == """
                 {"partitionId":1,"topicId":"AAAAAAAAAAAAAAAAAAAAAQ","isr":[1,2],"leader":3}
                 """)
-    }
-}
-
-@Suite("JSON writer")
-struct JSONWriterTests {
-    @Test func `the JSON writer escapes strings and encodes bytes as base64`() {
-        var json = JSONWriter()
-        json.beginArray()
-        json.string("a\"\\\n\u{1}ü")
-        for bytes: SharedBytes in [[], [1], [1, 2], [1, 2, 3], [255, 254, 253, 252]] {
-            json.bytes(bytes)
-        }
-        json.beginObject()
-        json.name("x")
-        json.null()
-        json.name("y")
-        json.bool(true)
-        json.endObject()
-        json.endArray()
-        #expect(
-            json.text
-                == "[\"a\\\"\\\\\\n\\u0001ü\",\"\",\"AQ==\",\"AQI=\",\"AQID\",\"//79/A==\","
-                + "{\"x\":null,\"y\":true}]")
     }
 }

@@ -1,6 +1,7 @@
 internal import Bytes
 public import Model
 public import Ports
+internal import TextFormats
 
 /// The `.kafka_cleanshutdown` marker file, which indicates that all logs in the directory were closed cleanly (Kafka's
 /// `CleanShutdownFileHandler`). Startup reads and removes it before any write. A clean shutdown creates it last.
@@ -41,13 +42,13 @@ public struct CleanShutdownFile: Sendable {
         try file.replace(with: SharedBytes(utf8: text))
     }
 
-    /// Extracts the `brokerEpoch` value. The file has a fixed shape, so no JSON parser is needed.
     private static func epoch(in text: String) -> BrokerEpoch {
-        let key = "\"brokerEpoch\""
-        let parts = text.split(separator: key, maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2 else { return .none }
-        let rest = parts[1].drop { $0.isWhitespace || $0 == ":" }
-        let digits = rest.prefix { $0.isNumber || $0 == "-" }
-        return Int64(digits).map { BrokerEpoch($0) } ?? .none
+        do {
+            return try JSONValue(parsing: text)["brokerEpoch"]?.number?.int64.map {
+                BrokerEpoch($0)
+            } ?? .none
+        } catch {
+            return .none
+        }
     }
 }

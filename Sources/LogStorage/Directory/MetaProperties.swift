@@ -1,6 +1,7 @@
 internal import Bytes
 public import Model
 public import Ports
+internal import TextFormats
 
 /// The contents of `meta.properties`: the cluster id, node id and directory id of a log directory (KIP-631, KIP-853).
 public struct MetaProperties: Hashable, Sendable {
@@ -32,9 +33,10 @@ public struct MetaProperties: Hashable, Sendable {
             fileSystem: fileSystem, path: PathName.join(directory, fileName))
         guard let bytes = try file.read(limit: sizeMax) else { return nil }
         func fault(_ reason: String) -> LogError { .corruptFile(path: file.path, reason: reason) }
-        guard let entries = JavaProperties.parse(bytes) else {
-            throw fault("the file is not a valid Java properties file")
-        }
+        let invalid = fault("the file is not a valid Java properties file")
+        guard let contents = bytes.utf8 else { throw invalid }
+        let entries: Properties
+        do { entries = try Properties(parsing: contents) } catch { throw invalid }
         guard let version = entries["version"].flatMap({ Int($0) }) else {
             throw fault("version is missing")
         }
@@ -65,14 +67,14 @@ public struct MetaProperties: Hashable, Sendable {
     public func write(
         in directory: String, on fileSystem: any FileSystem, now: Timestamp
     ) throws(FileError) {
-        var entries = ["version": String(version)]
+        var entries = Properties()
+        entries["version"] = String(version)
         entries["cluster.id"] = clusterID
         entries[version == 0 ? "broker.id" : "node.id"] = nodeID.map { String($0.rawValue) }
         entries["directory.id"] = directoryID?.description
         let file = AtomicFile(
             fileSystem: fileSystem, path: PathName.join(directory, Self.fileName))
-        try file.replace(
-            with: JavaProperties.render(entries, at: JavaDateFormatter.render(now)))
+        try file.replace(with: SharedBytes(utf8: entries.storedText(at: now)))
     }
 
     /// Returns an error message if the directory belongs to another cluster or node, and nil otherwise. The message

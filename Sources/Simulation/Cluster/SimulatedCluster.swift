@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 /// A complete cluster on one thread: nodes, disks, network and clients. The seed determines its entire history.
 public final class SimulatedCluster {

@@ -1,26 +1,40 @@
+public import Model
+
 extension Properties {
-    /// The properties as a file has them, one line each, in the order of their first appearance.
-    public var text: String {
+    /// The properties as `key=value` lines, in order of first appearance. Punctuation in values is not escaped.
+    public var text: String { lines(for: keys, likeJava: false) }
+
+    /// Returns the text that Java's `Properties.store` writes: an empty comment, a date comment, and the properties
+    /// sorted by key. Unlike `text`, it escapes `=`, `:`, `#` and `!` in values.
+    public func storedText(at time: Timestamp) -> String {
+        "#\n#\(time.javaDate)\n" + lines(for: keys.sorted(), likeJava: true)
+    }
+
+    private func lines(for keys: [String], likeJava: Bool) -> String {
         keys.map { key in
-            "\(Self.escaped(key, isKey: true))=\(Self.escaped(self[key] ?? "", isKey: false))\n"
+            let value = self[key] ?? ""
+            let leadingSpaces = value.unicodeScalars.prefix { $0 == " " }.count
+            return Self.escaped(key, spacesBefore: .max, punctuation: true) + "="
+                + Self.escaped(
+                    value, spacesBefore: likeJava ? 1 : leadingSpaces, punctuation: likeJava) + "\n"
         }.joined()
     }
 
-    private static func escaped(_ text: String, isKey: Bool) -> String {
-        var out = ""
-        var isLeading = true
-        for scalar in text.unicodeScalars {
+    /// Escapes backslashes, line breaks, tabs, the spaces before the scalar offset `end`, and optionally punctuation.
+    private static func escaped(_ text: String, spacesBefore end: Int, punctuation: Bool) -> String
+    {
+        var result = ""
+        for (offset, scalar) in text.unicodeScalars.enumerated() {
             switch scalar {
-            case "\\": out += "\\\\"
-            case "\n": out += "\\n"
-            case "\r": out += "\\r"
-            case "\t": out += "\\t"
-            case " " where isKey || isLeading: out += "\\ "
-            case "=", ":", "#", "!": out += isKey ? "\\\(scalar)" : String(scalar)
-            default: out.unicodeScalars.append(scalar)
+            case "\\": result += "\\\\"
+            case "\n": result += "\\n"
+            case "\r": result += "\\r"
+            case "\t": result += "\\t"
+            case " " where offset < end: result += "\\ "
+            case "=", ":", "#", "!": result += punctuation ? "\\\(scalar)" : String(scalar)
+            default: result.unicodeScalars.append(scalar)
             }
-            isLeading = isLeading && scalar == " "
         }
-        return out
+        return result
     }
 }

@@ -22,6 +22,7 @@ public struct Properties: Hashable, Sendable {
 
     public init() {}
 
+    /// Parses the text of a properties file.
     public init(parsing text: String) throws(ParseError) {
         for (number, line) in Self.logicalLines(text) {
             let (key, value) = Self.split(line)
@@ -45,7 +46,9 @@ public struct Properties: Hashable, Sendable {
         guard let mark = text.firstIndex(of: "="), mark > text.startIndex else {
             throw .malformedOverride(text)
         }
-        self[String(text[..<mark]).trimmed] = String(text[text.index(after: mark)...])
+        var key = text[..<mark].drop(while: \.isWhitespace)
+        while key.last?.isWhitespace == true { key.removeLast() }
+        self[String(key)] = String(text[text.index(after: mark)...])
     }
 
     /// Returns the logical lines with their starting line numbers. Comments are removed and continuation lines are

@@ -1,6 +1,7 @@
 internal import Client
 internal import Configuration
 internal import Platform
+internal import TextFormats
 
 /// The addresses that a tool connects to first.
 enum BootstrapServers {

@@ -1,3 +1,5 @@
+internal import TextFormats
+
 /// Spelling suggestions for a mistyped flag, subcommand or tool name.
 enum SpellingSuggestion {
     /// The most names that one suggestion lists.
@@ -23,8 +25,10 @@ enum SpellingSuggestion {
         let word = word.lowercased()
         guard word.count > 1 else { return [] }
         let limit = max(1, word.count / 3)
-        let distances = candidates.map { editDistance(word, $0.lowercased()) }
-        let smallest = min(distances.min() ?? limit, limit)
+        let distances = candidates.map {
+            EditDistance.optimalStringAlignment.between(word, $0.lowercased(), limit: limit)
+        }
+        let smallest = distances.compactMap { $0 }.min() ?? limit
         var names = zip(candidates, distances).filter { $0.1 == smallest }.map { $0.0 }
         if names.isEmpty, word.count > 2 {
             names = candidates.filter {
@@ -33,26 +37,5 @@ enum SpellingSuggestion {
         }
         names += candidates.filter { $0.lowercased().hasPrefix(word) && !names.contains($0) }
         return Array(names.prefix(namesMax))
-    }
-
-    /// The optimal string alignment distance: an insertion, a deletion, a substitution and a swap of two
-    /// adjacent bytes each count as one edit.
-    private static func editDistance(_ first: String, _ second: String) -> Int {
-        let (a, b) = (Array(first.utf8), Array(second.utf8))
-        var beforePrevious: [Int] = []
-        var previous = Array(0...b.count)
-        for i in a.indices {
-            var current = [i + 1]
-            for j in b.indices {
-                let substitution = previous[j] + (a[i] == b[j] ? 0 : 1)
-                var best = min(substitution, previous[j + 1] + 1, current[j] + 1)
-                if i > 0, j > 0, a[i] == b[j - 1], a[i - 1] == b[j] {
-                    best = min(best, beforePrevious[j - 1] + 1)
-                }
-                current.append(best)
-            }
-            (beforePrevious, previous) = (previous, current)
-        }
-        return previous[b.count]
     }
 }

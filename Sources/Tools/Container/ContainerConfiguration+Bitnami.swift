@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 extension ContainerConfiguration {
     /// The directories in which Bitnami's image looks for configuration files and certificates.

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 extension ContainerConfiguration {
     /// Sets the keys that a node needs and that no variable specifies.

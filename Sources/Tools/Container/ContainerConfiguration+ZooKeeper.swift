@@ -1,4 +1,5 @@
 internal import Configuration
+internal import TextFormats
 
 extension ContainerConfiguration {
     /// Translates `port`, `host.name`, `advertised.host.name` and `advertised.port`, which Kafka 3 removed, to

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 /// The configuration of a node in a container, derived from its variables and mounted files (decision 70).
 ///

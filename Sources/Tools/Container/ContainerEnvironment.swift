@@ -1,4 +1,5 @@
 internal import Configuration
+internal import TextFormats
 
 /// The environment variables of a container, with the naming rules of the Apache, Confluent, Bitnami and wurstmeister
 /// images of Kafka.

@@ -3,6 +3,7 @@ internal import LogStorage
 internal import Model
 internal import Platform
 internal import Ports
+internal import TextFormats
 
 /// `martlet container-start`, the default command of the container image.
 ///

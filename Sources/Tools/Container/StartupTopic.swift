@@ -4,6 +4,7 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import SASL
+internal import TextFormats
 internal import Wire
 internal import WireMessages
 

@@ -1,6 +1,7 @@
 internal import InternalRecords
 internal import Metadata
 internal import Model
+internal import TextFormats
 internal import Wire
 
 /// A metadata image represented as a file tree, which the metadata shell browses.

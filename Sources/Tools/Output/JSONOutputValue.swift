@@ -1,4 +1,6 @@
-/// A JSON value for output. Object members keep their insertion order.
+internal import TextFormats
+
+/// A builder for the tools' JSON documents, which `TextFormats` writes. Object members keep their insertion order.
 indirect enum JSONOutputValue: Sendable {
     /// A string, or `null` if the value is nil.
     case text(String?)
@@ -9,18 +11,18 @@ indirect enum JSONOutputValue: Sendable {
     case object([(name: String, value: JSONOutputValue)])
 
     /// The value as compact, single-line JSON.
-    var rendered: String {
+    var rendered: String { value.text(escaping: .lowercaseHex) }
+
+    private var value: JSONValue {
         switch self {
-        case .text(let text): text.map(JSONEscaping.quoted) ?? "null"
-        case .number(let number): String(number)
+        case .text(let text): text.map(JSONValue.string) ?? .null
+        case .number(let number): .number(JSONNumber(number))
         // JSON cannot represent NaN or infinity.
-        case .real(let number): number.isFinite ? String(number) : "null"
-        case .flag(let flag): flag ? "true" : "false"
-        case .list(let elements): "[" + elements.map(\.rendered).joined(separator: ",") + "]"
+        case .real(let number): JSONNumber(number).map(JSONValue.number) ?? .null
+        case .flag(let flag): .bool(flag)
+        case .list(let elements): .array(elements.map(\.value))
         case .object(let members):
-            "{"
-                + members.map { JSONEscaping.quoted($0.name) + ":" + $0.value.rendered }
-                .joined(separator: ",") + "}"
+            .object(members.map { JSONValue.Member(name: $0.name, value: $0.value.value) })
         }
     }
 }

@@ -1,6 +1,7 @@
 internal import Client
 internal import Configuration
 internal import Model
+internal import TextFormats
 
 extension ShareConfiguration {
     /// Applies the supported share consumer properties.

@@ -5,6 +5,7 @@ internal import Metadata
 internal import Model
 internal import Platform
 internal import Ports
+internal import TextFormats
 
 /// The layout of a `martlet up` cluster: the ports, directories and configuration of each node.
 struct LocalClusterLayout: Sendable {

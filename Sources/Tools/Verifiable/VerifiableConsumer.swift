@@ -2,6 +2,7 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Platform
+internal import TextFormats
 
 /// The `kafka-verifiable-consumer` tool, which consumes in a consumer group and prints each event as JSON.
 enum VerifiableConsumer: Tool {

@@ -7,6 +7,7 @@ import Ports
 import Telemetry
 import TestSupport
 import Testing
+import TextFormats
 import Wire
 
 @testable import Broker

@@ -8,6 +8,7 @@ import Raft
 import Telemetry
 import TestSupport
 import Testing
+import TextFormats
 import Wire
 import WireMessages
 

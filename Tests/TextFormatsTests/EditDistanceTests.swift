@@ -1,0 +1,16 @@
+import Testing
+import TextFormats
+
+@Suite("Edit distance")
+struct EditDistanceTests {
+    @Test func `the edit distance is nil if it exceeds the limit`() {
+        #expect(EditDistance.levenshtein.between("kitten", "sitting", limit: 3) == 3)
+        #expect(EditDistance.levenshtein.between("kitten", "sitting", limit: 2) == nil)
+        #expect(EditDistance.levenshtein.between("", "ab", limit: 2) == 2)
+    }
+
+    @Test func `only optimal string alignment counts a swap as one edit`() {
+        #expect(EditDistance.levenshtein.between("topci", "topic", limit: 2) == 2)
+        #expect(EditDistance.optimalStringAlignment.between("topci", "topic", limit: 1) == 1)
+    }
+}
