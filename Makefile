@@ -14,7 +14,7 @@ STATICALLY := swift build -c release --static-swift-stdlib
 RELEASE := $(STATICALLY) --product martlet
 # LIBRARIES are the build dependencies. PACKAGES adds the test dependencies.
 LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
-	libssl-dev
+	libssl-dev libedit-dev
 PACKAGES = $(LIBRARIES) openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
 	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
 PYTHON := .venv/bin/python

@@ -695,9 +695,10 @@ class Shell(unittest.TestCase):
     def test_tab_completes_at_a_terminal(self):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
+        # On a dumb terminal, libedit redraws the whole line instead of moving the cursor.
         process = subprocess.Popen(
             [BINARY, "metadata-shell", "--snapshot", self.snapshot], stdin=theirs, stdout=theirs,
-            stderr=theirs, start_new_session=True)
+            stderr=theirs, start_new_session=True, env={**os.environ, "TERM": "dumb"})
         os.close(theirs)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)

@@ -2,6 +2,7 @@ import Bytes
 import InternalRecords
 import Metadata
 import Model
+import Platform
 import TestSupport
 import Testing
 
@@ -134,71 +135,23 @@ struct MetadataShellTests {
     }
 }
 
-@Suite("Line editor")
-struct LineEditorTests {
-    /// Feeds text and control keys to `editor` and returns the last event.
-    @discardableResult
-    func type(
-        _ text: String, _ editor: inout LineEditor, _ completions: [String] = []
-    ) -> LineEditor.Event? {
-        var last: LineEditor.Event?
-        for byte in text.utf8 {
-            if let event = editor.handleInput(byte, completing: { _ in completions }) {
-                last = event
-            }
-        }
-        return last
+@Suite("Tab completion in the metadata shell")
+struct MetadataShellCompletionTests {
+    @Test func `tab inserts the common prefix of the matches`() {
+        #expect(MetadataShell.completion(of: "ca", among: ["cat "]) == .insert("t "))
+        #expect(
+            MetadataShell.completion(of: "ls t", among: ["ls topics/", "ls topicIds/"])
+                == .insert("opic"))
     }
 
-    @Test func `the line editor inserts and deletes at the cursor`() {
-        var it = LineEditor()
-        type("cat x", &it)
-        type("\u{1b}[D\u{7f}\u{1b}[Dé", &it)
-        #expect(it.line == "caétx")
-        type("\u{1}\u{1b}[3~\u{5}!", &it)
-        #expect(it.line == "aétx!")
-        type("\u{1b}OD\u{b}", &it)
-        #expect(it.line == "aétx")
-        #expect(type("\r", &it) == .line("aétx"))
-        #expect(it.line == "")
+    @Test func `tab lists the matches if they have no longer common prefix`() {
+        #expect(
+            MetadataShell.completion(of: "man c", among: ["man cat", "man cd"])
+                == .choices(["cat", "cd"]))
     }
 
-    @Test func `the line editor handles Ctrl-W, Ctrl-U, Ctrl-C and Ctrl-D`() {
-        var it = LineEditor()
-        type("one two  \u{17}", &it)
-        #expect(it.line == "one ")
-        type("\u{15}", &it)
-        #expect(it.line == "")
-        #expect(type("x\u{3}", &it) == .abandoned)
-        #expect(type("\u{4}", &it) == .ended)
-    }
-
-    @Test func `the arrow keys move through the command history`() {
-        var it = LineEditor(history: ["first", "second"])
-        type("new\u{1b}[A\u{1b}[A\u{1b}[A", &it)
-        #expect(it.line == "first")
-        type("\u{1b}[B\u{1b}[B", &it)
-        #expect(it.line == "new")
-    }
-
-    @Test func `Tab extends the line to the common prefix and then lists the completions`() {
-        var it = LineEditor()
-        let found = ["ls byId/", "ls byName/"]
-        #expect(type("ls \t", &it, found) == .changed)
-        #expect(it.line == "ls by")
-        #expect(type("\t", &it, found) == .choices(found))
-        #expect(type("\t", &it) == nil)
-    }
-
-    @Test func `the line editor tolerates random bytes and limits the line length`() {
-        var it = LineEditor()
-        var random = PRNG(seed: 5)
-        for _ in 0..<20_000 {
-            _ = it.handleInput(UInt8(random.below(256)), completing: { [$0 + "ab"] })
-            #expect(it.cursor <= it.text.count)
-        }
-        var long = LineEditor()
-        type(String(repeating: "x", count: LineEditor.lengthMax + 5), &long)
-        #expect(long.text.count == LineEditor.lengthMax)
+    @Test func `tab does nothing if there is no match or the word is complete`() {
+        #expect(MetadataShell.completion(of: "x", among: []) == .noMatch)
+        #expect(MetadataShell.completion(of: "man cd", among: ["man cd"]) == .noMatch)
     }
 }

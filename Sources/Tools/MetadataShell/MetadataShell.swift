@@ -56,12 +56,16 @@ enum MetadataShell: Tool {
 
     // MARK: Input
 
-    /// Runs the commands on standard input when it is a file or a pipe.
+    /// Runs the commands on standard input without line editing.
     private static func read(
-        _ session: inout MetadataShellSession, _ output: ToolOutput
+        _ session: inout MetadataShellSession, _ output: ToolOutput, showsPrompt: Bool = false
     ) throws(Errno) {
         var rest: [UInt8] = []
         while true {
+            if showsPrompt, rest.isEmpty {
+                output.text(prompt)
+                output.flush()
+            }
             let bytes = try StandardStreams.read(atMost: 64 << 10)
             rest += bytes.array
             // The last line may lack a trailing newline.
@@ -80,46 +84,30 @@ enum MetadataShell: Tool {
     private static func runInteractive(
         _ session: inout MetadataShellSession, _ output: ToolOutput
     ) throws(Errno) {
-        while true {
-            guard let line = try readEditedLine(session, output) else { return }
+        output.flush()
+        guard let editor = LineEditor(prompt: prompt, historyMax: MetadataShellSession.historyMax)
+        else {
+            output.error(
+                "Line editing is disabled because libedit.so.2 could not be loaded. Install libedit2."
+            )
+            return try read(&session, output, showsPrompt: true)
+        }
+        while let line = try editor.readLine(complete: { [session] in
+            completion(of: $0, among: session.completions(of: $0))
+        }) {
             let result = session.run(line)
             show(result, output)
             if result.shouldExit { return }
         }
     }
 
-    /// Reads one line with line editing. Returns nil at the end of the input.
-    private static func readEditedLine(
-        _ session: MetadataShellSession, _ output: ToolOutput
-    ) throws(Errno) -> String? {
-        let mode = try TerminalMode()
-        defer { mode.restore() }
-        var editor = LineEditor(history: session.history)
-        output.text(prompt)
-        output.flush()
-        while true {
-            let bytes = try StandardStreams.read(atMost: 1)
-            guard let byte = bytes.array.first else { return nil }
-            switch editor.handleInput(byte, completing: { session.completions(of: $0) }) {
-            case nil: continue
-            case .changed: break
-            case .line(let line):
-                output.text("\r\n")
-                output.flush()
-                return line
-            case .choices(let found):
-                let names = found.map { $0.split(separator: " ").last.map(String.init) ?? $0 }
-                output.text("\r\n" + names.joined(separator: "  ") + "\r\n")
-            case .abandoned: output.text("^C\r\n")
-            case .ended:
-                output.text("\r\n")
-                output.flush()
-                return nil
-            }
-            let back = editor.text.count - editor.cursor
-            output.text("\r\u{1b}[K\(prompt)\(editor.line)" + (back > 0 ? "\u{1b}[\(back)D" : ""))
-            output.flush()
-        }
+    /// Extends `head` to the common prefix of the completed lines, or lists their last words if that adds nothing.
+    static func completion(of head: String, among lines: [String]) -> LineEditor.Completion {
+        guard let first = lines.first else { return .noMatch }
+        let common = lines.reduce(first) { String(zip($0, $1).prefix { $0 == $1 }.map(\.0)) }
+        if common.count > head.count { return .insert(String(common.dropFirst(head.count))) }
+        guard lines.count > 1 else { return .noMatch }
+        return .choices(lines.map { $0.split(separator: " ").last.map(String.init) ?? $0 })
     }
 
     // MARK: Snapshot loading
