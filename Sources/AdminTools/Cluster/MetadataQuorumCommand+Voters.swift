@@ -6,6 +6,7 @@ internal import Networking
 internal import Platform
 internal import ToolIO
 internal import ToolKit
+internal import TextFormats
 
 /// The `add-controller` and `remove-controller` subcommands (KIP-853).
 extension MetadataQuorumCommand {

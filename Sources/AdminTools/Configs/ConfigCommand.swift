@@ -4,6 +4,7 @@ internal import Model
 internal import Platform
 internal import ToolIO
 package import ToolKit
+internal import TextFormats
 
 /// The `kafka-configs` tool, which describes and alters the configs of topics, brokers, loggers, client metrics and
 /// groups (Kafka's `ConfigCommand`).

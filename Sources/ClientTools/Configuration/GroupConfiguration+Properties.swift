@@ -2,6 +2,7 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import ToolKit
+internal import TextFormats
 
 extension ConsumerConfiguration {
     /// Applies the consumer group properties for the group `id`. Does nothing if `id` is nil.

@@ -2,6 +2,7 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import ToolKit
+internal import TextFormats
 
 extension ShareConfiguration {
     /// Applies the supported share consumer properties.

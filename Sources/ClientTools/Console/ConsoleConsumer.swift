@@ -6,6 +6,7 @@ internal import Platform
 internal import Records
 internal import ToolIO
 package import ToolKit
+internal import TextFormats
 
 /// The `kafka-console-consumer` tool, which consumes records and prints them to standard output.
 package enum ConsoleConsumer: Tool {

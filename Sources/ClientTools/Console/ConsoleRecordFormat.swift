@@ -5,6 +5,7 @@ internal import Model
 internal import Records
 internal import ToolIO
 internal import ToolKit
+internal import TextFormats
 
 /// The output format of `kafka-console-consumer`, as configured by `--formatter` and `--formatter-property`.
 struct ConsoleRecordFormat: Sendable {

@@ -4,6 +4,7 @@ internal import Configuration
 internal import Model
 internal import Records
 internal import ToolKit
+internal import TextFormats
 
 /// The input format of `kafka-console-producer`, as configured by `--reader-property`.
 struct LineFormat: Sendable {

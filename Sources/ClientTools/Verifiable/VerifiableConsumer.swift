@@ -4,6 +4,7 @@ internal import Model
 internal import Platform
 internal import ToolIO
 package import ToolKit
+internal import TextFormats
 
 /// The `kafka-verifiable-consumer` tool, which consumes in a consumer group and prints each event as JSON.
 package enum VerifiableConsumer: Tool {

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import ToolKit
+internal import TextFormats
 
 /// The environment variables of a container, with the naming rules of the Apache, Confluent, Bitnami and wurstmeister
 /// images of Kafka.

@@ -6,6 +6,7 @@ internal import Ports
 internal import StorageTools
 internal import ToolIO
 package import ToolKit
+internal import TextFormats
 
 /// `martlet container-start`, the default command of the container image.
 ///

@@ -6,6 +6,7 @@ internal import Ports
 internal import SASL
 internal import ToolIO
 internal import ToolKit
+internal import TextFormats
 internal import Wire
 internal import WireMessages
 

@@ -5,6 +5,7 @@ internal import Platform
 internal import Ports
 internal import ToolIO
 package import ToolKit
+internal import TextFormats
 
 /// The `kafka-server-stop` tool, which signals the nodes on this machine to shut down gracefully.
 package enum ServerStopCommand: Tool {

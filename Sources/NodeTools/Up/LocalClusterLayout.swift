@@ -7,6 +7,7 @@ internal import Platform
 internal import Ports
 internal import StorageTools
 internal import ToolKit
+internal import TextFormats
 
 /// The layout of a `martlet up` cluster: the ports, directories and configuration of each node.
 struct LocalClusterLayout: Sendable {

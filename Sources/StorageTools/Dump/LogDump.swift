@@ -6,6 +6,7 @@ internal import Ports
 internal import Records
 internal import ToolIO
 internal import ToolKit
+internal import TextFormats
 internal import Wire
 
 /// Prints a `.log` or `.checkpoint` file batch by batch, holding one batch in memory at a time.

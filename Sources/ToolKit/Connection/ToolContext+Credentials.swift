@@ -5,6 +5,8 @@ internal import Networking
 internal import Ports
 package import SASL
 internal import ToolIO
+internal import SASL
+internal import TextFormats
 
 extension ToolContext {
     /// Parses `security.protocol`. The default is `PLAINTEXT`.

@@ -6,6 +6,7 @@ internal import Networking
 package import Platform
 internal import Ports
 public import ToolIO
+internal import TextFormats
 
 /// The environment that the executable provides to a tool: output streams, file system and client runtime.
 public struct ToolContext: Sendable {
