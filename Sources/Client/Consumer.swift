@@ -1,3 +1,4 @@
+internal import ClientCore
 public import Model
 internal import Ports
 

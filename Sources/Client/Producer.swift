@@ -1,3 +1,4 @@
+internal import ClientCore
 internal import Model
 internal import Ports
 internal import Synchronization
@@ -11,17 +12,6 @@ internal import Synchronization
 /// Any task may call the producer. Records that one task sends in sequence are written to their partition in that
 /// order.
 public final class Producer: Sendable {
-    /// A callback that receives the result of sending a record.
-    typealias Completion = @Sendable (Result<RecordMetadata, ClientError>) -> Void
-
-    /// A record that is being passed from the calling task to the event loop.
-    struct PendingSend: Sendable {
-        let record: ProducerRecord
-        /// Called once the record has been appended to the buffer or has failed.
-        var onAppended: (@Sendable () -> Void)?
-        let completion: Completion
-    }
-
     private let runtime: ClientRuntime
     private let producerRuntime: LoopBound<ProducerRuntime>
     /// Records that the event loop has not picked up yet. A single task posted to the loop drains all of them.

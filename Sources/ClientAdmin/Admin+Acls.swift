@@ -1,3 +1,4 @@
+public import ClientCore
 public import Model
 internal import WireMessages
 

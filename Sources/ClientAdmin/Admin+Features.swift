@@ -1,3 +1,4 @@
+public import ClientCore
 internal import Model
 internal import Wire
 internal import WireMessages

@@ -1,4 +1,5 @@
 internal import Bytes
+public import ClientCore
 internal import InternalRecords
 public import Model
 internal import Wire

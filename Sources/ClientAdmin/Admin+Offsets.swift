@@ -1,3 +1,4 @@
+public import ClientCore
 public import Model
 internal import Wire
 internal import WireMessages

@@ -1,4 +1,6 @@
 internal import Bytes
+internal import Client
+internal import ClientCore
 public import Model
 internal import Records
 internal import Wire

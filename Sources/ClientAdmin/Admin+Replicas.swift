@@ -1,4 +1,5 @@
 internal import Bytes
+public import ClientCore
 public import Model
 public import Records
 internal import Wire

@@ -1,4 +1,5 @@
 public import Bytes
+public import ClientCore
 internal import Cryptography
 public import Model
 internal import WireMessages

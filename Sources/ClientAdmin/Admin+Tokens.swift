@@ -1,4 +1,5 @@
 public import Bytes
+public import ClientCore
 public import Model
 internal import WireMessages
 

@@ -1,4 +1,6 @@
 internal import Bytes
+public import Client
+public import ClientCore
 public import Model
 internal import Ports
 public import Wire

@@ -32,6 +32,12 @@ extension ClientStateMachine {
             ?? .bufferFull
     }
 
+    /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
+    /// completed.
+    public mutating func beginTransaction(as id: ProducerID, epoch: Int16) {
+        producer?.beginTransaction(as: ProducerIDAndEpoch(id: id, epoch: epoch))
+    }
+
     /// Sends all buffered records without lingering, and emits `flushed` when they have completed.
     public mutating func flush() {
         producer?.flush(effects: &effects)

@@ -3,7 +3,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import ClientCore
 
 @Suite("Classic group assignors")
 struct AssignorTests {

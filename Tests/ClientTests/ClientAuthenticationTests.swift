@@ -1,5 +1,5 @@
 import Bytes
-import Client
+import ClientCore
 import Model
 import SASL
 import TestSupport

@@ -1,5 +1,5 @@
 import Bytes
-import Client
+import ClientCore
 import InternalRecords
 import Model
 import TestSupport

@@ -1,7 +1,7 @@
 import Bytes
 import Testing
 
-@testable import Client
+@testable import ClientCore
 
 @Suite("Murmur2 key partitioning")
 struct Murmur2Tests {

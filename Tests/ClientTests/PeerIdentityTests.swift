@@ -5,7 +5,7 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Client
+@testable import ClientCore
 
 @Suite("The client's check of node identities")
 struct PeerIdentityTests {

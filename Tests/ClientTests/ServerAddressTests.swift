@@ -1,4 +1,4 @@
-import Client
+import ClientCore
 import Testing
 
 @Suite("Server address parsing")

@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-@testable import Client
+@testable import ClientCore
 
 @Suite("Sticky partitioner")
 struct StickyPartitionerTests {

@@ -1,3 +1,4 @@
+internal import ClientCore
 public import Model
 
 // Share consumer operations that the application invokes.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import ClientCore
 public import Model
 internal import Ports
 
@@ -11,6 +12,7 @@ public final class ClientDriver {
     var core: ClientStateMachine
     public let runtime: ClientRuntime
     private let socketOptions: SocketOptions
+    private let responseBytesMax: Int
     /// The error from creating the TLS context, if any. Every connection attempt fails with this error.
     private let tlsError: TLSError?
     private var connections: [ConnectionID: ConnectionEventForwarder] = [:]
@@ -63,6 +65,7 @@ public final class ClientDriver {
             }
         }
         socketOptions = options
+        responseBytesMax = configuration.responseBytesMax
         tlsError = fault
     }
 
@@ -96,7 +99,7 @@ extension ClientDriver {
     /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
     /// completed.
     public func beginTransaction(as id: ProducerID, epoch: Int16) {
-        core.producer?.beginTransaction(as: ProducerIDAndEpoch(id: id, epoch: epoch))
+        core.beginTransaction(as: id, epoch: epoch)
         scheduleAdvance()
     }
 
@@ -328,7 +331,7 @@ extension ClientDriver {
         func received(_ frames: [SharedBytes], on connection: any Connection) {
             if !hasReceived, let driver {
                 hasReceived = true
-                connection.setFrameLimit(driver.core.network.configuration.responseBytesMax)
+                connection.setFrameLimit(driver.responseBytesMax)
             }
             driver?.received(frames, on: id)
         }

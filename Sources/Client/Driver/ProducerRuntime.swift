@@ -1,3 +1,4 @@
+internal import ClientCore
 internal import Model
 internal import Ports
 
@@ -7,10 +8,10 @@ final class ProducerRuntime {
     private let driver: ClientDriver
     private let runtime: ClientRuntime
     private let blockMax: Duration
-    private var completions: [UInt64: Producer.Completion] = [:]
+    private var completions: [UInt64: PendingSend.Completion] = [:]
     private var nextToken: UInt64 = 0
     /// Records that wait for buffer space, in arrival order. The queue is bounded because their callers are suspended.
-    private var blocked: [(given: Producer.PendingSend, deadline: Instant)] = []
+    private var blocked: [(given: PendingSend, deadline: Instant)] = []
     private var blockTimer: TimerID?
     private var flushes: [@Sendable () -> Void] = []
     private var lastFailure: ClientError?
@@ -27,7 +28,7 @@ final class ProducerRuntime {
         driver.onFlushed = { [unowned self] in flushed() }
     }
 
-    func take(_ given: [Producer.PendingSend]) {
+    func take(_ given: [PendingSend]) {
         for item in given {
             // To preserve order, queue behind any record that is already blocked.
             guard blocked.isEmpty, admit(item) else {
@@ -39,7 +40,7 @@ final class ProducerRuntime {
     }
 
     /// Appends the record to the buffer or fails it. Returns false if the buffer is full.
-    private func admit(_ item: Producer.PendingSend) -> Bool {
+    private func admit(_ item: PendingSend) -> Bool {
         let token = nextToken
         do {
             guard try driver.send(item.record, token: token) == .appended else { return false }

@@ -1,3 +1,4 @@
+public import ClientCore
 public import Model
 
 /// A broker or controller in a cluster description.

@@ -1,6 +1,6 @@
-internal import Bytes
+package import Bytes
 internal import InternalRecords
-internal import Model
+package import Model
 internal import Wire
 
 /// A member's subscription as decoded by the leader of a classic group. The encoding is Kafka's consumer protocol, so
@@ -30,7 +30,7 @@ struct MemberSubscription: Hashable, Sendable {
 }
 
 /// The encoding of the subscriptions and assignments that members exchange through JoinGroup and SyncGroup.
-enum ConsumerProtocol {
+package enum ConsumerProtocol {
     /// The latest supported version of both messages. Newer versions are decoded as this one.
     private static let version: Int16 = 3
 
@@ -132,7 +132,7 @@ enum ConsumerProtocol {
     }
 
     /// Decodes an assignment into partitions in ascending order. Empty bytes mean an empty assignment.
-    static func partitions(_ bytes: SharedBytes) throws(DecodeError) -> [TopicPartition] {
+    package static func partitions(_ bytes: SharedBytes) throws(DecodeError) -> [TopicPartition] {
         guard !bytes.isEmpty else { return [] }
         var reader = ByteReader(bytes)
         let version = min(max(try reader.int16(), 0), Self.version)
@@ -154,7 +154,7 @@ enum ConsumerProtocol {
     }
 
     /// Groups partitions by topic, in ascending order.
-    static func byTopic(
+    package static func byTopic(
         _ partitions: [TopicPartition]
     ) -> [(topic: Identifier, partitions: [Int32])] {
         var topics: [(topic: Identifier, partitions: [Int32])] = []

@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Model
 internal import Wire
-internal import WireMessages
+package import WireMessages
 
 /// The ApiVersions exchange that starts every connection and discovers the peer's supported versions (KIP-35, KIP-511).
-enum ApiVersionsExchange {
+package enum ApiVersionsExchange {
     static let newest: Int16 = ApiVersionsRequest.validVersions.upperBound
     static let softwareName = "martlet"
     static let softwareVersion = "0.1.0"
@@ -16,7 +16,7 @@ enum ApiVersionsExchange {
         case unusable(reason: String)
     }
 
-    static var request: ApiVersionsRequest {
+    package static var request: ApiVersionsRequest {
         var request = ApiVersionsRequest()
         request.clientSoftwareName = softwareName
         request.clientSoftwareVersion = softwareVersion

@@ -1,5 +1,22 @@
 internal import Model
 
+/// A tag that identifies the sender of a request. `NetworkClient` returns it with the result, which routes the result to the
+/// right component.
+enum RequestPurpose: Hashable, Sendable {
+    case metadata
+    case call(CallID)
+    case initProducerID
+    /// A Produce request, with the producer's ID for that request.
+    case produce(UInt64)
+    case fetch(BrokerID)
+    case listOffsets(BrokerID)
+    /// A consumer group request, with the value of `MembershipStateMachine.membership` at the time it was sent.
+    case group(CoordinatorRequestKind, membership: Int)
+    /// A ShareFetch or ShareAcknowledge request to a partition leader.
+    case share(BrokerID)
+    case shareGroup(ShareGroupRequestKind, membership: Int)
+}
+
 /// The kind of a request that a consumer group member sends.
 enum CoordinatorRequestKind: Hashable, Sendable {
     /// FindCoordinator, which goes to any broker.
@@ -20,12 +37,18 @@ enum CoordinatorRequestKind: Hashable, Sendable {
     }
 }
 
-/// A generator of client-side member IDs for KIP-848 (KIP-1082). IDs are random UUIDs in Kafka's base64 format.
-enum MemberIDGenerator {
-    static func make(_ random: inout PRNG) -> Identifier {
-        // Set UUID version 4 and variant 1 (RFC 9562).
-        let high = random.next() & ~0xF000 | 0x4000
-        let low = random.next() & ~(0b11 << 62) | 0b10 << 62
-        return Identifier(UUID(high: high, low: low).description)
+/// The kind of a group request that a share group member sends.
+enum ShareGroupRequestKind: Hashable, Sendable {
+    /// FindCoordinator, which goes to any broker.
+    case coordinator
+    case heartbeat
+    case leave
+
+    /// True if the response is still handled after the membership has been reset.
+    var outlivesMembership: Bool {
+        switch self {
+        case .coordinator, .leave: true
+        case .heartbeat: false
+        }
     }
 }

@@ -133,22 +133,6 @@ struct ShareConsumerStateMachine {
     }
 }
 
-/// The kind of a group request that a share group member sends.
-enum ShareGroupRequestKind: Hashable, Sendable {
-    /// FindCoordinator, which goes to any broker.
-    case coordinator
-    case heartbeat
-    case leave
-
-    /// True if the response is still handled after the membership has been reset.
-    var outlivesMembership: Bool {
-        switch self {
-        case .coordinator, .leave: true
-        case .heartbeat: false
-        }
-    }
-}
-
 // MARK: - Advancing the state machine
 
 extension ShareConsumerStateMachine {

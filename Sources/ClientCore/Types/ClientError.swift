@@ -66,7 +66,7 @@ extension ClientError {
 extension ClientError {
     /// True if a retry after a backoff may help. False if the cluster was unreachable for the whole timeout, because
     /// the client has already retried during that time.
-    var shouldRetryAfterBackoff: Bool {
+    package var shouldRetryAfterBackoff: Bool {
         switch self {
         case .unreachable, .unresponsive: false
         default: true
@@ -76,10 +76,12 @@ extension ClientError {
 
 extension ClientError {
     /// This error, with an unsupported version reworded to explain that the cluster has share groups disabled.
-    var explainingDisabledShareGroups: ClientError { explainingDisabledGroups(of: "share") }
+    package var explainingDisabledShareGroups: ClientError { explainingDisabledGroups(of: "share") }
 
     /// This error, with an unsupported version reworded to explain that the cluster has streams groups disabled.
-    var explainingDisabledStreamsGroups: ClientError { explainingDisabledGroups(of: "streams") }
+    package var explainingDisabledStreamsGroups: ClientError {
+        explainingDisabledGroups(of: "streams")
+    }
 
     private func explainingDisabledGroups(of kind: String) -> ClientError {
         switch self {
