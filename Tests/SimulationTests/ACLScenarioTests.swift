@@ -2,6 +2,7 @@ import Client
 import Metadata
 import Model
 import Ports
+import SimulatedIO
 import Simulation
 import Testing
 import Wire

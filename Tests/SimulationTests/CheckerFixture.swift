@@ -5,6 +5,7 @@ import Metadata
 import Model
 import Ports
 import Records
+import SimulatedIO
 import Simulation
 import TestSupport
 

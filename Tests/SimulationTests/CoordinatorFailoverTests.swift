@@ -1,6 +1,7 @@
 import Client
 import Metadata
 import Model
+import SimulatedIO
 import TestSupport
 import Testing
 

@@ -1,6 +1,7 @@
 import Bytes
 import Metadata
 import Model
+import SimulatedIO
 import Simulation
 import Testing
 

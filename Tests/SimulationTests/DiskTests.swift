@@ -1,6 +1,7 @@
 import Bytes
 import Model
 import Ports
+import SimulatedIO
 import Simulation
 import Testing
 

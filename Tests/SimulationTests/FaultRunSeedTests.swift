@@ -1,3 +1,4 @@
+import SimulatedIO
 import Simulation
 import Testing
 

@@ -1,5 +1,6 @@
 import Bytes
 import Model
+import SimulatedIO
 import Simulation
 import Testing
 

@@ -2,6 +2,7 @@ import Metadata
 import Model
 import Ports
 import Shares
+import SimulatedIO
 import TestSupport
 import Testing
 import WireMessages

@@ -1,4 +1,5 @@
 import Model
+import SimulatedIO
 import TestSupport
 import Testing
 

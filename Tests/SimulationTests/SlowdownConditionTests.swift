@@ -1,5 +1,6 @@
 import Metadata
 import Model
+import SimulatedIO
 import TestSupport
 import Testing
 

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 
 /// A file on a simulated disk, comparable to an inode. It holds both the visible and the durable content.
-final class DiskFile {
+package final class DiskFile {
     /// A modification since the file's last fsync.
     enum Change {
         case wrote(SharedBytes, at: Int)
@@ -12,10 +12,10 @@ final class DiskFile {
     static let sectorBytes = 512
 
     let number: UInt64
-    private(set) var content = FileExtents()
+    package private(set) var content = FileExtents()
     private var durable = FileExtents() { didSet { durableVersion += 1 } }
     /// Incremented whenever the durable content changes.
-    private(set) var durableVersion = 0
+    package private(set) var durableVersion = 0
     private var changes: [Change] = []
     /// The modification time, according to the writer's wall clock.
     var lastWritten = Timestamp(0)
@@ -64,21 +64,21 @@ final class DiskFile {
     }
 
     /// The content that is guaranteed to survive a power loss.
-    var durableContent: FileExtents { durable }
+    package var durableContent: FileExtents { durable }
 
     /// True if the file has no unsynced changes.
-    var isDurable: Bool { changes.isEmpty }
+    package var isDurable: Bool { changes.isEmpty }
 
     // MARK: Change tracking
 
     /// Returns the lowest offset modified since the previous call, or `Int.max` if none was. Supports one reader only.
-    func takeDirtyOffset() -> Int {
+    package func takeDirtyOffset() -> Int {
         defer { dirtyFrom = .max }
         return dirtyFrom
     }
 
     /// Like `takeDirtyOffset`, but for the durable content.
-    func takeDurableDirtyOffset() -> Int {
+    package func takeDurableDirtyOffset() -> Int {
         defer { durablyDirtyFrom = .max }
         return durablyDirtyFrom
     }
@@ -163,13 +163,13 @@ final class DiskFile {
 }
 
 /// A directory on a simulated disk, with both its visible and its durable entries.
-final class DiskDirectory {
+package final class DiskDirectory {
     let number: UInt64
     private(set) var entries: [String: DiskEntry] = [:]
-    private(set) var durable: [String: DiskEntry] = [:]
+    package private(set) var durable: [String: DiskEntry] = [:]
     /// The log segment files among `entries` and among `durable`, respectively.
-    private(set) var segments = SegmentFileIndex()
-    private(set) var durableSegments = SegmentFileIndex()
+    package private(set) var segments = SegmentFileIndex()
+    package private(set) var durableSegments = SegmentFileIndex()
 
     init(number: UInt64) { self.number = number }
 
@@ -195,7 +195,7 @@ final class DiskDirectory {
     }
 }
 
-enum DiskEntry {
+package enum DiskEntry {
     case file(DiskFile)
     case directory(DiskDirectory)
 

@@ -1,10 +1,10 @@
-internal import Bytes
+package import Bytes
 internal import Model
 
 /// The content of a file, stored as non-overlapping byte runs sorted by offset. Gaps read as zeros.
 ///
 /// The value is copy-on-write, so keeping the durable content next to the visible content is cheap.
-struct FileExtents {
+package struct FileExtents {
     private struct Run {
         var start: Int
         var bytes: SharedBytes
@@ -16,9 +16,9 @@ struct FileExtents {
     private static let runsMax = 32
 
     private var runs: [Run] = []
-    private(set) var size = 0
+    package private(set) var size = 0
 
-    func read(at offset: Int, count: Int) -> SharedBytes {
+    package func read(at offset: Int, count: Int) -> SharedBytes {
         let end = min(size, offset + count)
         guard offset < end else { return .empty }
         let first = firstIndex(endingAfter: offset)

@@ -1,9 +1,9 @@
-internal import Model
+package import Model
 
 /// A sorted index of the segment and snapshot files in a directory. It lets the checker inspect logs with hundreds of
 /// segments after every change.
-struct SegmentFileIndex {
-    enum Kind: String, CaseIterable {
+package struct SegmentFileIndex {
+    package enum Kind: String, CaseIterable {
         case log = ".log"
         /// A fully rewritten segment that is about to replace its source segments.
         case swap = ".log.swap"
@@ -12,16 +12,16 @@ struct SegmentFileIndex {
         case snapshot = ".checkpoint"
     }
 
-    struct Row {
-        let base: Offset
-        let name: String
-        let kind: Kind
-        let file: DiskFile
+    package struct Row {
+        package let base: Offset
+        package let name: String
+        package let kind: Kind
+        package let file: DiskFile
     }
 
-    private(set) var rows: [Row] = []
+    package private(set) var rows: [Row] = []
     /// Incremented on every change.
-    private(set) var version = 1
+    package private(set) var version = 1
 
     mutating func set(_ name: String, _ entry: DiskEntry?) {
         guard let kind = Self.kind(of: name) else { return }

@@ -18,7 +18,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         }
     }
     /// Incremented whenever the durable entries of any directory may have changed.
-    private(set) var durableNamesVersion = 0
+    package private(set) var durableNamesVersion = 0
     /// A cache of directories by path, because lookups are frequent. It is cleared when a directory is created, moved
     /// or removed.
     private var directories: [String: DiskDirectory] = [:]
@@ -36,7 +36,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// If true, writes fail with `ENOSPC`.
     public var isFull = false { didSet { updateFailureFlag() } }
     /// The number of times that a file on this disk was corrupted by fault injection.
-    var corruptionCount = 0
+    package var corruptionCount = 0
     /// If true, every fsync fails with an I/O error.
     public var failsSyncs = false { didSet { updateFailureFlag() } }
     /// Directories in which fsync fails while other directories work. This simulates one failing disk among several.
@@ -52,7 +52,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// If true, fsync reports success without making anything durable.
     public var ignoresSyncs = false { didSet { updateFailureFlag() } }
     /// True if the disk has had a fault since the host's current process started. The process may then take it offline.
-    private(set) var hasFailed = false
+    package private(set) var hasFailed = false
 
     /// The number of disk operations that still complete before the scheduled power loss.
     private var operationsLeft: Int?
@@ -100,7 +100,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     func hangsUntil(thread: Int) -> Instant { thread == hanging.thread ? hanging.until : .zero }
 
     /// True while fsyncs are stalled or a flusher thread is blocked.
-    var isHanging: Bool { max(stalledUntil, hanging.until) > time.now }
+    package var isHanging: Bool { max(stalledUntil, hanging.until) > time.now }
 
     private func updateFailureFlag() {
         let isHealthy =
@@ -110,7 +110,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     }
 
     /// Resets `hasFailed` for a new process on the host. It stays true if the process could find earlier corruption.
-    func processStarts() {
+    package func processStarts() {
         hasFailed = corruptionCount > 0
         updateFailureFlag()
     }
@@ -228,7 +228,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         return location(of: path).flatMap { $0.directory.entries[$0.name] }
     }
 
-    func directory(at path: String) -> DiskDirectory? {
+    package func directory(at path: String) -> DiskDirectory? {
         if let known = directories[path] { return known }
         guard case .directory(let directory)? = entry(at: path) else { return nil }
         directories[path] = directory

@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 
 extension SimulatedConnection {
     /// Returns when the last byte of a packet arrives whose first byte arrives at `first`.
@@ -12,7 +12,7 @@ extension SimulatedConnection {
         return last
     }
 
-    func lastReceiveTime() -> Instant? {
+    package func lastReceiveTime() -> Instant? {
         isPeerReachable && remote?.throttledTransfer.contains(time.now) == true ? time.now : nil
     }
 }

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Model
-internal import Ports
+package import Model
+package import Ports
 
 /// One endpoint of a simulated TCP connection.
 ///
@@ -8,7 +8,7 @@ internal import Ports
 /// during a turn is flushed at the end of that turn. At most `windowBytes` are in flight or unread by the peer, and the
 /// rest is queued here. Packets in one direction arrive in order, because each arrival event takes the first packet of
 /// `inTransit`.
-final class SimulatedConnection: Connection, @unchecked Sendable {
+package final class SimulatedConnection: Connection, ProcessSocket, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
     /// The combined size of the kernel's send and receive buffers for one direction.
@@ -16,24 +16,15 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// The maximum size of a packet in bytes.
     static let packetBytes = 256 << 10
 
-    enum Phase { case connecting, open, finishing, closed }
-
-    enum Packet {
-        case established
-        case data(SharedBytes)
-        case end
-        case reset
-    }
-
     let network: SimulatedNetwork
     let process: SimulatedProcess
     let options: SocketOptions
-    let remoteHost: String
-    let peer: String
+    package let remoteHost: String
+    package let peer: String
     private let eventLoop: SimulatedLoop
     private(set) var number: UInt64 = 0
     /// The server port of the connection.
-    private(set) var port: UInt16 = 0
+    package private(set) var port: UInt16 = 0
     private(set) var isAccepted = false
     var handler: (any ConnectionHandler)?
     private(set) var remote: SimulatedConnection?
@@ -41,7 +32,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     // Outgoing.
     private var queue: [SharedBytes] = []
-    private(set) var unsentByteCount = 0
+    package private(set) var unsentByteCount = 0
     private var hadToQueue = false
     private var isFlushPlanned = false
     private var inFlight = 0
@@ -81,7 +72,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     var time: VirtualTime { network.time }
-    var loop: any EventLoop { eventLoop }
+    package var loop: any EventLoop { eventLoop }
     var isClosed: Bool { phase == .closed }
     /// True if the endpoint is closed and has no packets in flight to the peer.
     var isDone: Bool { isClosed && inTransit.isEmpty }
@@ -172,7 +163,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     // MARK: Sending
 
-    func send(_ pieces: [OutgoingChunk]) {
+    package func send(_ pieces: [OutgoingChunk]) {
         guard phase == .connecting || phase == .open else { return }
         for piece in pieces {
             switch piece {
@@ -260,7 +251,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     /// Delays packets sent from now on so that none arrives before `instant`.
-    func delay(until instant: Instant) { lastArrival = max(lastArrival, instant) }
+    package func delay(until instant: Instant) { lastArrival = max(lastArrival, instant) }
 
     /// Delivers the oldest in-flight packet to the peer, unless the link is cut or a host has no power.
     private func arrive() {
@@ -312,7 +303,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     }
 
     /// Closes this endpoint without notifying the peer, which leaves a half-open connection.
-    func closeSilently() {
+    package func closeSilently() {
         guard phase == .open || phase == .finishing, process.isAlive else { return }
         inTransit = []
         suppressesCloseNotification = true
@@ -357,7 +348,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    func setReading(_ isReading: Bool) {
+    package func setReading(_ isReading: Bool) {
         guard self.isReading != isReading else { return }
         self.isReading = isReading
         if isReading { readLater() }
@@ -438,7 +429,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     // MARK: Closing
 
-    func close(discarding: Bool) {
+    package func close(discarding: Bool) {
         switch phase {
         case .closed: return
         case .connecting: finish(.closedLocally)

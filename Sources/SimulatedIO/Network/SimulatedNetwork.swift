@@ -1,7 +1,7 @@
-internal import Bytes
+package import Bytes
 internal import Model
 internal import Ports
-internal import Wire
+package import Wire
 
 /// The simulated network: its hosts, listeners, connections and link faults.
 ///
@@ -50,7 +50,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     /// The initial retransmission timeout.
     static let retransmission = Duration.milliseconds(200)
 
-    let time: VirtualTime
+    package let time: VirtualTime
     private var hosts: Set<String> = []
     /// Hosts that have lost power. The set is almost always empty, which makes the common check fast.
     private var poweredOffHosts: Set<String> = []
@@ -68,9 +68,9 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public init(time: VirtualTime) { self.time = time }
 
     /// An observer of every frame that arrives.
-    var observer: (any NetworkObserver)?
+    package var observer: (any NetworkObserver)?
     /// Called with the bytes that the client side of a connection sends, before they are transmitted.
-    var onRequestSent: ((SharedBytes, SimulatedConnection) -> Void)?
+    package var onRequestSent: ((SharedBytes, SimulatedConnection) -> Void)?
 
     // MARK: Links
 
@@ -127,7 +127,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     /// are unaffected.
     ///
     /// - Parameter key: If set, only connections whose most recent request has this API key are delayed.
-    func delayAll(
+    package func delayAll(
         from host: String, to other: String, port: UInt16, respondingTo key: ApiKey? = nil,
         by length: Duration
     ) {
@@ -172,7 +172,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     }
 
     /// Releases all connections, listeners and hooks at the end of the simulation.
-    func end() {
+    package func end() {
         for connection in connections { connection.releasePeer() }
         connections = []
         listeners = [:]
@@ -239,7 +239,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
 }
 
 /// An observer that sees each frame after it arrives and before the receiver handles it.
-protocol NetworkObserver: AnyObject {
+package protocol NetworkObserver: AnyObject {
     /// Called when a request arrives at `host`. `connection` is the number of the client's endpoint.
     func requestArrived(_ frame: SharedBytes, at host: String, port: UInt16, connection: UInt64)
     /// Called when a response from `host` arrives at a client.

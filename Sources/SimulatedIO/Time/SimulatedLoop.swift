@@ -13,7 +13,7 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     /// The maximum number of rounds of end-of-turn work before the loop handles other events again.
     static let endOfTurnRoundsMax = 16
 
-    let process: SimulatedProcess
+    package let process: SimulatedProcess
     /// Identifies the loop in the trace.
     let number: UInt64
     private let time: VirtualTime
@@ -29,7 +29,7 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     private var busyUntil = Instant.zero
     /// A hook that inspects state on the loop after each turn. It also runs after the turn in which the process ended,
     /// because other nodes may have observed what the process did earlier in that turn.
-    var afterTurn: (() -> Void)?
+    package var afterTurn: (() -> Void)?
 
     public init(_ process: SimulatedProcess, number: UInt64) {
         self.process = process

@@ -1,5 +1,12 @@
 internal import Model
 
+/// A connection endpoint that a process owns. It is closed when the process ends.
+protocol ProcessSocket: AnyObject {
+    /// The connection number, which determines the order in which a process's endpoints are closed.
+    var number: UInt64 { get }
+    func processEnded()
+}
+
 /// One incarnation of a process on a host. Its loops, connections and other resources end with it.
 public final class SimulatedProcess: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
@@ -13,7 +20,7 @@ public final class SimulatedProcess: @unchecked Sendable {
     private var deferred: [() -> Void] = []
     private var exitHandlers: [() -> Void] = []
     /// The process's connection endpoints, by connection number.
-    private var connections: [UInt64: SimulatedConnection] = [:]
+    private var connections: [UInt64: any ProcessSocket] = [:]
 
     public init(host: String, time: VirtualTime, clock: WallClock = WallClock()) {
         self.clock = clock
@@ -37,8 +44,8 @@ public final class SimulatedProcess: @unchecked Sendable {
     /// Registers `work` to run when the process ends for any reason.
     func atEnd(_ work: @escaping () -> Void) { exitHandlers.append(work) }
 
-    func opened(_ connection: SimulatedConnection) { connections[connection.number] = connection }
-    func closed(_ connection: SimulatedConnection) { connections[connection.number] = nil }
+    func opened(_ connection: any ProcessSocket) { connections[connection.number] = connection }
+    func closed(_ connection: any ProcessSocket) { connections[connection.number] = nil }
 
     public func pause() { isPaused = true }
 

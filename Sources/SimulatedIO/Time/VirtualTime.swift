@@ -43,10 +43,14 @@ public final class VirtualTime: @unchecked Sendable {
     }
 
     /// Returns a random number from the simulation's seeded generator.
-    func randomInt(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
+    package func randomInt(_ range: ClosedRange<Int>) -> Int {
+        Int.random(in: range, using: &random)
+    }
 
     /// Returns a random duration within `range`, which is given in microseconds.
-    func microseconds(_ range: ClosedRange<Int>) -> Duration { .microseconds(randomInt(range)) }
+    package func microseconds(_ range: ClosedRange<Int>) -> Duration {
+        .microseconds(randomInt(range))
+    }
 
     @discardableResult
     func schedule(at instant: Instant, _ work: @escaping () -> Void) -> EventQueue.EventHandle {
@@ -56,12 +60,12 @@ public final class VirtualTime: @unchecked Sendable {
     /// Cancels a scheduled event unless it has already run.
     func cancel(_ handle: EventQueue.EventHandle) { queue.cancel(handle) }
 
-    func schedule(after delay: Duration, _ work: @escaping () -> Void) {
+    package func schedule(after delay: Duration, _ work: @escaping () -> Void) {
         schedule(at: now + delay, work)
     }
 
     /// Runs `work` on behalf of `owner` and returns the simulated time that it consumed.
-    func run(as owner: AnyObject, _ work: () -> Void) -> Duration {
+    package func run(as owner: AnyObject, _ work: () -> Void) -> Duration {
         precondition(current == nil, "simulated work must not be nested")
         current = owner
         lag = .zero
@@ -102,7 +106,7 @@ public final class VirtualTime: @unchecked Sendable {
     func register(_ process: SimulatedProcess) { processes.append(process) }
 
     /// Ends all processes and drops all scheduled events. Both form reference cycles that would otherwise leak.
-    func end() {
+    package func end() {
         isHalted = true
         for process in processes { process.end() }
         processes = []

@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 
 /// The wall clock of a host. It can be skewed and can jump, so no safety property may depend on it.
 public final class WallClock: @unchecked Sendable {
@@ -12,7 +12,7 @@ public final class WallClock: @unchecked Sendable {
     /// Steps the clock so that it is `skew` ahead of the true time.
     public func set(aheadBy skew: Duration) { self.skew = skew }
 
-    func time(at world: VirtualTime) -> Timestamp {
+    package func time(at world: VirtualTime) -> Timestamp {
         Timestamp(world.wallTime.rawValue + skew.inNanoseconds / 1_000_000)
     }
 }

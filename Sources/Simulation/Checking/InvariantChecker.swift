@@ -1,7 +1,8 @@
 public import Broker
-internal import Bytes
+package import Bytes
 public import Metadata
 public import Model
+public import SimulatedIO
 
 /// The invariant checker. It observes a cluster and its clients and reports the first `Invariant` that is violated.
 public final class InvariantChecker {
@@ -92,7 +93,7 @@ public final class InvariantChecker {
     /// Registers a node's disk for checking.
     public func register(
         _ node: BrokerID, _ disk: SimulatedDisk, _ directoryID: DirectoryID,
-        _ directories: [String] = [SimulatedNode.dataDirectory]
+        _ directories: [String] = [NodeLayout.dataDirectory]
     ) {
         disks.directories = directories
         disks.add(node, disk, directoryID)
@@ -214,13 +215,13 @@ public final class InvariantChecker {
     }
 
     /// Returns the partition's most recently observed leader and leader epoch, or nil if no leader was observed.
-    public func leadership(of topicPartition: TopicPartition) -> LeaderEpochProbe.Leadership? {
+    public func leadership(of topicPartition: TopicPartition) -> ObservedLeadership? {
         guard let key = metadata.key(of: topicPartition),
             let seen = partitions.latestTenure(of: key)
         else {
             return nil
         }
-        return LeaderEpochProbe.Leadership(
+        return ObservedLeadership(
             topicPartition: topicPartition, node: seen.node, epoch: seen.epoch)
     }
 
@@ -304,7 +305,7 @@ public final class InvariantChecker {
     ///
     /// - Parameter acknowledged: The end offset of the records acknowledged before the request was sent.
     public func checkLatestOffset(
-        _ end: Offset, of leadership: LeaderEpochProbe.Leadership, acknowledged: Offset
+        _ end: Offset, of leadership: ObservedLeadership, acknowledged: Offset
     ) {
         let topicPartition = leadership.topicPartition
         let prefix =
@@ -334,22 +335,22 @@ public final class InvariantChecker {
 }
 
 extension InvariantChecker: NetworkObserver {
-    func requestArrived(
+    package func requestArrived(
         _ frame: SharedBytes, at host: String, port: UInt16, connection: UInt64
     ) {
-        guard port == SimulatedNode.controllerPort else {
-            guard let shareObserver, let node = SimulatedNode.id(of: host) else { return }
+        guard port == NodeLayout.controllerPort else {
+            guard let shareObserver, let node = NodeLayout.id(of: host) else { return }
             return shareObserver.requestReceived(frame, by: node, connection: connection)
         }
         votes.requestReceived(frame, connection: connection)
     }
 
-    func responseArrived(
+    package func responseArrived(
         _ frame: SharedBytes, from host: String, port: UInt16, connection: UInt64
     ) {
-        let isVoters = port == SimulatedNode.controllerPort
+        let isVoters = port == NodeLayout.controllerPort
         guard isVoters ? votes.hasPendingRequests : shareObserver != nil,
-            let node = SimulatedNode.id(of: host)
+            let node = NodeLayout.id(of: host)
         else { return }
         if isVoters {
             votes.responseReceived(frame, from: node, connection: connection)
@@ -358,5 +359,7 @@ extension InvariantChecker: NetworkObserver {
         }
     }
 
-    func connectionEnded(_ connection: UInt64) { shareObserver?.connectionEnded(connection) }
+    package func connectionEnded(_ connection: UInt64) {
+        shareObserver?.connectionEnded(connection)
+    }
 }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import SimulatedIO
 
 /// The checker's registry of the nodes' disks and of the logs on them.
 final class NodeDiskRegistry {
@@ -23,7 +24,7 @@ final class NodeDiskRegistry {
     func markFsyncIgnored(_ node: BrokerID) { nodesIgnoringFsync.insert(node) }
 
     /// The log directories on each disk.
-    var directories = [SimulatedNode.dataDirectory]
+    var directories = [NodeLayout.dataDirectory]
     private struct ReplicaName: Hashable {
         let node: BrokerID
         let partition: TopicPartition

@@ -1,6 +1,7 @@
 internal import Bytes
 public import Model
 internal import Records
+internal import SimulatedIO
 
 /// The checker's view of a log, parsed from the segment files on a simulated disk. It is updated incrementally, so the
 /// cost of a check is proportional to what changed.

@@ -6,7 +6,7 @@ internal import Records
 
 /// The invariants of the metadata quorum, checked against the state and the disk of each node.
 final class QuorumInvariants {
-    private static let path = "\(SimulatedNode.dataDirectory)/__cluster_metadata-0"
+    private static let path = "\(NodeLayout.dataDirectory)/__cluster_metadata-0"
 
     private struct ObservedState {
         var term: Term

@@ -1,10 +1,11 @@
 internal import Bytes
 internal import Model
 internal import Raft
+internal import SimulatedIO
 
 /// The invariants of each node's durable `quorum-state` file. They are checked whenever the file is replaced.
 final class QuorumStateFileInvariants {
-    private static let path = "\(SimulatedNode.dataDirectory)/__cluster_metadata-0"
+    private static let path = "\(NodeLayout.dataDirectory)/__cluster_metadata-0"
     private static let name = "quorum-state"
 
     private struct ObservedFile {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import SimulatedIO
 
 /// A cache of the recovery points in the durable checkpoint files. Each version of a file is parsed once.
 final class RecoveryPointCache {

@@ -1,4 +1,5 @@
 internal import Model
+public import SimulatedIO
 
 /// A ring buffer of recent events as text, printed when a seed fails. A run that only needs to detect failure disables
 /// recording, because the seed can be replayed.

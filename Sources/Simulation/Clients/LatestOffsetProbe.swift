@@ -17,7 +17,7 @@ final class LatestOffsetProbe: @unchecked Sendable {
     }
 
     /// - Parameter acknowledged: The end offset of the records acknowledged so far.
-    func sendProbe(_ leadership: LeaderEpochProbe.Leadership, acknowledged: Offset) {
+    func sendProbe(_ leadership: ObservedLeadership, acknowledged: Offset) {
         host.run { [self] in
             if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
             var partition = ListOffsetsRequest.ListOffsetsPartition()

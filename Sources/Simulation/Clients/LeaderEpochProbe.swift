@@ -9,13 +9,6 @@ internal import WireMessages
 public final class LeaderEpochProbe: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// A leader epoch observed on a node. From then on, the node's epoch for the partition is at least this one.
-    public struct Leadership: Sendable {
-        let topicPartition: TopicPartition
-        let node: BrokerID
-        let epoch: LeaderEpoch
-    }
-
     private let host: SimulatedClientHost
     private let report: (String) -> Void
     private var driver: ClientDriver?
@@ -27,7 +20,7 @@ public final class LeaderEpochProbe: @unchecked Sendable {
     }
 
     /// Sends Fetch and OffsetForLeaderEpoch requests with the previous epoch and with an epoch far in the future.
-    func sendProbe(_ leadership: Leadership) {
+    func sendProbe(_ leadership: ObservedLeadership) {
         host.run { [self] in
             if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
             let epoch = leadership.epoch.rawValue
@@ -38,7 +31,7 @@ public final class LeaderEpochProbe: @unchecked Sendable {
         }
     }
 
-    private func fetch(_ leadership: Leadership, _ wrongEpoch: Int32) {
+    private func fetch(_ leadership: ObservedLeadership, _ wrongEpoch: Int32) {
         var partition = FetchRequest.FetchPartition()
         partition.partition = leadership.topicPartition.partition
         partition.currentLeaderEpoch = wrongEpoch
@@ -56,7 +49,7 @@ public final class LeaderEpochProbe: @unchecked Sendable {
         }
     }
 
-    private func requestEpochEndOffset(_ leadership: Leadership, _ wrongEpoch: Int32) {
+    private func requestEpochEndOffset(_ leadership: ObservedLeadership, _ wrongEpoch: Int32) {
         var partition = OffsetForLeaderEpochRequest.OffsetForLeaderPartition()
         partition.partition = leadership.topicPartition.partition
         partition.currentLeaderEpoch = wrongEpoch
@@ -72,7 +65,7 @@ public final class LeaderEpochProbe: @unchecked Sendable {
     }
 
     private func call<Request: RequestMessage>(
-        _ request: Request, versions: ClosedRange<Int16>, _ leadership: Leadership,
+        _ request: Request, versions: ClosedRange<Int16>, _ leadership: ObservedLeadership,
         _ wrongEpoch: Int32, error: @escaping @Sendable (Request.Response) -> ErrorCode?
     ) {
         driver?.call(

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Client
 internal import Model
 internal import Ports
+internal import SimulatedIO
 
 /// A producer that sends numbered records to a topic's partitions in round-robin order and stores each result in the
 /// `ProduceConsumeHistory`.

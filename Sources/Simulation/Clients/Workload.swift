@@ -1,5 +1,6 @@
 internal import Client
 public import Model
+internal import SimulatedIO
 
 /// The producers and consumers of one topic, and the final read that verifies the topic's content.
 public final class Workload {

@@ -52,7 +52,7 @@ public struct ClusterSpec: Sendable {
     /// The log directories of each node. The first one holds the metadata log.
     var directories: [String] {
         (1...directoryCount).map {
-            $0 == 1 ? SimulatedNode.dataDirectory : "\(SimulatedNode.dataDirectory)\($0)"
+            $0 == 1 ? NodeLayout.dataDirectory : "\(NodeLayout.dataDirectory)\($0)"
         }
     }
 
@@ -69,16 +69,16 @@ public struct ClusterSpec: Sendable {
     // MARK: Settings of a node
 
     func lines(for member: Member) -> [String] {
-        let host = SimulatedNode.host(of: member.id)
+        let host = NodeLayout.host(of: member.id)
         var listeners: [String] = []
         if member.role.isBroker {
-            listeners.append("PLAINTEXT://\(host):\(SimulatedNode.brokerPort)")
+            listeners.append("PLAINTEXT://\(host):\(NodeLayout.brokerPort)")
         }
         if member.role.isController {
-            listeners.append("CONTROLLER://\(host):\(SimulatedNode.controllerPort)")
+            listeners.append("CONTROLLER://\(host):\(NodeLayout.controllerPort)")
         }
         let addresses = controllers.map {
-            "\(SimulatedNode.host(of: $0.id)):\(SimulatedNode.controllerPort)"
+            "\(NodeLayout.host(of: $0.id)):\(NodeLayout.controllerPort)"
         }
         let quorum =
             hasDynamicQuorum

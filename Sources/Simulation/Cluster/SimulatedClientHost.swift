@@ -1,6 +1,7 @@
 public import Client
 internal import Model
 internal import Ports
+internal import SimulatedIO
 
 /// A simulated host that runs the production client code.
 public final class SimulatedClientHost: @unchecked Sendable {

@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 internal import Wire
 
 /// Node-level fault injection and recovery, other than killing and pausing.
@@ -15,7 +16,7 @@ extension SimulatedCluster {
     func delayMetadata(to node: SimulatedNode, by length: Duration) {
         guard let controller else { return }
         network.delayAll(
-            from: controller.host, to: node.host, port: SimulatedNode.controllerPort,
+            from: controller.host, to: node.host, port: NodeLayout.controllerPort,
             respondingTo: .fetch, by: length)
     }
 

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Model
+public import SimulatedIO
 
 /// A complete cluster on one thread: nodes, disks, network and clients. The seed determines its entire history.
 public final class SimulatedCluster {
@@ -58,7 +59,7 @@ public final class SimulatedCluster {
             let properties = try Properties(
                 parsing: plan.lines(for: member).joined(separator: "\n"))
             return try NodeConfiguration.parse(
-                properties, hostName: SimulatedNode.host(of: member.id))
+                properties, hostName: NodeLayout.host(of: member.id))
         } catch {
             preconditionFailure("invalid settings for a simulated node: \(error)")
         }
@@ -104,7 +105,7 @@ public final class SimulatedCluster {
         network.hostStarted(host)
         return SimulatedClientHost(
             host: host, number: UInt64(clientCount), network: network, seed: random.next(),
-            servers: nodes.filter(\.role.isBroker).map { ($0.host, SimulatedNode.brokerPort) })
+            servers: nodes.filter(\.role.isBroker).map { ($0.host, NodeLayout.brokerPort) })
     }
 
     public func randomInt(_ range: ClosedRange<Int>) -> Int {

@@ -5,16 +5,14 @@ internal import LogStorage
 public import Metadata
 public import Model
 internal import Ports
+public import SimulatedIO
 internal import Telemetry
 
 /// A host with a disk, on which one node of the cluster can be started, crashed and restarted.
 public final class SimulatedNode: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    public static let dataDirectory = "/data"
     static let dataLoops = 2
-    static let brokerPort: UInt16 = 9092
-    static let controllerPort: UInt16 = 9093
 
     public let id: BrokerID
     public let role: ClusterSpec.Role
@@ -62,16 +60,7 @@ public final class SimulatedNode: @unchecked Sendable {
         checker.register(id, disk, directoryID, directories)
     }
 
-    static func host(of id: BrokerID) -> String { "10.0.0.\(id.rawValue)" }
-
-    /// Returns the id of the node on `host`, or nil for a client host.
-    static func id(of host: String) -> BrokerID? {
-        let prefix = "10.0.0."
-        guard host.hasPrefix(prefix) else { return nil }
-        return Int32(host.dropFirst(prefix.count)).map { BrokerID($0) }
-    }
-
-    public var host: String { Self.host(of: id) }
+    public var host: String { NodeLayout.host(of: id) }
     public var isRunning: Bool { process?.isAlive == true }
     public var isPaused: Bool { process?.isPaused == true }
     /// True if the node considers itself the quorum leader. Fault injection uses this to choose its targets.
@@ -89,21 +78,21 @@ public final class SimulatedNode: @unchecked Sendable {
         let installer = SimulatedProcess(host: host, time: time, clock: clock)
         let fileSystem = SimulatedFileSystem(disk, installer)
         do {
-            try fileSystem.createDirectory(Self.dataDirectory, withParents: true)
+            try fileSystem.createDirectory(NodeLayout.dataDirectory, withParents: true)
             try fileSystem.syncDirectory("/")
             try SnapshotStore.writeBootstrap(
-                try BootstrapSnapshots.bytes(now: time.wallTime), in: Self.dataDirectory,
+                try BootstrapSnapshots.bytes(now: time.wallTime), in: NodeLayout.dataDirectory,
                 on: fileSystem)
             if !voters.isEmpty {
-                let store = SnapshotStore(in: Self.dataDirectory, on: fileSystem)
+                let store = SnapshotStore(in: NodeLayout.dataDirectory, on: fileSystem)
                 var writer = try store.create(OffsetAndEpoch(offset: .zero, epoch: .zero))
                 try writer.append(try BootstrapSnapshots.voters(voters, now: time.wallTime))
                 try writer.freeze()
-                try fileSystem.syncDirectory(Self.dataDirectory)
+                try fileSystem.syncDirectory(NodeLayout.dataDirectory)
             }
             let properties = MetaProperties(
                 clusterID: clusterID, nodeID: id, directoryID: directoryID)
-            try properties.write(in: Self.dataDirectory, on: fileSystem, now: time.wallTime)
+            try properties.write(in: NodeLayout.dataDirectory, on: fileSystem, now: time.wallTime)
             for directory in directories.dropFirst() {
                 try fileSystem.createDirectory(directory, withParents: true)
                 try fileSystem.syncDirectory("/")
@@ -123,7 +112,7 @@ public final class SimulatedNode: @unchecked Sendable {
         var endpoint = VotersRecord.Endpoint()
         endpoint.name = "CONTROLLER"
         endpoint.host = host
-        endpoint.port = Self.controllerPort
+        endpoint.port = NodeLayout.controllerPort
         var voter = VotersRecord.Voter()
         voter.voterID = id.rawValue
         voter.voterDirectoryID = directoryID.uuid

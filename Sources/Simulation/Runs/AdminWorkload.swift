@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// The admin workload that runs during fault injection. It creates, deletes and expands topics, changes configurations
 /// and triggers preferred leader elections.

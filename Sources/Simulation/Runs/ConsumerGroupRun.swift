@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import SimulatedIO
 
 /// The consumer group run for one seed. Members join, leave and crash while brokers are killed and paused. After all
 /// faults are healed, all partitions must be assigned and fully consumed within a bounded time.

@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// Faults in the small state files that nodes store next to their logs: the recovery point, cleaner, high watermark and
 /// leader epoch checkpoints, and `quorum-state`.

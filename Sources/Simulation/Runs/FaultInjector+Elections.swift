@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// Faults that are timed to coincide with leader elections.
 extension FaultInjector {

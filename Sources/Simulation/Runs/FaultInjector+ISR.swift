@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import SimulatedIO
 internal import Wire
 internal import WireMessages
 
@@ -11,7 +12,7 @@ extension FaultInjector {
 
     /// Called when a client or node sends `bytes` on the connection `connection`. May inject a fault if they expand an ISR.
     func requestSent(_ bytes: SharedBytes, by connection: SimulatedConnection) {
-        guard connection.port == SimulatedNode.controllerPort, !isOver,
+        guard connection.port == NodeLayout.controllerPort, !isOver,
             cluster.time.now >= nextISRFaultTime,
             let (leader, joiner) = expansion(in: bytes), cluster.randomInt(0...1) == 0
         else { return }
@@ -60,7 +61,7 @@ extension FaultInjector {
         network.delayAll(
             from: connection.remoteHost, to: leader.host, port: connection.port, by: delay)
         network.delayAll(
-            from: leader.host, to: joiner.host, port: SimulatedNode.brokerPort, by: delay * 2)
+            from: leader.host, to: joiner.host, port: NodeLayout.brokerPort, by: delay * 2)
         cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...50))) {
             connection.closeSilently()
         }

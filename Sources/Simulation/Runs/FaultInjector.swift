@@ -1,5 +1,6 @@
 internal import Model
 internal import Ports
+internal import SimulatedIO
 
 /// The fault injector. It chooses faults from the seed and stays within the limits in which Martlet guarantees no data
 /// loss.

@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// The general fault injection run for one seed. A cluster under load undergoes faults and admin operations, and must
 /// recover completely after all faults are healed.

@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// Checks `Rule.clientsLeaveIsolatedLeaders` on a healthy cluster under load.
 ///

@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// The share group run for one seed. Members accept, release and reject records, and they join, leave, crash and lose
 /// power while brokers are killed, paused and isolated. After all faults are healed, every record must be acknowledged

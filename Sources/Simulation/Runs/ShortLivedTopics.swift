@@ -1,5 +1,6 @@
 internal import Metadata
 internal import Model
+internal import SimulatedIO
 
 /// Short-lived topics that are created and deleted under reused names during fault injection. They receive occasional
 /// records, and many get their first record while they are being deleted.

@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 // Code shared by the runs that have a single workload.
 

@@ -1,3 +1,5 @@
+internal import SimulatedIO
+
 /// The result of running one seed.
 public struct SimulationResult {
     /// The number of timeline lines printed for a violation unless the full timeline is requested.

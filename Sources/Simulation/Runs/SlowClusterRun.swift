@@ -1,4 +1,5 @@
 internal import Model
+internal import SimulatedIO
 
 /// One seed of correlated slowness: all disks or all links become slow, and then the active controller is killed.
 ///

@@ -1,4 +1,5 @@
 internal import Model
+public import SimulatedIO
 
 /// A condition that affects all nodes of a cluster at once.
 public enum SlowdownCondition: Equatable, Sendable {

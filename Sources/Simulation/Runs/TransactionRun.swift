@@ -1,5 +1,6 @@
 internal import Client
 internal import Model
+internal import SimulatedIO
 
 /// The transaction run for one seed. Producers crash and are replaced under the same transactional id while brokers are
 /// killed, paused and isolated. After all faults are healed, each producer must commit a transaction to all partitions,

@@ -1,5 +1,6 @@
 internal import InternalRecords
 internal import Model
+internal import SimulatedIO
 
 /// The admin workload that removes voters from the quorum and adds them back (KIP-853). It also replaces a voter whose
 /// disk was replaced with that node's new directory id.
