@@ -63,6 +63,7 @@ struct ClientTestHarness {
     var rebalances: [RebalanceEvent] = []
     var commits: [UInt64: ClientError?] = [:]
     var committed: [UInt64: [TopicPartition: CommittedOffset]] = [:]
+    var offsetFetchErrors: [UInt64: ClientError] = [:]
     /// The acknowledgement results as `topic-partition:first-last=type`, followed by the error code on failure.
     var outcomes: [String] = []
     var shareCommits: [UInt64: [AcknowledgementOutcome]] = [:]
@@ -139,8 +140,10 @@ struct ClientTestHarness {
         case .recordsReady: notifications.append("records")
         case .rebalanced(let event): rebalances.append(event)
         case .committed(let operationID, let error): commits[operationID] = .some(error)
-        case .committedOffsets(let operationID, let result):
-            committed[operationID] = try result.get()
+        case .committedOffsets(let operationID, .success(let offsets)):
+            committed[operationID] = offsets
+        case .committedOffsets(let operationID, .failure(let error)):
+            offsetFetchErrors[operationID] = error
         case .acknowledged(let outcome): outcomes += Self.lines(outcome)
         case .shareCommitted(let operationID, let outcomes): shareCommits[operationID] = outcomes
         case .left: notifications.append("left")

@@ -33,6 +33,8 @@ struct PendingOffsetFetch {
     let partitions: [TopicPartition]
     /// The deadline, or nil if the fetch initializes newly assigned partitions. Such a fetch is retried indefinitely.
     let deadline: Instant?
+    /// The time limit from which `deadline` was computed, for the timeout error.
+    var limit = Duration.zero
     var notBefore = Instant.zero
     var failures = 0
 }
@@ -271,7 +273,7 @@ extension MembershipStateMachine {
         offsetFetches.append(
             PendingOffsetFetch(
                 id: commitCount, operationID: operationID, partitions: partitions.sorted(),
-                deadline: now + limit)
+                deadline: now + limit, limit: limit)
         )
     }
 
@@ -291,7 +293,7 @@ extension MembershipStateMachine {
             offsetFetches.removeAll { $0.id == offsetFetch.id }
             if let operationID = offsetFetch.operationID {
                 let error = ClientError.timedOut(
-                    operation: "reading committed offsets", limit: .zero, cause: nil)
+                    operation: "reading committed offsets", limit: offsetFetch.limit, cause: nil)
                 events.append(.committedOffsets(operationID, .failure(error)))
             }
         }
