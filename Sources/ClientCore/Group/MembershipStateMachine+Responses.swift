@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import Wire
 
 extension MembershipStateMachine {
     /// Dispatches the response to a group request.
@@ -55,11 +56,23 @@ extension MembershipStateMachine {
         _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache
     ) {
-        let failure = ClientError.malformedResponse(api: "\(kind)", error)
+        let failure = ClientError.malformedResponse(api: apiKey(of: kind).description, error)
         switch kind {
         case .commit(let id): finish(commit: id, failure)
         case .offsets(let id): finish(offsetFetch: id, .failure(failure), &consumer, &metadata)
         case .coordinator, .join, .sync, .heartbeat, .leave: fail(failure, &consumer, &metadata)
+        }
+    }
+
+    private func apiKey(of kind: CoordinatorRequestKind) -> ApiKey {
+        switch kind {
+        case .coordinator: .findCoordinator
+        case .join: .joinGroup
+        case .sync: .syncGroup
+        case .heartbeat: isClassic ? .heartbeat : .consumerGroupHeartbeat
+        case .leave: isClassic ? .leaveGroup : .consumerGroupHeartbeat
+        case .commit: .offsetCommit
+        case .offsets: .offsetFetch
         }
     }
 }
