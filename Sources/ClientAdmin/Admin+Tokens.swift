@@ -25,8 +25,9 @@ public struct DelegationToken: Hashable, Sendable {
 /// Delegation token operations (KIP-48, KIP-373). Brokers accept them only from clients that authenticated by a means
 /// other than a token.
 extension Admin {
-    /// Creates a token for `owner`, or for the caller if nil. Error responses are not retried, because a retry could
-    /// create a second token. `send` does resend the request after a broken connection.
+    /// Creates a token for `owner`, or for the caller if nil. The request is not retried once it has been sent,
+    /// because a retry could create a second token. If this method throws `disconnected` or `timedOut`, the token may
+    /// exist.
     public func createDelegationToken(
         for owner: Identifier? = nil, renewers: [Identifier] = [], lifetime: Duration? = nil
     ) async throws(ClientError) -> DelegationToken {

@@ -4,8 +4,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Creates topics and throws the first error. Topics succeed or fail independently. If a retry returns
-    /// TOPIC_ALREADY_EXISTS and the topic matches the request, the topic counts as created by the earlier attempt.
+    /// Creates topics and throws the first error. Topics succeed or fail independently. After an attempt with an
+    /// unknown outcome, a topic counts as created if it did not exist before and now matches the request.
     public func createTopics(
         _ topics: [NewTopic], validateOnly: Bool = false
     ) async throws(ClientError) {
@@ -36,19 +36,19 @@ extension Admin {
             $0.assignment.isEmpty && ($0.partitionCount == nil || $0.replicationFactor == nil)
         }
         let minimumVersion: Int16 = usesDefaults ? 4 : 2
-        let preparedRequest = request
-        var attempts = 0
-        try await retrying("creating topics") { remaining throws(ClientError) -> Void in
-            attempts += 1
-            var request = preparedRequest
+        let versions = minimumVersion...CreateTopicsRequest.validVersions.upperBound
+        var changes: [Identifier: TopicChange] = [:]
+        let tracked = validateOnly ? [] : topics.map(\.name)
+        try await retrying("creating topics") { limit throws(ClientError) -> Void in
+            let remaining = try await track(.create, of: tracked, in: &changes, within: limit)
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
-                request, to: .controller,
-                versions: minimumVersion...CreateTopicsRequest.validVersions.upperBound,
-                within: remaining)
-            let mayExistFromEarlierAttempt = !validateOnly && (attempts > 1 || response.isRetry)
+                request, to: .controller, versions: versions, within: remaining)
             for topic in response.message.topics {
-                if topic.errorCode == .topicAlreadyExists, mayExistFromEarlierAttempt,
+                changes[topic.name]?.record(topic.errorCode, afterLostResponse: response.isRetry)
+            }
+            for topic in response.message.topics {
+                if changes[topic.name]?.mayBeCausedByEarlierAttempt(topic.errorCode) == true,
                     let requested = topics.first(where: { $0.name == topic.name }),
                     try await topicMatches(requested)
                 {
@@ -59,8 +59,47 @@ extension Admin {
         }
     }
 
-    /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if the
-    /// queried broker does not know the topic yet.
+    /// Reads the initial state of the topics into `changes`, unless an earlier attempt has done so. Returns the part of
+    /// `limit` that remains.
+    private func track(
+        _ kind: TopicChange.Kind, of names: [Identifier],
+        in changes: inout [Identifier: TopicChange], within limit: Duration
+    ) async throws(ClientError) -> Duration {
+        guard changes.isEmpty, !names.isEmpty else { return limit }
+        let start = await now()
+        let states = try await states(of: names, within: limit)
+        for name in names { changes[name] = TopicChange(kind, before: states[name] ?? .unknown) }
+        return max(limit - (await now() - start), .milliseconds(1))
+    }
+
+    /// Returns the state of each topic according to the broker that forwards the changes. Omits the topics whose state
+    /// cannot be read.
+    private func states(
+        of names: [Identifier], within limit: Duration
+    ) async throws(ClientError) -> [Identifier: TopicChange.TopicState] {
+        // Controllers do not serve Metadata requests.
+        guard configuration.endpointType != .controllers else { return [:] }
+        var request = MetadataRequest()
+        request.allowAutoTopicCreation = false
+        request.topics = names.map { name in
+            var topic = MetadataRequest.MetadataRequestTopic()
+            topic.name = name
+            return topic
+        }
+        let response = try await send(
+            request, to: .controller, versions: 4...MetadataRequest.validVersions.upperBound,
+            within: limit)
+        var states: [Identifier: TopicChange.TopicState] = [:]
+        for topic in response.message.topics {
+            guard let name = topic.name else { continue }
+            if topic.errorCode == .none { states[name] = .partitions(topic.partitions.count) }
+            if topic.errorCode == .unknownTopicOrPartition { states[name] = .absent }
+        }
+        return states
+    }
+
+    /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if
+    /// the queried broker does not know the topic yet.
     private func topicMatches(_ requested: NewTopic) async throws(ClientError) -> Bool {
         let replicas: [[BrokerID]]
         switch try await describeTopics([requested.name]).first?.result {
@@ -91,26 +130,33 @@ extension Admin {
         try await delete(request, versions: 6...6, "deleting topic \(id)")
     }
 
-    /// Sends a DeleteTopics request. An unknown topic fails the first attempt without a retry. On a retry, an unknown
-    /// topic counts as deleted by the earlier attempt.
+    /// Sends a DeleteTopics request. An unknown topic fails without a retry. After an attempt with an unknown outcome,
+    /// it counts as deleted unless it is known not to have existed before.
     private func delete(
         _ request: DeleteTopicsRequest, versions: ClosedRange<Int16>, _ operation: String
     ) async throws(ClientError) {
-        var attempts = 0
-        let missing = try await retrying(operation) {
-            remaining throws(ClientError) -> ClientError? in
-            attempts += 1
+        let names = request.topicNames
+        // A request by ID has one topic. Its key is the empty name.
+        var changes: [Identifier: TopicChange] =
+            names.isEmpty ? ["": TopicChange(.delete, before: .unknown)] : [:]
+        let missing = try await retrying(operation) { limit throws(ClientError) -> ClientError? in
+            let remaining = try await track(.delete, of: names, in: &changes, within: limit)
             var request = request
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
                 request, to: .controller, versions: versions, within: remaining)
+            let results = response.message.responses.map {
+                (key: names.isEmpty ? "" : $0.name ?? "", topic: $0)
+            }
+            for (key, topic) in results {
+                changes[key]?.record(topic.errorCode, afterLostResponse: response.isRetry)
+            }
             var missing: ClientError?
-            for topic in response.message.responses {
+            for (key, topic) in results {
+                if changes[key]?.mayBeCausedByEarlierAttempt(topic.errorCode) == true { continue }
                 switch topic.errorCode {
                 case .unknownTopicOrPartition, .unknownTopicId:
-                    if attempts == 1, !response.isRetry {
-                        missing = .rejected(topic.errorCode, message: topic.errorMessage)
-                    }
+                    missing = .rejected(topic.errorCode, message: topic.errorMessage)
                 default: try topic.errorCode.check(topic.errorMessage)
                 }
             }
@@ -119,12 +165,15 @@ extension Admin {
         if let missing { throw missing }
     }
 
-    /// Increases a topic's partition count to `count`. `assignment` lists the replicas of each new partition.
+    /// Increases a topic's partition count to `count`. `assignment` lists the replicas of each new partition. After
+    /// an attempt with an unknown outcome, it succeeds if the topic had fewer partitions and now has `count`.
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
-        try await retrying("adding partitions to \(topic)") {
-            remaining throws(ClientError) -> Void in
+        var changes: [Identifier: TopicChange] = [:]
+        try await retrying("adding partitions to \(topic)") { limit throws(ClientError) -> Void in
+            let remaining = try await track(
+                .addPartitions(total: Int(count)), of: [topic], in: &changes, within: limit)
             var entry = CreatePartitionsRequest.CreatePartitionsTopic()
             entry.name = topic
             entry.count = count
@@ -136,8 +185,17 @@ extension Admin {
             var request = CreatePartitionsRequest()
             request.timeoutMs = Self.serverTimeout(remaining)
             request.topics = [entry]
-            let response = try await send(request, to: .controller, within: remaining).message
-            for result in response.results { try result.errorCode.check(result.errorMessage) }
+            let response = try await send(request, to: .controller, within: remaining)
+            for result in response.message.results {
+                changes[topic]?.record(result.errorCode, afterLostResponse: response.isRetry)
+                if changes[topic]?.mayBeCausedByEarlierAttempt(result.errorCode) == true,
+                    try await states(of: [topic], within: remaining)[topic]
+                        == .partitions(Int(count))
+                {
+                    continue
+                }
+                try result.errorCode.check(result.errorMessage)
+            }
         }
     }
 

@@ -109,7 +109,7 @@ extension Admin {
         }
     }
 
-    private func now() async -> Instant {
+    func now() async -> Instant {
         await withCheckedContinuation { continuation in
             driver.post { continuation.resume(returning: $0.runtime.loop.now) }
         }

@@ -198,8 +198,8 @@ extension ClientStateMachine {
                 handleResponse(purpose, version: version, body: body, now: now)
             case .sent(let purpose):
                 if case .produce(let id) = purpose { producer?.sent(id, effects: &effects) }
-            case .failed(let purpose, let error, _):
-                failed(purpose, error, now: now)
+            case .failed(let purpose, let error, let wasSent):
+                failed(purpose, error, wasSent: wasSent, now: now)
             case .lost(let peer):
                 metadata.requestUpdate()
                 if peer == .coordinator, network.hasLostCoordinator {
@@ -256,13 +256,15 @@ extension ClientStateMachine {
         share?.reportError(error)
     }
 
-    private mutating func failed(_ purpose: RequestPurpose, _ error: ClientError, now: Instant) {
+    private mutating func failed(
+        _ purpose: RequestPurpose, _ error: ClientError, wasSent: Bool, now: Instant
+    ) {
         switch purpose {
         case .metadata:
             metadata.handleRequestFailure(now: now, random: &random)
             if case .authenticationFailed = error { handleAuthenticationFailure(error) }
         case .call(let id):
-            calls.failed(id, error, now: now, random: &random, effects: &effects)
+            calls.failed(id, error, wasSent: wasSent, now: now, random: &random, effects: &effects)
         case .initProducerID:
             producer?.handleInitProducerIDFailure(error, now: now, effects: &effects)
         case .produce(let id):

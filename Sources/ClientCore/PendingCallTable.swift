@@ -14,7 +14,8 @@ public enum RequestDestination: Hashable, Sendable {
 /// The table of pending one-off requests, such as those of `Admin`. Each call completes exactly once.
 ///
 /// If a call's connection fails or its destination is not known yet, the table retries the call with backoff until its
-/// deadline. The caller interprets the error codes in the response.
+/// deadline. It does not resend a request that is not `isSafeToResend`. The caller interprets the error codes in the
+/// response.
 struct PendingCallTable: Sendable {
     private struct Call: Sendable {
         let id: CallID
@@ -24,6 +25,8 @@ struct PendingCallTable: Sendable {
         let limit: Duration
         var failures = 0
         var lastFailure: String?
+        /// True if an attempt was sent and received no response.
+        var hasUnknownOutcome = false
         /// The earliest time of the next attempt, or nil while the request is in flight.
         var notBefore: Instant?
         /// The peer to which the last attempt was sent.
@@ -158,11 +161,11 @@ struct PendingCallTable: Sendable {
             .responded(
                 id,
                 CallResponse(
-                    version: version, body: body, node: node, isRetry: call.failures > 0)))
+                    version: version, body: body, node: node, isRetry: call.hasUnknownOutcome)))
     }
 
     mutating func failed(
-        _ id: CallID, _ error: ClientError, now: Instant, random: inout PRNG,
+        _ id: CallID, _ error: ClientError, wasSent: Bool, now: Instant, random: inout PRNG,
         effects: inout [ClientEffect]
     ) {
         guard let index = calls.firstIndex(where: { $0.id == id }) else { return }
@@ -172,11 +175,13 @@ struct PendingCallTable: Sendable {
                 servers: [directServer.description], limit: limit)
             return effects.append(.failed(id, timeout))
         }
-        guard error.isRetriable, directServer == nil else {
+        let mayResend = !wasSent || calls[index].request.isSafeToResend
+        guard error.isRetriable, mayResend, directServer == nil else {
             calls.remove(at: index)
             effects.append(.failed(id, error))
             return
         }
+        if wasSent { calls[index].hasUnknownOutcome = true }
         calls[index].failures += 1
         calls[index].lastFailure = error.description
         calls[index].notBefore =

@@ -59,6 +59,7 @@ struct ClientTestHarness {
     var held: [PendingRequest] = []
     var deliveries: [DeliveryReport] = []
     var callResults: [CallID: ClientError?] = [:]
+    var callResponses: [CallID: CallResponse] = [:]
     var notifications: [String] = []
     var rebalances: [RebalanceEvent] = []
     var commits: [UInt64: ClientError?] = [:]
@@ -132,7 +133,9 @@ struct ClientTestHarness {
             }
         case .send(let id, let frame): try sent(frame, on: id)
         case .close(let id): open[id] = nil
-        case .responded(let id, _): callResults[id] = .some(nil)
+        case .responded(let id, let response):
+            callResults[id] = .some(nil)
+            callResponses[id] = response
         case .failed(let id, let error): callResults[id] = error
         case .delivered(let delivery): deliveries.append(delivery)
         case .bufferAvailable: notifications.append("bufferAvailable")

@@ -10,7 +10,9 @@ internal import WireMessages
 /// responses, like Kafka's `ForwardingManager`. Confined to the metadata loop.
 ///
 /// As in Kafka, it retries when the controller changes or the connection breaks, so a request may execute twice. The
-/// second attempt then returns an error such as TOPIC_ALREADY_EXISTS.
+/// second attempt then returns an error such as TOPIC_ALREADY_EXISTS. The client could not distinguish that error from
+/// a real conflict, so the broker closes the connection instead, which reports an unknown outcome. It does the same
+/// instead of resending CreateDelegationToken, which would create a second token.
 final class ForwardingManager {
     /// The most requests in flight. The broker closes the connection of any further request.
     static let inFlightMax = 1_000
@@ -37,10 +39,11 @@ final class ForwardingManager {
         }
         inFlight += 1
         let timeout = Duration.milliseconds(node.configuration.settings.int("request.timeout.ms"))
-        attempt(context, until: loop.now + timeout)
+        attempt(context, until: loop.now + timeout, mayHaveExecuted: false)
     }
 
-    private func attempt(_ context: RequestContext, until deadline: Instant) {
+    private func attempt(_ context: RequestContext, until deadline: Instant, mayHaveExecuted: Bool)
+    {
         let left = deadline - loop.now
         guard left > .zero else {
             finish(context) { $0.closeConnection() }
@@ -59,17 +62,19 @@ final class ForwardingManager {
         }
         request.clientHostAddress = context.peerAddress
         channel.send(request, versions: 0...0, timeout: left) { [weak self] result in
-            self?.handleResponse(result, context, deadline)
+            self?.handleResponse(result, context, deadline, mayHaveExecuted: mayHaveExecuted)
         }
     }
 
     private func handleResponse(
         _ result: Result<EnvelopeResponse, PeerError>, _ context: RequestContext,
-        _ deadline: Instant
+        _ deadline: Instant, mayHaveExecuted: Bool
     ) {
         switch result {
         case .success(let response) where response.errorCode == .none:
-            guard let data = response.responseData else {
+            guard let data = response.responseData,
+                !(mayHaveExecuted && Self.reportsConflict(data, to: context.header))
+            else {
                 finish(context) { $0.closeConnection() }
                 return
             }
@@ -81,19 +86,60 @@ final class ForwardingManager {
                 self?.finish(context) { $0.respond(pieces: [.bytes(bytes)]) }
             }
         case .success(let response) where response.errorCode == .notController:
-            retry(context, deadline)
+            retry(context, deadline, mayHaveExecuted: mayHaveExecuted)
         case .success(let response):
             node.log.write(
                 .warn, "forwardFailed", peer: "controller", ["cause": response.errorCode])
             finish(context) { $0.closeConnection() }
-        case .failure:
-            retry(context, deadline)
+        case .failure(let error):
+            let mayHaveExecuted = mayHaveExecuted || Self.mayHaveBeenSent(error)
+            if mayHaveExecuted, context.header.apiKey == .createDelegationToken {
+                finish(context) { $0.closeConnection() }
+            } else {
+                retry(context, deadline, mayHaveExecuted: mayHaveExecuted)
+            }
         }
     }
 
-    private func retry(_ context: RequestContext, _ deadline: Instant) {
+    private static func mayHaveBeenSent(_ error: PeerError) -> Bool {
+        switch error {
+        case .disconnected(.failed(let cause)):
+            cause.kind != .refused && cause.kind != .unresolvable
+        case .disconnected, .timedOut, .undecodable: true
+        case .unencodable, .unsupportedVersion, .authenticationFailed, .wrongPeer, .tooManyRequests:
+            false
+        }
+    }
+
+    /// Returns true if the response has an error that an earlier execution of the same topic change would cause.
+    private static func reportsConflict(_ data: SharedBytes, to header: RequestHeader) -> Bool {
+        let version = header.requestApiVersion
+        do throws(DecodeError) {
+            switch header.apiKey {
+            case .createTopics:
+                return try decodeResponse(CreateTopicsResponse.self, version: version, from: data)
+                    .message.topics.contains { $0.errorCode == .topicAlreadyExists }
+            case .deleteTopics:
+                return try decodeResponse(DeleteTopicsResponse.self, version: version, from: data)
+                    .message.responses.contains {
+                        $0.errorCode == .unknownTopicOrPartition || $0.errorCode == .unknownTopicId
+                    }
+            case .createPartitions:
+                return try decodeResponse(
+                    CreatePartitionsResponse.self, version: version, from: data
+                )
+                .message.results.contains { $0.errorCode == .invalidPartitions }
+            default: return false
+            }
+        } catch {
+            // The client reports the malformed response.
+            return false
+        }
+    }
+
+    private func retry(_ context: RequestContext, _ deadline: Instant, mayHaveExecuted: Bool) {
         loop.scheduleTimer(at: loop.now + Self.retryBackoff) { [weak self] in
-            self?.attempt(context, until: deadline)
+            self?.attempt(context, until: deadline, mayHaveExecuted: mayHaveExecuted)
         }
     }
 

@@ -26,6 +26,10 @@ public struct OutgoingRequest: Sendable {
         self.sizeHint = sizeHint
     }
 
+    /// False if the request must not be sent again after an attempt with an unknown outcome. Each CreateDelegationToken
+    /// request creates another token.
+    var isSafeToResend: Bool { apiKey != .createDelegationToken }
+
     /// Encodes the request as a frame: length prefix, header and body.
     func frame(
         version: Int16, correlationID: Int32, clientID: Identifier

@@ -1,7 +1,7 @@
 internal import Model
 
-/// A tag that identifies the sender of a request. `NetworkClient` returns it with the result, which routes the result to the
-/// right component.
+/// A tag that identifies the sender of a request. `NetworkClient` returns it with the result, which routes the result
+/// to the right component.
 enum RequestPurpose: Hashable, Sendable {
     case metadata
     case call(CallID)
