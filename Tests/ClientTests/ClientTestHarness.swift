@@ -1,5 +1,5 @@
 import Bytes
-import Client
+import ClientCore
 import Model
 import Records
 import TestSupport
@@ -59,10 +59,12 @@ struct ClientTestHarness {
     var held: [PendingRequest] = []
     var deliveries: [DeliveryReport] = []
     var callResults: [CallID: ClientError?] = [:]
+    var callResponses: [CallID: CallResponse] = [:]
     var notifications: [String] = []
     var rebalances: [RebalanceEvent] = []
     var commits: [UInt64: ClientError?] = [:]
     var committed: [UInt64: [TopicPartition: CommittedOffset]] = [:]
+    var offsetFetchErrors: [UInt64: ClientError] = [:]
     /// The acknowledgement results as `topic-partition:first-last=type`, followed by the error code on failure.
     var outcomes: [String] = []
     var shareCommits: [UInt64: [AcknowledgementOutcome]] = [:]
@@ -131,7 +133,9 @@ struct ClientTestHarness {
             }
         case .send(let id, let frame): try sent(frame, on: id)
         case .close(let id): open[id] = nil
-        case .responded(let id, _): callResults[id] = .some(nil)
+        case .responded(let id, let response):
+            callResults[id] = .some(nil)
+            callResponses[id] = response
         case .failed(let id, let error): callResults[id] = error
         case .delivered(let delivery): deliveries.append(delivery)
         case .bufferAvailable: notifications.append("bufferAvailable")
@@ -139,8 +143,10 @@ struct ClientTestHarness {
         case .recordsReady: notifications.append("records")
         case .rebalanced(let event): rebalances.append(event)
         case .committed(let operationID, let error): commits[operationID] = .some(error)
-        case .committedOffsets(let operationID, let result):
-            committed[operationID] = try result.get()
+        case .committedOffsets(let operationID, .success(let offsets)):
+            committed[operationID] = offsets
+        case .committedOffsets(let operationID, .failure(let error)):
+            offsetFetchErrors[operationID] = error
         case .acknowledged(let outcome): outcomes += Self.lines(outcome)
         case .shareCommitted(let operationID, let outcomes): shareCommits[operationID] = outcomes
         case .left: notifications.append("left")

@@ -1,0 +1,154 @@
+public import ClientCore
+public import Model
+internal import Wire
+internal import WireMessages
+
+extension Admin {
+    /// Returns each resource's configuration entries with their sources, sorted by name.
+    public func describeConfigs(
+        _ resources: [ConfigResource]
+    ) async throws(ClientError) -> [(resource: ConfigResource, entries: [ConfigEntry])] {
+        var described: [(resource: ConfigResource, entries: [ConfigEntry])] = []
+        for resource in resources {
+            let found = try await retrying("describing configs") {
+                remaining throws(ClientError) -> Result<[ConfigEntry], ClientError> in
+                try await capturingUnknownTopic { () async throws(ClientError) in
+                    try await entries(of: resource, within: remaining)
+                }
+            }
+            described.append((resource, try found.get()))
+        }
+        return described
+    }
+
+    /// Returns the value of one setting for many topics, in a single request. The result omits topics that do
+    /// not exist and topics whose configuration the client is not authorized to describe.
+    public func topicConfig(
+        _ key: String, of topics: [Identifier]
+    ) async throws(ClientError) -> [Identifier: String] {
+        guard !topics.isEmpty else { return [:] }
+        var request = DescribeConfigsRequest()
+        request.resources = topics.map { topic in
+            var resource = DescribeConfigsRequest.DescribeConfigsResource()
+            resource.resourceType = ConfigResource.Kind.topic.rawValue
+            resource.resourceName = topic
+            resource.configurationKeys = [key]
+            return resource
+        }
+        var values: [Identifier: String] = [:]
+        for result in try await send(request).message.results where result.errorCode == .none {
+            values[result.resourceName] = result.configs.first { $0.name == key }?.value
+        }
+        return values
+    }
+
+    /// Returns the sorted names of the configurable resources of this kind (KIP-1142). All topics and brokers are
+    /// listed. Groups and client metrics are listed only if they have a setting.
+    public func listConfigResources(
+        _ kind: ConfigResource.Kind
+    ) async throws(ClientError) -> [Identifier] {
+        try await retrying("listing config resources") {
+            remaining throws(ClientError) -> [Identifier] in
+            var request = ListConfigResourcesRequest()
+            request.resourceTypes = [kind.rawValue]
+            let response = try await send(request, versions: 1...1, within: remaining).message
+            try response.errorCode.check(nil)
+            return response.configResources.map(\.resourceName).sorted()
+        }
+    }
+
+    /// Runs `attempt` and returns UNKNOWN_TOPIC_OR_PARTITION as a failure result instead of throwing it, so that
+    /// `retrying` does not retry it.
+    private func capturingUnknownTopic<R>(
+        _ attempt: () async throws(ClientError) -> R
+    ) async throws(ClientError) -> Result<R, ClientError> {
+        do { return .success(try await attempt()) } catch {
+            guard case .rejected(.unknownTopicOrPartition, _) = error else { throw error }
+            return .failure(error)
+        }
+    }
+
+    private func entries(
+        of resource: ConfigResource, within remaining: Duration
+    ) async throws(ClientError) -> [ConfigEntry] {
+        var entry = DescribeConfigsRequest.DescribeConfigsResource()
+        entry.resourceType = resource.kind.rawValue
+        entry.resourceName = resource.name
+        entry.configurationKeys = nil
+        var request = DescribeConfigsRequest()
+        request.resources = [entry]
+        request.includeSynonyms = true
+        let response = try await send(request, to: destination(for: resource), within: remaining)
+            .message
+        guard let result = response.results.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no resource.")
+        }
+        try result.errorCode.check(result.errorMessage)
+        return result.configs.map { config in
+            ConfigEntry(
+                name: config.name, value: config.value,
+                source: ConfigSource(rawValue: config.configSource) ?? .unknown,
+                isSensitive: config.isSensitive, isReadOnly: config.readOnly,
+                synonyms: config.synonyms.map {
+                    ConfigEntry.Synonym(
+                        name: $0.name, value: $0.value,
+                        source: ConfigSource(rawValue: $0.source) ?? .unknown)
+                })
+        }.sorted { $0.name < $1.name }
+    }
+
+    /// Returns the node to query for a resource. Only a broker itself knows its own configuration.
+    private func destination(for resource: ConfigResource) -> RequestDestination {
+        switch resource.kind {
+        case .broker, .brokerLogger:
+            Int32(resource.name.text).map { .node(BrokerID($0)) } ?? .any
+        case .topic, .clientMetrics, .group:
+            .any
+        }
+    }
+
+    /// Changes individual configuration values of a resource atomically (KIP-339).
+    public func alterConfigs(
+        of resource: ConfigResource, _ changes: [ConfigChange], validateOnly: Bool = false
+    ) async throws(ClientError) {
+        var entry = IncrementalAlterConfigsRequest.AlterConfigsResource()
+        entry.resourceType = resource.kind.rawValue
+        entry.resourceName = resource.name
+        entry.configs = changes.map { change in
+            var config = IncrementalAlterConfigsRequest.AlterableConfig()
+            switch change {
+            case .set(let name, let value):
+                (config.name, config.configOperation, config.value) = (name, 0, value)
+            case .delete(let name):
+                (config.name, config.configOperation, config.value) = (name, 1, nil)
+            case .append(let name, let value):
+                (config.name, config.configOperation, config.value) = (name, 2, value)
+            case .subtract(let name, let value):
+                (config.name, config.configOperation, config.value) = (name, 3, value)
+            }
+            return config
+        }
+        var request = IncrementalAlterConfigsRequest()
+        request.resources = [entry]
+        request.validateOnly = validateOnly
+        let preparedRequest = request
+        // Send logger changes to the affected broker, which owns its log levels. Do the same for SSL changes, because
+        // the broker validates its certificate files first. The controller stores everything else.
+        let changesSSLConfig =
+            resource.kind == .broker && entry.configs.contains { $0.name.contains("ssl.") }
+        let isHandledByBroker =
+            resource.kind == .brokerLogger
+            || changesSSLConfig && configuration.endpointType == .brokers && !resource.name.isEmpty
+        let destination: RequestDestination =
+            isHandledByBroker ? destination(for: resource) : .controller
+        let done = try await retrying("changing configs") {
+            remaining throws(ClientError) -> Result<Void, ClientError> in
+            try await capturingUnknownTopic { () async throws(ClientError) in
+                let response = try await send(preparedRequest, to: destination, within: remaining)
+                    .message
+                for result in response.responses { try result.errorCode.check(result.errorMessage) }
+            }
+        }
+        try done.get()
+    }
+}

@@ -1,0 +1,253 @@
+internal import Bytes
+public import ClientCore
+internal import InternalRecords
+public import Model
+internal import Wire
+internal import WireMessages
+
+extension Admin {
+    /// Lists the groups on all unfenced brokers, sorted by ID. Non-empty `states` and `types` filter the result. They
+    /// take Kafka's names and are case-insensitive.
+    public func listGroups(
+        states: [String] = [], types: [String] = []
+    ) async throws(ClientError) -> [GroupListing] {
+        let nodes = try await describeCluster().nodes
+        var found: [Identifier: GroupListing] = [:]
+        for node in nodes where !node.isFenced {
+            for group in try await groups(of: node.id, states, types) { found[group.id] = group }
+        }
+        return found.values.sorted { $0.id < $1.id }
+    }
+
+    /// Lists the groups that one broker coordinates.
+    public func listGroups(on broker: BrokerID) async throws(ClientError) -> [GroupListing] {
+        try await groups(of: broker, [], [])
+    }
+
+    private func groups(
+        of node: BrokerID, _ states: [String], _ types: [String]
+    ) async throws(ClientError) -> [GroupListing] {
+        try await retrying("listing groups") { remaining throws(ClientError) -> [GroupListing] in
+            var request = ListGroupsRequest()
+            request.statesFilter = states
+            request.typesFilter = types
+            let minimumVersion: Int16 = !types.isEmpty ? 5 : !states.isEmpty ? 4 : 0
+            let response = try await send(
+                request, to: .node(node), versions: minimumVersion...5, within: remaining
+            ).message
+            try response.errorCode.check()
+            return response.groups.map {
+                GroupListing(
+                    id: $0.groupID, protocolType: $0.protocolType, state: $0.groupState,
+                    type: Self.groupTypeName($0.groupType))
+            }
+        }
+    }
+
+    /// Capitalizes a group type as Kafka's clients and tools do. Brokers return types in lower case.
+    static func groupTypeName(_ reported: String) -> String {
+        GroupListing.types.first { $0.lowercased() == reported.lowercased() } ?? reported
+    }
+
+    /// Describes a group. Tries ConsumerGroupDescribe (KIP-848) first and falls back to DescribeGroups for a classic
+    /// group.
+    ///
+    /// - Parameter history: Whether to also request the group's recent rebalances.
+    /// - Throws: `rejected(groupIdNotFound)` if the group does not exist.
+    public func describeGroup(
+        _ id: Identifier, history: Bool = false
+    ) async throws(ClientError) -> GroupDescription {
+        try await withCoordinator(of: id, "describing group \(id)") {
+            node, remaining throws(ClientError) -> GroupDescription in
+            let taggedFields = history ? [GroupHistory.requestField] : []
+            if let group = try await consumerGroup(id, taggedFields, at: node, within: remaining) {
+                return group
+            }
+            return try await classicGroup(id, taggedFields, at: node, within: remaining)
+        }
+    }
+
+    /// Describes a KIP-848 group. Returns nil if the group has another type or the broker does not support the API.
+    private func consumerGroup(
+        _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
+        within remaining: Duration
+    ) async throws(ClientError) -> GroupDescription? {
+        var request = ConsumerGroupDescribeRequest()
+        request.groupIDs = [id]
+        request.unknownTaggedFields = taggedFields
+        let response: ConsumerGroupDescribeResponse
+        do {
+            response = try await send(request, to: .node(node.id), within: remaining).message
+        } catch .unsupportedVersion {
+            return nil
+        }
+        guard let group = response.groups.first else { return nil }
+        if group.errorCode == .groupIdNotFound || group.errorCode == .unsupportedVersion {
+            return nil
+        }
+        try group.errorCode.check(group.errorMessage)
+        func partitions(
+            _ assignment: ConsumerGroupDescribeResponse.Assignment
+        ) -> [TopicPartition] {
+            assignment.topicPartitions.flatMap { topic in
+                topic.partitions.map { TopicPartition(topic.topicName, $0) }
+            }.sorted()
+        }
+        let members = group.members.map { member in
+            GroupDescription.Member(
+                id: member.memberID, instanceID: member.instanceID, clientID: member.clientID,
+                host: member.clientHost, assignment: partitions(member.assignment),
+                epoch: member.memberEpoch, target: partitions(member.targetAssignment),
+                isUpgraded: member.memberType < 0 ? nil : member.memberType == 1)
+        }
+        return GroupDescription(
+            id: id, isClassic: false, state: group.groupState, assignor: group.assignorName,
+            epoch: group.groupEpoch, targetEpoch: group.assignmentEpoch,
+            members: members.sorted { $0.id < $1.id }, coordinator: node,
+            history: try GroupRebalance.all(in: group.unknownTaggedFields))
+    }
+
+    private func classicGroup(
+        _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
+        within remaining: Duration
+    ) async throws(ClientError) -> GroupDescription {
+        var request = DescribeGroupsRequest()
+        request.groups = [id]
+        request.unknownTaggedFields = taggedFields
+        let response = try await send(request, to: .node(node.id), within: remaining).message
+        guard let group = response.groups.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no group.")
+        }
+        try group.errorCode.check(group.errorMessage)
+        // Before version 6, brokers report a nonexistent group as `Dead`.
+        if group.groupState == "Dead", group.members.isEmpty {
+            throw .rejected(.groupIdNotFound, message: nil)
+        }
+        let members = group.members.map { member in
+            GroupDescription.Member(
+                id: member.memberID, instanceID: member.groupInstanceID, clientID: member.clientID,
+                host: member.clientHost, assignment: Self.assignment(member.memberAssignment),
+                epoch: nil, target: nil, isUpgraded: nil)
+        }
+        return GroupDescription(
+            id: id, isClassic: true, state: group.groupState, assignor: group.protocolData.text,
+            epoch: nil, targetEpoch: nil, members: members.sorted { $0.id < $1.id },
+            coordinator: node, history: try GroupRebalance.all(in: group.unknownTaggedFields))
+    }
+
+    /// Decodes a consumer assignment. Returns nil if that fails, as it may for other protocol types.
+    private static func assignment(_ bytes: SharedBytes) -> [TopicPartition]? {
+        do { return try ConsumerProtocol.partitions(bytes) } catch { return nil }
+    }
+
+    /// Deletes empty groups. Returns a result for each group.
+    public func deleteGroups(
+        _ ids: [Identifier]
+    ) async -> [(id: Identifier, failure: ClientError?)] {
+        var results: [(id: Identifier, failure: ClientError?)] = []
+        for id in ids {
+            do {
+                try await withCoordinator(of: id, "deleting group \(id)") {
+                    node, remaining throws(ClientError) -> Void in
+                    var request = DeleteGroupsRequest()
+                    request.groupsNames = [id]
+                    let response = try await send(request, to: .node(node.id), within: remaining)
+                        .message
+                    for result in response.results { try result.errorCode.check() }
+                }
+                results.append((id, nil))
+            } catch {
+                results.append((id, error))
+            }
+        }
+        return results
+    }
+
+    /// Removes members from a classic group. Returns a result for each member, in input order.
+    public func removeMembers(
+        _ members: [MemberToRemove], from id: Identifier, reason: String
+    ) async throws(ClientError) -> [(member: MemberToRemove, failure: ClientError?)] {
+        var request = LeaveGroupRequest()
+        request.groupID = id
+        request.members = members.map { member in
+            var identity = LeaveGroupRequest.MemberIdentity()
+            switch member {
+            case .memberID(let id): identity.memberID = id
+            case .instanceID(let id): identity.groupInstanceID = id
+            }
+            identity.reason = reason
+            return identity
+        }
+        let preparedRequest = request
+        let response = try await withCoordinator(of: id, "removing members of \(id)") {
+            node, remaining throws(ClientError) -> LeaveGroupResponse in
+            let response = try await send(
+                preparedRequest, to: .node(node.id), versions: 3...5, within: remaining
+            )
+            .message
+            try response.errorCode.check()
+            return response
+        }
+        return zip(members, response.members).map { member, result in
+            (member, result.errorCode == .none ? nil : .rejected(result.errorCode, message: nil))
+        }
+    }
+}
+
+extension GroupRebalance {
+    /// Decodes the rebalance history from Martlet's tagged field in a described group.
+    fileprivate static func all(
+        in fields: [RawTaggedField]
+    ) throws(ClientError) -> [GroupRebalance] {
+        let history: GroupHistory?
+        do { history = try GroupHistory(in: fields) } catch {
+            throw .rejected(.unknownServerError, message: "Malformed rebalance history: \(error)")
+        }
+        return (history?.rebalances ?? []).map { reported in
+            GroupRebalance(
+                startTime: Timestamp(reported.beganMs), duration: .milliseconds(reported.tookMs),
+                cause: reported.cause, member: reported.memberID,
+                waitedFor: reported.waitedForMemberID,
+                hasTimedOut: reported.hasTimedOut, generation: reported.generation,
+                memberCount: Int(reported.members))
+        }
+    }
+}
+
+// MARK: - Coordinator lookup
+
+extension Admin {
+    /// The coordinator key type. Raw values are the values in the wire protocol.
+    enum CoordinatorType: Int8 {
+        case group = 0
+        case transaction = 1
+    }
+
+    /// Runs `body` against the coordinator of a group or transactional ID. Each retry looks up the coordinator again.
+    func withCoordinator<R: Sendable>(
+        of key: Identifier, kind: CoordinatorType = .group, _ operation: String,
+        _ body: (_ node: NodeDescription, _ remaining: Duration) async throws(ClientError) -> R
+    ) async throws(ClientError) -> R {
+        try await retrying(operation) { remaining throws(ClientError) -> R in
+            let node = try await coordinator(of: key, kind, within: remaining)
+            return try await body(node, remaining)
+        }
+    }
+
+    private func coordinator(
+        of key: Identifier, _ kind: CoordinatorType, within remaining: Duration
+    ) async throws(ClientError) -> NodeDescription {
+        var request = FindCoordinatorRequest()
+        request.keyType = kind.rawValue
+        request.coordinatorKeys = [key]
+        let response = try await send(request, versions: 4...6, within: remaining).message
+        guard let found = response.coordinators.first else {
+            throw .rejected(.coordinatorNotAvailable, message: nil)
+        }
+        try found.errorCode.check(found.errorMessage)
+        return NodeDescription(
+            id: BrokerID(found.nodeID),
+            address: ServerAddress(host: found.host, port: UInt16(clamping: found.port)),
+            rack: nil, isFenced: false)
+    }
+}

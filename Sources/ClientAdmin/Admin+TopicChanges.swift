@@ -1,0 +1,254 @@
+public import ClientCore
+public import Model
+internal import Wire
+internal import WireMessages
+
+extension Admin {
+    /// Creates topics and throws the first error. Topics succeed or fail independently. After an attempt with an
+    /// unknown outcome, a topic counts as created if it did not exist before and now matches the request.
+    public func createTopics(
+        _ topics: [NewTopic], validateOnly: Bool = false
+    ) async throws(ClientError) {
+        var request = CreateTopicsRequest()
+        request.validateOnly = validateOnly
+        request.topics = topics.map { topic in
+            var entry = CreateTopicsRequest.CreatableTopic()
+            entry.name = topic.name
+            let isAssigned = !topic.assignment.isEmpty
+            entry.numPartitions = isAssigned ? -1 : topic.partitionCount ?? -1
+            entry.replicationFactor = isAssigned ? -1 : topic.replicationFactor ?? -1
+            entry.assignments = topic.assignment.enumerated().map { index, brokers in
+                var assignment = CreateTopicsRequest.CreatableReplicaAssignment()
+                assignment.partitionIndex = Int32(index)
+                assignment.brokerIDs = brokers.map(\.rawValue)
+                return assignment
+            }
+            entry.configs = topic.configs.map { setting in
+                var config = CreateTopicsRequest.CreatableTopicConfig()
+                config.name = setting.name
+                config.value = setting.value
+                return config
+            }
+            return entry
+        }
+        // Version 4 is the first that allows a default partition count and replication factor.
+        let usesDefaults = topics.contains {
+            $0.assignment.isEmpty && ($0.partitionCount == nil || $0.replicationFactor == nil)
+        }
+        let minimumVersion: Int16 = usesDefaults ? 4 : 2
+        let versions = minimumVersion...CreateTopicsRequest.validVersions.upperBound
+        var changes: [Identifier: TopicChange] = [:]
+        let tracked = validateOnly ? [] : topics.map(\.name)
+        try await retrying("creating topics") { limit throws(ClientError) -> Void in
+            let remaining = try await track(.create, of: tracked, in: &changes, within: limit)
+            request.timeoutMs = Self.serverTimeout(remaining)
+            let response = try await send(
+                request, to: .controller, versions: versions, within: remaining)
+            for topic in response.message.topics {
+                changes[topic.name]?.record(topic.errorCode, afterLostResponse: response.isRetry)
+            }
+            for topic in response.message.topics {
+                if changes[topic.name]?.mayBeCausedByEarlierAttempt(topic.errorCode) == true,
+                    let requested = topics.first(where: { $0.name == topic.name }),
+                    try await topicMatches(requested)
+                {
+                    continue
+                }
+                try topic.errorCode.check(topic.errorMessage)
+            }
+        }
+    }
+
+    /// Reads the initial state of the topics into `changes`, unless an earlier attempt has done so. Returns the part of
+    /// `limit` that remains.
+    private func track(
+        _ kind: TopicChange.Kind, of names: [Identifier],
+        in changes: inout [Identifier: TopicChange], within limit: Duration
+    ) async throws(ClientError) -> Duration {
+        guard changes.isEmpty, !names.isEmpty else { return limit }
+        let start = await now()
+        let states = try await states(of: names, within: limit)
+        for name in names { changes[name] = TopicChange(kind, before: states[name] ?? .unknown) }
+        return max(limit - (await now() - start), .milliseconds(1))
+    }
+
+    /// Returns the state of each topic according to the broker that forwards the changes. Omits the topics whose state
+    /// cannot be read.
+    private func states(
+        of names: [Identifier], within limit: Duration
+    ) async throws(ClientError) -> [Identifier: TopicChange.TopicState] {
+        // Controllers do not serve Metadata requests.
+        guard configuration.endpointType != .controllers else { return [:] }
+        var request = MetadataRequest()
+        request.allowAutoTopicCreation = false
+        request.topics = names.map { name in
+            var topic = MetadataRequest.MetadataRequestTopic()
+            topic.name = name
+            return topic
+        }
+        let response = try await send(
+            request, to: .controller, versions: 4...MetadataRequest.validVersions.upperBound,
+            within: limit)
+        var states: [Identifier: TopicChange.TopicState] = [:]
+        for topic in response.message.topics {
+            guard let name = topic.name else { continue }
+            if topic.errorCode == .none { states[name] = .partitions(topic.partitions.count) }
+            if topic.errorCode == .unknownTopicOrPartition { states[name] = .absent }
+        }
+        return states
+    }
+
+    /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if
+    /// the queried broker does not know the topic yet.
+    private func topicMatches(_ requested: NewTopic) async throws(ClientError) -> Bool {
+        let replicas: [[BrokerID]]
+        switch try await describeTopics([requested.name]).first?.result {
+        case .success(let found): replicas = found.partitions.map(\.replicas)
+        case .failure(let error) where error.isRetriable: throw error
+        case .failure, nil: return false
+        }
+        if !requested.assignment.isEmpty { return replicas == requested.assignment }
+        return requested.partitionCount.map { $0 < 0 || Int($0) == replicas.count } ?? true
+            && requested.replicationFactor.map { $0 < 0 || Int($0) == replicas.first?.count }
+                ?? true
+    }
+
+    /// Deletes topics and throws the first error.
+    public func deleteTopics(_ names: [Identifier]) async throws(ClientError) {
+        var request = DeleteTopicsRequest()
+        // Versions up to 5 carry a plain list of topic names.
+        request.topicNames = names
+        try await delete(request, versions: 1...5, "deleting topics")
+    }
+
+    /// Deletes a topic by ID, so that another topic with the same name is not affected (KIP-516).
+    public func deleteTopic(id: TopicID) async throws(ClientError) {
+        var topic = DeleteTopicsRequest.DeleteTopicState()
+        topic.topicID = id.uuid
+        var request = DeleteTopicsRequest()
+        request.topics = [topic]
+        try await delete(request, versions: 6...6, "deleting topic \(id)")
+    }
+
+    /// Sends a DeleteTopics request. An unknown topic fails without a retry. After an attempt with an unknown outcome,
+    /// it counts as deleted unless it is known not to have existed before.
+    private func delete(
+        _ request: DeleteTopicsRequest, versions: ClosedRange<Int16>, _ operation: String
+    ) async throws(ClientError) {
+        let names = request.topicNames
+        // A request by ID has one topic. Its key is the empty name.
+        var changes: [Identifier: TopicChange] =
+            names.isEmpty ? ["": TopicChange(.delete, before: .unknown)] : [:]
+        let missing = try await retrying(operation) { limit throws(ClientError) -> ClientError? in
+            let remaining = try await track(.delete, of: names, in: &changes, within: limit)
+            var request = request
+            request.timeoutMs = Self.serverTimeout(remaining)
+            let response = try await send(
+                request, to: .controller, versions: versions, within: remaining)
+            let results = response.message.responses.map {
+                (key: names.isEmpty ? "" : $0.name ?? "", topic: $0)
+            }
+            for (key, topic) in results {
+                changes[key]?.record(topic.errorCode, afterLostResponse: response.isRetry)
+            }
+            var missing: ClientError?
+            for (key, topic) in results {
+                if changes[key]?.mayBeCausedByEarlierAttempt(topic.errorCode) == true { continue }
+                switch topic.errorCode {
+                case .unknownTopicOrPartition, .unknownTopicId:
+                    missing = .rejected(topic.errorCode, message: topic.errorMessage)
+                default: try topic.errorCode.check(topic.errorMessage)
+                }
+            }
+            return missing
+        }
+        if let missing { throw missing }
+    }
+
+    /// Increases a topic's partition count to `count`. `assignment` lists the replicas of each new partition. After
+    /// an attempt with an unknown outcome, it succeeds if the topic had fewer partitions and now has `count`.
+    public func createPartitions(
+        of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
+    ) async throws(ClientError) {
+        var changes: [Identifier: TopicChange] = [:]
+        try await retrying("adding partitions to \(topic)") { limit throws(ClientError) -> Void in
+            let remaining = try await track(
+                .addPartitions(total: Int(count)), of: [topic], in: &changes, within: limit)
+            var entry = CreatePartitionsRequest.CreatePartitionsTopic()
+            entry.name = topic
+            entry.count = count
+            entry.assignments = assignment?.map { brokers in
+                var assignment = CreatePartitionsRequest.CreatePartitionsAssignment()
+                assignment.brokerIDs = brokers.map(\.rawValue)
+                return assignment
+            }
+            var request = CreatePartitionsRequest()
+            request.timeoutMs = Self.serverTimeout(remaining)
+            request.topics = [entry]
+            let response = try await send(request, to: .controller, within: remaining)
+            for result in response.message.results {
+                changes[topic]?.record(result.errorCode, afterLostResponse: response.isRetry)
+                if changes[topic]?.mayBeCausedByEarlierAttempt(result.errorCode) == true,
+                    try await states(of: [topic], within: remaining)[topic]
+                        == .partitions(Int(count))
+                {
+                    continue
+                }
+                try result.errorCode.check(result.errorMessage)
+            }
+        }
+    }
+
+    /// Triggers leader elections for these partitions, or for all partitions if nil. Returns a result for each
+    /// partition that the controller considered, with a nil failure on success.
+    public func electLeaders(
+        _ type: ElectionType, of partitions: [TopicPartition]?
+    ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
+        try await retrying("electing leaders") {
+            remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
+            var request = ElectLeadersRequest()
+            request.electionType = type.rawValue
+            request.timeoutMs = Self.serverTimeout(remaining)
+            request.topicPartitions = partitions.map(Self.grouped)
+            let minimumVersion: Int16 = type == .unclean ? 1 : 0
+            let response = try await send(
+                request, to: .controller,
+                versions: minimumVersion...ElectLeadersRequest.validVersions.upperBound,
+                within: remaining
+            ).message
+            try response.errorCode.check()
+            return response.replicaElectionResults.flatMap { topic in
+                topic.partitionResult.map { result in
+                    let partition = TopicPartition(topic.topic, result.partitionID)
+                    guard result.errorCode != .none else { return (partition, nil) }
+                    return (
+                        partition, .rejected(result.errorCode, message: result.errorMessage)
+                    )
+                }
+            }.sorted { $0.partition < $1.partition }
+        }
+    }
+
+    private static func grouped(
+        _ partitions: [TopicPartition]
+    ) -> [ElectLeadersRequest.TopicPartitions] {
+        var topics: [ElectLeadersRequest.TopicPartitions] = []
+        for partition in partitions.sorted() {
+            if topics.last?.topic == partition.topic {
+                topics[topics.count - 1].partitions.append(partition.partition)
+            } else {
+                var topic = ElectLeadersRequest.TopicPartitions()
+                topic.topic = partition.topic
+                topic.partitions = [partition.partition]
+                topics.append(topic)
+            }
+        }
+        return topics
+    }
+
+    /// Returns the timeout in milliseconds to put in a request: the remaining time, capped at the default request
+    /// timeout of 30 seconds.
+    static func serverTimeout(_ remaining: Duration) -> Int32 {
+        Int32(clamping: min(remaining, .seconds(30)).inMilliseconds)
+    }
+}

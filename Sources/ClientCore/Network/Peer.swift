@@ -1,0 +1,11 @@
+public import Model
+
+/// The remote end of a connection: a bootstrap server whose node ID is unknown, a node, or the group coordinator.
+public enum Peer: Hashable, Sendable {
+    /// An index into the configured bootstrap servers.
+    case bootstrap(Int)
+    case node(BrokerID)
+    /// The group coordinator. It has a dedicated connection, because it may hold a JoinGroup request for minutes, which
+    /// would block all later responses on that connection.
+    case coordinator
+}

@@ -1,0 +1,233 @@
+internal import Bytes
+internal import Model
+
+/// A file on a simulated disk, comparable to an inode. It holds both the visible and the durable content.
+package final class DiskFile {
+    /// A modification since the file's last fsync.
+    enum Change {
+        case wrote(SharedBytes, at: Int)
+        case resized(to: Int)
+    }
+
+    static let sectorBytes = 512
+
+    let number: UInt64
+    package private(set) var content = FileExtents()
+    private var durable = FileExtents() { didSet { durableVersion += 1 } }
+    /// Incremented whenever the durable content changes.
+    package private(set) var durableVersion = 0
+    private var changes: [Change] = []
+    /// The modification time, according to the writer's wall clock.
+    var lastWritten = Timestamp(0)
+    /// Number of changes that are durable.
+    private var changesDurable = 0
+    /// The lowest offsets at which the visible and the durable content changed since the checker last read them.
+    private var dirtyFrom = 0
+    private var durablyDirtyFrom = 0
+
+    init(number: UInt64) { self.number = number }
+
+    func write(_ bytes: SharedBytes, at offset: Int) {
+        content.write(bytes, at: offset)
+        dirtyFrom = min(dirtyFrom, offset)
+        changes.append(.wrote(bytes, at: offset))
+    }
+
+    func resize(to size: Int) {
+        guard size != content.size else { return }
+        dirtyFrom = min(dirtyFrom, size, content.size)
+        content.resize(to: size)
+        changes.append(.resized(to: size))
+    }
+
+    // MARK: Corruption
+
+    /// Flips one bit of the durable content to simulate bit rot. Returns false if `offset` is beyond the durable size.
+    func flipBit(_ bit: Int, at offset: Int) -> Bool {
+        guard offset < durable.size else { return false }
+        let flipped = durable.read(at: offset, count: 1)[0] ^ (1 << UInt8(bit & 7))
+        durable.write(SharedBytes([flipped]), at: offset)
+        dirtyFrom = min(dirtyFrom, offset)
+        durablyDirtyFrom = min(durablyDirtyFrom, offset)
+        if offset < content.size { content.write(SharedBytes([flipped]), at: offset) }
+        return true
+    }
+
+    /// Resizes the file and makes its current content durable, to simulate a modification from outside the broker.
+    func resizeDurably(at size: Int) {
+        content.resize(to: size)
+        durable = content
+        dirtyFrom = 0
+        durablyDirtyFrom = 0
+        changesDurable += changes.count
+        changes = []
+    }
+
+    /// The content that is guaranteed to survive a power loss.
+    package var durableContent: FileExtents { durable }
+
+    /// True if the file has no unsynced changes.
+    package var isDurable: Bool { changes.isEmpty }
+
+    // MARK: Change tracking
+
+    /// Returns the lowest offset modified since the previous call, or `Int.max` if none was. Supports one reader only.
+    package func takeDirtyOffset() -> Int {
+        defer { dirtyFrom = .max }
+        return dirtyFrom
+    }
+
+    /// Like `takeDirtyOffset`, but for the durable content.
+    package func takeDurableDirtyOffset() -> Int {
+        defer { durablyDirtyFrom = .max }
+        return durablyDirtyFrom
+    }
+
+    // MARK: Syncs
+
+    /// A snapshot taken when an fsync starts. It is the content that the fsync will make durable.
+    struct Mark {
+        fileprivate let content: FileExtents
+        fileprivate let changes: Int
+    }
+
+    var mark: Mark { Mark(content: content, changes: changesDurable + changes.count) }
+
+    func synced(_ mark: Mark) {
+        guard mark.changes > changesDurable else { return }
+        durable = mark.content
+        let count = mark.changes - changesDurable
+        for change in changes[..<count] {
+            switch change {
+            case .wrote(_, let offset): durablyDirtyFrom = min(durablyDirtyFrom, offset)
+            case .resized(let size): durablyDirtyFrom = min(durablyDirtyFrom, size)
+            }
+        }
+        changes.removeFirst(count)
+        changesDurable = mark.changes
+    }
+
+    /// Returns the file as found after a power loss. Of the unsynced changes it keeps none, all, a random subset of
+    /// sectors, or a prefix that ends in a torn write.
+    func afterPowerLoss(_ random: inout PRNG) -> DiskFile {
+        let file = DiskFile(number: number)
+        var left = durable
+        if !changes.isEmpty {
+            switch random.below(4) {
+            case 0: break
+            case 1: left = content
+            case 2: keepSectors(&left, &random)
+            default: keepPrefix(&left, &random)
+            }
+        }
+        file.content = left
+        file.durable = left
+        file.lastWritten = lastWritten
+        return file
+    }
+
+    private func keepSectors(_ left: inout FileExtents, _ random: inout PRNG) {
+        for change in changes {
+            switch change {
+            case .resized(let size):
+                // Writes after a truncation go to new blocks, so losing the truncation also loses them.
+                guard random.below(2) == 0 else { return }
+                left.resize(to: size)
+            case .wrote(let bytes, let offset):
+                var position = 0
+                while position < bytes.count {
+                    let toBoundary = Self.sectorBytes - (offset + position) % Self.sectorBytes
+                    let end = min(bytes.count, position + toBoundary)
+                    if random.below(2) == 0 {
+                        left.write(bytes[position..<end], at: offset + position)
+                    }
+                    position = end
+                }
+            }
+        }
+    }
+
+    private func keepPrefix(_ left: inout FileExtents, _ random: inout PRNG) {
+        let whole = random.below(changes.count)
+        for change in changes[..<whole] { apply(change, to: &left) }
+        guard case .wrote(let bytes, let offset) = changes[whole] else { return }
+        left.write(bytes[0..<random.below(bytes.count + 1)], at: offset)
+    }
+
+    private func apply(_ change: Change, to extents: inout FileExtents) {
+        switch change {
+        case .wrote(let bytes, let offset): extents.write(bytes, at: offset)
+        case .resized(let size): extents.resize(to: size)
+        }
+    }
+}
+
+/// A directory on a simulated disk, with both its visible and its durable entries.
+package final class DiskDirectory {
+    let number: UInt64
+    private(set) var entries: [String: DiskEntry] = [:]
+    package private(set) var durable: [String: DiskEntry] = [:]
+    /// The log segment files among `entries` and among `durable`, respectively.
+    package private(set) var segments = SegmentFileIndex()
+    package private(set) var durableSegments = SegmentFileIndex()
+
+    init(number: UInt64) { self.number = number }
+
+    /// Creates a directory as found after a power loss, with all entries durable.
+    init(number: UInt64, holding entries: [String: DiskEntry]) {
+        self.number = number
+        self.entries = entries
+        durable = entries
+        for (name, entry) in entries { segments.set(name, entry) }
+        durableSegments = segments
+    }
+
+    /// Binds `name` to `entry`, or removes the name if `entry` is nil.
+    func set(_ name: String, _ entry: DiskEntry?) {
+        entries[name] = entry
+        segments.set(name, entry)
+    }
+
+    /// Like `set`, but for the entries that survive a power loss.
+    func setDurably(_ name: String, _ entry: DiskEntry?) {
+        durable[name] = entry
+        durableSegments.set(name, entry)
+    }
+}
+
+package enum DiskEntry {
+    case file(DiskFile)
+    case directory(DiskDirectory)
+
+    var number: UInt64 {
+        switch self {
+        case .file(let file): file.number
+        case .directory(let directory): directory.number
+        }
+    }
+}
+
+/// An atomic change of directory entries. A rename is a single change, so a power loss keeps all of it or none of it.
+struct DirectoryEntryChange {
+    struct Name {
+        let directory: DiskDirectory
+        let name: String
+    }
+
+    /// The name to remove, provided that it still refers to `entry`.
+    var removed: Name?
+    /// The name to add.
+    var added: Name?
+    let entry: DiskEntry
+
+    func touches(_ directory: DiskDirectory) -> Bool {
+        removed?.directory === directory || added?.directory === directory
+    }
+
+    func applyDurably() {
+        if let removed, removed.directory.durable[removed.name]?.number == entry.number {
+            removed.directory.setDurably(removed.name, nil)
+        }
+        if let added { added.directory.setDurably(added.name, entry) }
+    }
+}
