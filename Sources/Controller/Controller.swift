@@ -1,7 +1,7 @@
+internal import Configuration
 public import InternalRecords
 public import Metadata
 public import Model
-internal import Configuration
 
 /// The state machine of an active or standby controller. It corresponds to Kafka's `QuorumController`.
 ///

@@ -9,8 +9,8 @@ internal import ServerCore
 internal import StorageTools
 internal import Synchronization
 internal import Telemetry
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 internal import Tools
 
 /// The `martlet server-start FILE [--override k=v]…` command. It runs a node in the foreground until SIGTERM or Ctrl-C.

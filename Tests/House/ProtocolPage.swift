@@ -1,4 +1,3 @@
-import Model
 import Wire
 
 @testable import KafkaAPIs

@@ -1,7 +1,7 @@
 import Model
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 @Suite("The quorum-state file")
 struct ElectionStateTests {

@@ -5,6 +5,8 @@ import Testing
 import TextFormats
 
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import NodeTools
 @testable import ToolKit
 

@@ -4,6 +4,8 @@ import Testing
 
 @testable import AdminTools
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import ToolKit
 
 @Suite("The features tool")

@@ -4,6 +4,8 @@ import TestSupport
 import Testing
 
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import ClientTools
 @testable import NodeTools
 @testable import Telemetry

@@ -1,5 +1,6 @@
 import Bytes
 import Client
+import ClientAdmin
 import Model
 import Testing
 

@@ -7,6 +7,8 @@ import Testing
 import Wire
 
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import ClientTools
 @testable import ToolIO
 @testable import ToolKit

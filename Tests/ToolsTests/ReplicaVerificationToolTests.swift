@@ -5,6 +5,8 @@ import TestSupport
 import Testing
 
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import ClientTools
 @testable import ToolIO
 

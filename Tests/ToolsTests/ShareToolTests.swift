@@ -7,6 +7,8 @@ import Testing
 import TextFormats
 
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import ClientTools
 @testable import GroupTools
 @testable import ToolIO

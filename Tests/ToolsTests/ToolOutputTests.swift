@@ -7,6 +7,8 @@ import Wire
 
 @testable import AdminTools
 @testable import Client
+@testable import ClientAdmin
+@testable import ClientCore
 @testable import ClientTools
 @testable import ToolKit
 

@@ -1,8 +1,9 @@
 internal import Client
+internal import ClientAdmin
 internal import Model
+internal import TextFormats
 internal import ToolIO
 package import ToolKit
-internal import TextFormats
 internal import Wire
 
 /// The `kafka-leader-election` tool, which triggers preferred or unclean leader elections.

@@ -1,12 +1,13 @@
 internal import Client
+internal import ClientAdmin
 internal import Configuration
 internal import LogStorage
 internal import Model
 internal import Networking
 internal import Platform
+internal import TextFormats
 internal import ToolIO
 internal import ToolKit
-internal import TextFormats
 
 /// The `add-controller` and `remove-controller` subcommands (KIP-853).
 extension MetadataQuorumCommand {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Client
+internal import ClientAdmin
 internal import Model
 internal import Ports
 internal import ToolKit

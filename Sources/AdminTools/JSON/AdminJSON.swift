@@ -1,5 +1,6 @@
 internal import Bytes
-package import Client
+internal import Client
+internal import ClientAdmin
 package import Model
 package import ToolIO
 

@@ -1,9 +1,9 @@
 internal import Client
 internal import Model
+internal import TextFormats
 internal import ToolIO
 internal import ToolKit
 internal import Wire
-internal import TextFormats
 
 /// A target replica assignment, in the JSON format that `kafka-reassign-partitions` reads and writes.
 struct ReassignmentPlan: Equatable {

@@ -1,8 +1,9 @@
 internal import Client
+internal import ClientAdmin
 internal import Model
+internal import TextFormats
 internal import ToolIO
 package import ToolKit
-internal import TextFormats
 internal import Wire
 
 /// The `kafka-delete-records` tool, which deletes the records before a given offset in each partition.

@@ -1,8 +1,8 @@
 internal import Client
 internal import Configuration
 internal import Model
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 extension ConsumerConfiguration {
     /// Applies the consumer group properties for the group `id`. Does nothing if `id` is nil.

@@ -1,8 +1,8 @@
 internal import Client
 internal import Compression
 internal import Configuration
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 extension ProducerConfiguration {
     /// Applies the supported producer properties and ignores all others.

@@ -1,8 +1,8 @@
 internal import Client
 internal import Configuration
 internal import Model
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 extension ShareConfiguration {
     /// Applies the supported share consumer properties.

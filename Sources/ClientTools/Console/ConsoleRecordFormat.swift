@@ -3,9 +3,9 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Records
+internal import TextFormats
 internal import ToolIO
 internal import ToolKit
-internal import TextFormats
 
 /// The output format of `kafka-console-consumer`, as configured by `--formatter` and `--formatter-property`.
 struct ConsoleRecordFormat: Sendable {

@@ -3,8 +3,8 @@ internal import Client
 internal import Configuration
 internal import Model
 internal import Records
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 /// The input format of `kafka-console-producer`, as configured by `--reader-property`.
 struct LineFormat: Sendable {

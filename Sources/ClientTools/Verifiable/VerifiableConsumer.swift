@@ -1,10 +1,11 @@
 internal import Client
+internal import ClientAdmin
 internal import Configuration
 internal import Model
 internal import Platform
+internal import TextFormats
 internal import ToolIO
 package import ToolKit
-internal import TextFormats
 
 /// The `kafka-verifiable-consumer` tool, which consumes in a consumer group and prints each event as JSON.
 package enum VerifiableConsumer: Tool {

@@ -1,6 +1,6 @@
+public import Configuration
 internal import InternalRecords
 internal import Metadata
-public import Configuration
 public import Model
 
 /// A request to create one topic.

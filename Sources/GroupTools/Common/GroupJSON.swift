@@ -1,4 +1,5 @@
-package import Client
+internal import Client
+internal import ClientAdmin
 internal import Model
 package import ToolIO
 

@@ -1,7 +1,7 @@
 internal import Configuration
 internal import Model
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 extension ContainerConfiguration {
     /// The directories in which Bitnami's image looks for configuration files and certificates.

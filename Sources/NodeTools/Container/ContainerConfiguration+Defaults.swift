@@ -1,7 +1,7 @@
 internal import Configuration
 internal import Model
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 extension ContainerConfiguration {
     /// Sets the keys that a node needs and that no variable specifies.

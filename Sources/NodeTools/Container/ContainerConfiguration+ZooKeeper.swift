@@ -1,6 +1,6 @@
 internal import Configuration
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 extension ContainerConfiguration {
     /// Translates `port`, `host.name`, `advertised.host.name` and `advertised.port`, which Kafka 3 removed, to

@@ -1,7 +1,7 @@
 internal import Configuration
 internal import Model
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 /// The configuration of a node in a container, derived from its variables and mounted files (decision 70).
 ///

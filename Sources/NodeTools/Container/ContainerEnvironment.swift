@@ -1,6 +1,6 @@
 internal import Configuration
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 /// The environment variables of a container, with the naming rules of the Apache, Confluent, Bitnami and wurstmeister
 /// images of Kafka.

@@ -4,9 +4,9 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import StorageTools
+internal import TextFormats
 internal import ToolIO
 package import ToolKit
-internal import TextFormats
 
 /// `martlet container-start`, the default command of the container image.
 ///

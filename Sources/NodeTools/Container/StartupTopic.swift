@@ -1,12 +1,13 @@
 internal import Client
+internal import ClientAdmin
 internal import Configuration
 internal import Model
 internal import Platform
 internal import Ports
 internal import SASL
+internal import TextFormats
 internal import ToolIO
 internal import ToolKit
-internal import TextFormats
 internal import Wire
 internal import WireMessages
 

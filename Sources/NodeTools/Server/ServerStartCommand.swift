@@ -1,9 +1,9 @@
 internal import Configuration
 internal import Networking
 internal import Platform
+internal import TextFormats
 internal import ToolIO
 package import ToolKit
-internal import TextFormats
 
 /// The `kafka-server-start` tool. This type declares the flags and implements `--daemon`. The executable runs a
 /// foreground node itself (see `Tools.serverArguments`).

@@ -3,9 +3,9 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Ports
+internal import TextFormats
 internal import ToolIO
 package import ToolKit
-internal import TextFormats
 
 /// The `kafka-server-stop` tool, which signals the nodes on this machine to shut down gracefully.
 package enum ServerStopCommand: Tool {

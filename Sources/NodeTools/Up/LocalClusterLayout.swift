@@ -6,8 +6,8 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import StorageTools
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 
 /// The layout of a `martlet up` cluster: the ports, directories and configuration of each node.
 struct LocalClusterLayout: Sendable {

@@ -1,7 +1,7 @@
 internal import Configuration
 internal import Model
-internal import TextFormats
 public import SimulatedIO
+internal import TextFormats
 
 /// A complete cluster on one thread: nodes, disks, network and clients. The seed determines its entire history.
 public final class SimulatedCluster {

@@ -1,8 +1,8 @@
 internal import InternalRecords
 internal import Metadata
 internal import Model
-internal import ToolKit
 internal import TextFormats
+internal import ToolKit
 internal import Wire
 
 /// A metadata image represented as a file tree, which the metadata shell browses.

@@ -1,4 +1,5 @@
-package import Client
+internal import Client
+internal import ClientAdmin
 package import Model
 
 /// A value that has a representation in `--json` output. `docs/json-output.md` describes the documents.

@@ -1,5 +1,4 @@
 package import Model
-internal import Model
 internal import TextFormats
 
 /// Formatting and parsing of UTC timestamps, in the formats of Kafka's tools.

@@ -1,7 +1,6 @@
 package import Model
-internal import ToolIO
-internal import Model
 internal import TextFormats
+internal import ToolIO
 
 /// A date format in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC with English names.
 package struct DatePattern: Hashable, Sendable {

@@ -1,12 +1,11 @@
 internal import Client
-package import Configuration
+internal import Configuration
 package import Model
 internal import Networking
 internal import Ports
 package import SASL
+package import TextFormats
 internal import ToolIO
-internal import SASL
-internal import TextFormats
 
 extension ToolContext {
     /// Parses `security.protocol`. The default is `PLAINTEXT`.

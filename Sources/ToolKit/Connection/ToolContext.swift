@@ -1,12 +1,13 @@
 internal import Bytes
 package import Client
-package import Configuration
+package import ClientAdmin
+internal import Configuration
 package import Model
 internal import Networking
 package import Platform
 internal import Ports
+package import TextFormats
 public import ToolIO
-internal import TextFormats
 
 /// The environment that the executable provides to a tool: output streams, file system and client runtime.
 public struct ToolContext: Sendable {

@@ -1,4 +1,5 @@
 package import Client
+internal import ClientAdmin
 package import Model
 internal import ToolIO
 

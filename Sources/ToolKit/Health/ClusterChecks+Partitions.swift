@@ -1,4 +1,5 @@
 internal import Client
+internal import ClientAdmin
 internal import Model
 internal import ToolIO
 

@@ -1,4 +1,5 @@
 internal import Client
+internal import ClientAdmin
 internal import Model
 
 /// The health checks of a running cluster. Each check is a pure function from `ClusterSnapshot` to findings.

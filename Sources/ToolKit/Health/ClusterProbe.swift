@@ -1,4 +1,5 @@
 package import Client
+package import ClientAdmin
 internal import Model
 internal import Platform
 internal import ToolIO

@@ -1,4 +1,5 @@
 package import Client
+package import ClientAdmin
 package import Model
 
 /// A snapshot of a running cluster's state, which is the input of the checks in `ClusterChecks`.

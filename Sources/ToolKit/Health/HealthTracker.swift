@@ -1,4 +1,5 @@
 internal import Client
+internal import ClientAdmin
 internal import Model
 
 /// The findings of one probe round, classified by how soon a tool reports them.

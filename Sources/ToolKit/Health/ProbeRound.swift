@@ -1,4 +1,5 @@
 internal import Client
+internal import ClientAdmin
 internal import Model
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.

@@ -3,9 +3,9 @@ import Controller
 import Metadata
 import Model
 import Telemetry
+import TestSupport
 import Testing
 import WireMessages
-import TestSupport
 
 @testable import KRaftServer
 @testable import KafkaAPIs
