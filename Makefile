@@ -159,7 +159,7 @@ fuzz: tested-binary python ## send requests with boundary values to real nodes f
 lint: debug-build $(ACTIONLINT) ## check the Swift formatting and the workflow files, and run the architecture tests
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests
 	$(ACTIONLINT) .github/workflows/*.yml
-	@$(STAGES) unit --filter House
+	@$(STAGES) unit --filter ArchitectureTests
 
 format: ## format all Swift code
 	swift format --in-place --parallel --recursive Package.swift Sources Tests

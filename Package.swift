@@ -1,47 +1,434 @@
 // swift-tools-version: 6.3
-// The module graph, one entry per module. docs/ARCHITECTURE.md explains the layers, and Tests/House enforces them.
+// The module graph, by layer from the bottom up. docs/ARCHITECTURE.md explains the layers, and Tests/ArchitectureTests
+// enforces them.
 
 import PackageDescription
 
-let houseSettings: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
-    .enableUpcomingFeature("ExistentialAny"),
-    .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
-    .strictMemorySafety(),
-    .treatAllWarnings(as: .error),
-    .unsafeFlags(
-        ["-enforce-exclusivity=unchecked", "-cross-module-optimization"],
-        .when(configuration: .release)),
-]
+/// How a release build compiles a module. Decision 0086 has the measurements behind the three levels.
+enum Optimization {
+    /// For code that runs for every record or every Produce and Fetch request. Other modules may inline it.
+    case speed
+    /// The default. It compiles faster than `speed`, and no other module compiles its functions again.
+    case size
+    /// No optimization, for tools that send a few requests and print the result.
+    case buildTime
 
-/// Returns a library target with the project's compiler settings.
-func room(
-    _ name: String, _ uses: [Target.Dependency] = [], plugins: [Target.PluginUsage] = [],
-    exclude: [String] = []
-) -> Target {
-    .target(
-        name: name, dependencies: uses, exclude: exclude, swiftSettings: houseSettings,
-        plugins: plugins)
+    var flags: [String] {
+        switch self {
+        case .speed: ["-cross-module-optimization"]
+        case .size: ["-Osize", "-disable-cmo"]
+        case .buildTime: ["-Onone", "-assert-config", "Release"]
+        }
+    }
 }
 
-/// Returns a test target. It may import the dependencies of the module under test.
-func tests(_ name: String, _ uses: [Target.Dependency], resources: [Resource] = []) -> Target {
-    .testTarget(name: name, dependencies: uses, resources: resources, swiftSettings: houseSettings)
+/// Returns the compiler settings of all Swift targets.
+func settings(_ optimization: Optimization = .size) -> [SwiftSetting] {
+    [
+        .swiftLanguageMode(.v6),
+        .enableUpcomingFeature("ExistentialAny"),
+        .enableUpcomingFeature("InternalImportsByDefault"),
+        .enableUpcomingFeature("MemberImportVisibility"),
+        .strictMemorySafety(),
+        .treatAllWarnings(as: .error),
+        .unsafeFlags(
+            ["-enforce-exclusivity=unchecked"] + optimization.flags, .when(configuration: .release)),
+    ]
+}
+
+/// Returns a library target. If `hasSchemas` is true, the build generates code from its `Definitions` folder.
+func module(
+    _ name: String, in layer: String, uses dependencies: [Target.Dependency],
+    optimize optimization: Optimization = .size, hasSchemas: Bool = false
+) -> Target {
+    .target(
+        name: name, dependencies: dependencies, path: "Sources/\(layer)/\(name)",
+        exclude: ["\(name).md"], swiftSettings: settings(optimization),
+        plugins: hasSchemas ? ["WireGeneratorPlugin"] : [])
+}
+
+/// Returns the test target of a module in `layer`.
+func tests(
+    _ name: String, in layer: String, uses dependencies: [Target.Dependency],
+    resources: [Resource] = []
+) -> Target {
+    .testTarget(
+        name: name, dependencies: dependencies, path: "Tests/\(layer)/\(name)",
+        resources: resources,
+        swiftSettings: settings())
 }
 
 /// Returns a target for a system library, which `make deps` installs.
-func system(_ name: String, _ pkgConfig: String, _ debianPackage: String) -> Target {
+func systemLibrary(_ name: String, pkgConfig: String, debianPackage: String) -> Target {
     .systemLibrary(
         name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig,
         providers: [.apt([debianPackage])])
 }
 
+let system: [Target] = [
+    .target(name: "CCRC", path: "Sources/System/CCRC", cSettings: [.unsafeFlags(["-O3"])]),
+    .target(name: "CPlatform", path: "Sources/System/CPlatform"),
+    .target(name: "CRE2", path: "Sources/System/CRE2", linkerSettings: [.linkedLibrary("re2")]),
+    .target(
+        name: "CTLS", path: "Sources/System/CTLS",
+        linkerSettings: [.linkedLibrary("ssl"), .linkedLibrary("crypto")]),
+    systemLibrary("CZlib", pkgConfig: "zlib", debianPackage: "zlib1g-dev"),
+    systemLibrary("CLZ4", pkgConfig: "liblz4", debianPackage: "liblz4-dev"),
+    systemLibrary("CZstd", pkgConfig: "libzstd", debianPackage: "libzstd-dev"),
+    systemLibrary("CSnappy", pkgConfig: "snappy", debianPackage: "libsnappy-dev"),
+    systemLibrary("COpenSSL", pkgConfig: "libcrypto", debianPackage: "libssl-dev"),
+]
+
+// These targets run only at build time.
+let generators: [Target] = [
+    .target(
+        name: "WireSchema", path: "Sources/Generators/WireSchema",
+        exclude: ["Grammar.md", "WireSchema.md"], swiftSettings: settings(.buildTime)),
+    .executableTarget(
+        name: "wire-generator", dependencies: ["WireSchema"],
+        path: "Sources/Generators/wire-generator", swiftSettings: settings(.buildTime)),
+    .plugin(
+        name: "WireGeneratorPlugin", capability: .buildTool(), dependencies: ["wire-generator"],
+        path: "Sources/Generators/WireGeneratorPlugin"),
+]
+
+let core: [Target] = [
+    module("Bytes", in: "Core", uses: ["CCRC"], optimize: .speed),
+    module("Model", in: "Core", uses: ["Bytes"], optimize: .speed),
+    module("Ports", in: "Core", uses: ["Bytes", "Model"], optimize: .speed),
+]
+
+let formats: [Target] = [
+    module("TextFormats", in: "Formats", uses: ["Bytes", "Model"]),
+    module(
+        "Wire", in: "Formats", uses: ["Bytes", "Model", "TextFormats"], optimize: .speed,
+        hasSchemas: true),
+    module("WireMessages", in: "Formats", uses: ["Bytes", "Model", "Wire"], hasSchemas: true),
+    module(
+        "InternalRecords", in: "Formats", uses: ["Bytes", "Model", "TextFormats", "Wire"],
+        hasSchemas: true),
+    module(
+        "Compression", in: "Formats", uses: ["CZlib", "CLZ4", "CZstd", "CSnappy", "Bytes"],
+        optimize: .speed),
+    module("Records", in: "Formats", uses: ["Bytes", "Model", "Compression"], optimize: .speed),
+    module("Patterns", in: "Formats", uses: ["CRE2"]),
+    module("Cryptography", in: "Formats", uses: ["COpenSSL", "Bytes", "Model"]),
+    module(
+        "SASL", in: "Formats",
+        uses: ["Bytes", "Model", "TextFormats", "Wire", "WireMessages", "Cryptography"]),
+    module("Configuration", in: "Formats", uses: ["Model", "TextFormats"]),
+    module("Telemetry", in: "Formats", uses: ["Bytes", "Model", "TextFormats"], optimize: .speed),
+]
+
+let stateMachines: [Target] = [
+    module("Raft", in: "StateMachines", uses: ["Bytes", "Model", "TextFormats"]),
+    module("Metadata", in: "StateMachines", uses: ["Model", "InternalRecords"]),
+    module(
+        "Controller", in: "StateMachines",
+        uses: ["Bytes", "Model", "InternalRecords", "Configuration", "Metadata"]),
+    module("Replication", in: "StateMachines", uses: ["Model"], optimize: .speed),
+    module(
+        "ProducerState", in: "StateMachines", uses: ["Bytes", "Model", "Records"], optimize: .speed),
+    module("Coordination", in: "StateMachines", uses: ["Model"]),
+    module(
+        "Groups", in: "StateMachines",
+        uses: ["Bytes", "Model", "InternalRecords", "Configuration", "Metadata", "Coordination"]),
+    module(
+        "Transactions", in: "StateMachines",
+        uses: ["Model", "InternalRecords", "Configuration", "Coordination"]),
+    module("Shares", in: "StateMachines", uses: ["Model", "Configuration", "Coordination"]),
+    module(
+        "ShareState", in: "StateMachines",
+        uses: ["Model", "InternalRecords", "Configuration", "Coordination"]),
+    module("Security", in: "StateMachines", uses: ["Bytes", "Model", "SASL", "Metadata"]),
+]
+
+let io: [Target] = [
+    module(
+        "LogStorage", in: "IO",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Compression", "Records", "ProducerState",
+        ], optimize: .speed),
+    module("Platform", in: "IO", uses: ["CPlatform", "Bytes", "Model", "Ports"], optimize: .speed),
+    module(
+        "Networking", in: "IO", uses: ["CPlatform", "CTLS", "Bytes", "Model", "Ports", "Platform"],
+        optimize: .speed),
+]
+
+let client: [Target] = [
+    module(
+        "ClientCore", in: "Client",
+        uses: [
+            "Bytes", "Model", "Wire", "WireMessages", "InternalRecords", "Compression", "Records",
+            "SASL",
+        ]),
+    module("Client", in: "Client", uses: ["Bytes", "Model", "Ports", "ClientCore"]),
+    module(
+        "ClientAdmin", in: "Client",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
+            "Cryptography", "ClientCore", "Client",
+        ], optimize: .buildTime),
+]
+
+let server: [Target] = [
+    module(
+        "ServerCore", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
+            "Patterns", "Cryptography", "SASL", "Configuration", "Telemetry", "Metadata",
+            "Replication", "Shares", "Security", "LogStorage",
+        ], optimize: .speed),
+    module(
+        "KRaftServer", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
+            "Configuration", "Telemetry", "Raft", "Metadata", "Controller", "LogStorage",
+            "ServerCore",
+        ]),
+    module(
+        "LogManager", in: "Server",
+        uses: ["Bytes", "Model", "Ports", "Configuration", "Telemetry", "LogStorage", "ServerCore"]),
+    module(
+        "RequestPipeline", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "InternalRecords", "Cryptography", "SASL",
+            "Configuration", "Telemetry", "Metadata", "Security", "ServerCore",
+        ], optimize: .speed),
+    module(
+        "Replicas", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "Compression", "Records",
+            "Configuration", "Telemetry", "Metadata", "Replication", "ProducerState",
+            "Transactions", "LogStorage", "ServerCore", "LogManager",
+        ], optimize: .speed),
+    module(
+        "Coordinators", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Compression",
+            "Records", "Patterns", "Configuration", "Telemetry", "Metadata", "Replication",
+            "Coordination", "Groups", "Transactions", "ShareState", "Security", "LogStorage",
+            "ServerCore", "LogManager", "Replicas",
+        ]),
+    module(
+        "ShareDelivery", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "Records", "Configuration",
+            "Telemetry", "Metadata", "Replication", "ProducerState", "Coordination", "Shares",
+            "LogStorage", "ServerCore", "Replicas", "Coordinators",
+        ]),
+    module(
+        "ClusterMembership", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Configuration",
+            "Telemetry", "Raft", "Metadata", "Controller", "Replication", "Security", "ServerCore",
+            "KRaftServer", "LogManager", "RequestPipeline",
+        ]),
+    module(
+        "RequestDispatch", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "Metadata", "Controller",
+            "Replication", "Security", "ServerCore", "LogManager", "RequestPipeline", "Replicas",
+            "Coordinators", "ShareDelivery", "ClusterMembership",
+        ]),
+    module(
+        "KafkaAPIs", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
+            "Patterns", "Cryptography", "Configuration", "Telemetry", "Raft", "Metadata",
+            "Controller", "Replication", "ProducerState", "Coordination", "Groups", "Transactions",
+            "Shares", "ShareState", "Security", "LogStorage", "ServerCore", "KRaftServer",
+            "LogManager", "RequestPipeline", "Replicas", "Coordinators", "ShareDelivery",
+            "ClusterMembership", "RequestDispatch",
+        ]),
+    module(
+        "Broker", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "InternalRecords", "Configuration", "Telemetry", "Raft",
+            "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
+            "LogManager", "RequestPipeline", "Replicas", "ClusterMembership", "RequestDispatch",
+            "KafkaAPIs",
+        ]),
+]
+
+let tools: [Target] = [
+    module(
+        "ToolIO", in: "Tools",
+        uses: [
+            "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Platform", "Client",
+            "ClientAdmin",
+        ]),
+    module(
+        "ToolKit", in: "Tools",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Patterns", "SASL", "Configuration",
+            "Metadata", "Platform", "Networking", "Client", "ClientAdmin", "ToolIO",
+        ], optimize: .buildTime),
+    module(
+        "AdminTools", in: "Tools",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Wire", "Configuration", "Metadata",
+            "LogStorage", "Platform", "Networking", "Client", "ClientAdmin", "ToolIO", "ToolKit",
+        ], optimize: .buildTime),
+    module(
+        "GroupTools", in: "Tools",
+        uses: ["Model", "Patterns", "Client", "ClientAdmin", "ToolIO", "ToolKit"],
+        optimize: .buildTime),
+    module(
+        "ClientTools", in: "Tools",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Compression", "Records", "Configuration",
+            "Platform", "Client", "ClientAdmin", "ToolIO", "ToolKit",
+        ]),
+    module(
+        "StorageTools", in: "Tools",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Wire", "InternalRecords", "Compression",
+            "Records", "Cryptography", "Configuration", "Metadata", "LogStorage", "Platform",
+            "Networking", "ToolIO", "ToolKit",
+        ]),
+    module(
+        "NodeTools", in: "Tools",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "SASL",
+            "Configuration", "Metadata", "LogStorage", "Platform", "Networking", "Client",
+            "ClientAdmin", "ToolIO", "ToolKit", "StorageTools",
+        ], optimize: .buildTime),
+    module(
+        "Tools", in: "Tools",
+        uses: [
+            "Platform", "ToolIO", "ToolKit", "AdminTools", "GroupTools", "ClientTools",
+            "StorageTools", "NodeTools",
+        ], optimize: .buildTime),
+]
+
+let simulation: [Target] = [
+    module("SimulatedIO", in: "Simulation", uses: ["Bytes", "Model", "Ports", "Wire"]),
+    module(
+        "Simulation", in: "Simulation",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "InternalRecords",
+            "Compression", "Records", "Configuration", "Telemetry", "Raft", "Metadata",
+            "LogStorage", "Client", "ServerCore", "Broker", "SimulatedIO",
+        ]),
+]
+
+let unitTests: [Target] = [
+    tests("BytesTests", in: "Core", uses: ["Bytes"]),
+    tests("ModelTests", in: "Core", uses: ["Model"]),
+    tests("WireSchemaTests", in: "Generators", uses: ["WireSchema"]),
+    tests("TextFormatsTests", in: "Formats", uses: ["Bytes", "Model", "TextFormats"]),
+    tests(
+        "WireTests", in: "Formats",
+        uses: ["Bytes", "Model", "TextFormats", "Wire", "WireMessages", "InternalRecords"]),
+    tests(
+        "WireMessagesTests", in: "Formats",
+        uses: [
+            "Bytes", "Model", "WireSchema", "TextFormats", "Wire", "WireMessages",
+            "InternalRecords",
+        ],
+        resources: ["captured.txt", "capture.py", "golden.txt", "independent_codec.py"].map {
+            .copy($0)
+        }),
+    tests("CompressionTests", in: "Formats", uses: ["Bytes", "Model", "Compression"]),
+    tests(
+        "RecordsTests", in: "Formats",
+        uses: ["Bytes", "Model", "Compression", "Records", "TestSupport"]),
+    tests("PatternsTests", in: "Formats", uses: ["Patterns"]),
+    tests("CryptographyTests", in: "Formats", uses: ["Bytes", "Model", "Cryptography"]),
+    tests("SASLTests", in: "Formats", uses: ["Bytes", "Model", "Cryptography", "SASL"]),
+    tests("ConfigurationTests", in: "Formats", uses: ["Model", "TextFormats", "Configuration"]),
+    tests("TelemetryTests", in: "Formats", uses: ["Bytes", "Model", "Telemetry"]),
+    tests(
+        "RaftTests", in: "StateMachines", uses: ["Bytes", "Model", "Raft", "TestSupport"],
+        resources: [.embedInCode("Scenarios")]),
+    tests("MetadataTests", in: "StateMachines", uses: ["Model", "InternalRecords", "Metadata"]),
+    tests(
+        "ControllerTests", in: "StateMachines",
+        uses: [
+            "Bytes", "Model", "InternalRecords", "Configuration", "Metadata", "Controller",
+            "TestSupport",
+        ]),
+    tests("ReplicationTests", in: "StateMachines", uses: ["Model", "Replication", "TestSupport"]),
+    tests(
+        "ProducerStateTests", in: "StateMachines",
+        uses: ["Bytes", "Model", "Records", "ProducerState", "TestSupport"]),
+    tests("CoordinationTests", in: "StateMachines", uses: ["Model", "Coordination"]),
+    tests(
+        "GroupsTests", in: "StateMachines",
+        uses: ["Bytes", "Model", "InternalRecords", "Metadata", "Coordination", "Groups"]),
+    tests(
+        "TransactionsTests", in: "StateMachines",
+        uses: ["Model", "InternalRecords", "Coordination", "Transactions"]),
+    tests(
+        "SharesTests", in: "StateMachines",
+        uses: ["Model", "Coordination", "Shares", "TestSupport"]),
+    tests(
+        "ShareStateTests", in: "StateMachines",
+        uses: ["Model", "InternalRecords", "Configuration", "Coordination", "ShareState"]),
+    tests(
+        "SecurityTests", in: "StateMachines",
+        uses: ["Bytes", "Model", "Cryptography", "SASL", "Security"]),
+    tests(
+        "LogStorageTests", in: "IO",
+        uses: [
+            "Bytes", "Model", "Ports", "Compression", "Records", "ProducerState", "LogStorage",
+            "TestSupport",
+        ]),
+    tests("PlatformTests", in: "IO", uses: ["CPlatform", "Bytes", "Model", "Ports", "Platform"]),
+    tests(
+        "NetworkingTests", in: "IO", uses: ["Bytes", "Model", "Ports", "Platform", "Networking"]),
+    tests(
+        "ClientTests", in: "Client",
+        uses: [
+            "Bytes", "Model", "Wire", "WireMessages", "InternalRecords", "Records", "SASL",
+            "ClientCore", "Client", "ClientAdmin", "TestSupport",
+        ]),
+    tests(
+        "BrokerTests", in: "Server",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "InternalRecords",
+            "Compression", "Records", "SASL", "Configuration", "Telemetry", "Raft", "Metadata",
+            "Controller", "Replication", "Shares", "ShareState", "Security", "LogStorage",
+            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
+            "Coordinators", "ShareDelivery", "ClusterMembership", "RequestDispatch", "KafkaAPIs",
+            "Broker", "TestSupport",
+        ]),
+    tests(
+        "ToolsTests", in: "Tools",
+        uses: [
+            "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Records", "Cryptography",
+            "Configuration", "Telemetry", "Metadata", "Platform", "ClientCore", "Client",
+            "ClientAdmin", "ToolIO", "ToolKit", "AdminTools", "GroupTools", "ClientTools",
+            "StorageTools", "NodeTools", "Tools", "TestSupport",
+        ]),
+    tests(
+        "SimulationTests", in: "Simulation",
+        uses: [
+            "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
+            "Metadata", "Shares", "Client", "ServerCore", "Coordinators", "ShareDelivery",
+            "RequestDispatch", "Broker", "SimulatedIO", "Simulation", "TestSupport",
+        ]),
+]
+
+let projectTests: [Target] = [
+    .target(
+        name: "TestSupport", dependencies: ["Bytes", "Model", "Ports"], path: "Tests/TestSupport",
+        swiftSettings: settings()),
+    .testTarget(
+        name: "ArchitectureTests",
+        dependencies: [
+            "Model", "TextFormats", "Wire", "Configuration", "ServerCore", "RequestDispatch",
+            "KafkaAPIs", "ToolKit", "Tools",
+        ],
+        swiftSettings: settings()),
+]
+
 // The simulator is single-threaded, so its release build uses non-atomic reference counting. This is limited to x86-64
 // Linux, because on other platforms `swift_retain` preserves registers that the non-atomic variant does not. The linker
 // can only redirect these symbols if the runtime is linked statically.
 #if arch(x86_64) && os(Linux)
-let countsWithoutLocks: [LinkerSetting] = [
+let nonAtomicReferenceCounting: [LinkerSetting] = [
     .unsafeFlags(
         ["-static-stdlib"]
             + ["retain", "release"].flatMap {
@@ -52,294 +439,26 @@ let countsWithoutLocks: [LinkerSetting] = [
             }, .when(configuration: .release))
 ]
 #else
-let countsWithoutLocks: [LinkerSetting] = []
+let nonAtomicReferenceCounting: [LinkerSetting] = []
 #endif
 
-let package = Package(
-    name: "martlet",
-    targets: [
-        // C targets, which the Swift modules below wrap.
-        .target(name: "CCRC", cSettings: [.unsafeFlags(["-O3"])]),
-        .target(name: "CPlatform"),
-        .target(name: "CRE2", linkerSettings: [.linkedLibrary("re2")]),
-        .target(name: "CTLS", linkerSettings: [.linkedLibrary("ssl"), .linkedLibrary("crypto")]),
-        system("CZlib", "zlib", "zlib1g-dev"),
-        system("CLZ4", "liblz4", "liblz4-dev"),
-        system("CZstd", "libzstd", "libzstd-dev"),
-        system("CSnappy", "snappy", "libsnappy-dev"),
-        system("COpenSSL", "libcrypto", "libssl-dev"),
+let executables: [Target] = [
+    .executableTarget(
+        name: "martlet",
+        dependencies: [
+            "Bytes", "Model", "Ports", "TextFormats", "Configuration", "Telemetry", "Platform",
+            "Networking", "ServerCore", "Broker", "ToolKit", "StorageTools", "Tools",
+        ],
+        path: "Sources/Executables/martlet", swiftSettings: settings()),
+    .executableTarget(
+        name: "simulate", dependencies: ["Bytes", "Platform", "Simulation"],
+        path: "Sources/Executables/simulate", swiftSettings: settings(),
+        linkerSettings: nonAtomicReferenceCounting),
+]
 
-        // Layer 0: foundation
-        room("Bytes", ["CCRC"], exclude: ["Bytes.md"]),
-        room("Model", ["Bytes"], exclude: ["Model.md"]),
-        room("Ports", ["Bytes", "Model"], exclude: ["Ports.md"]),
+let targets = [
+    system, generators, core, formats, stateMachines, io, client, server, tools, simulation,
+    executables, unitTests, projectTests,
+]
 
-        // Layer 1: formats
-        room("WireSchema", exclude: ["Grammar.md", "WireSchema.md"]),
-        room(
-            "Wire", ["Bytes", "Model"], plugins: ["WireGeneratorPlugin"],
-            exclude: ["Wire.md"]),
-        room(
-            "WireMessages", ["Wire", "Bytes", "Model"], plugins: ["WireGeneratorPlugin"],
-            exclude: ["WireMessages.md"]),
-        room(
-            "InternalRecords", ["Wire", "Bytes", "Model"], plugins: ["WireGeneratorPlugin"],
-            exclude: ["InternalRecords.md"]),
-        room(
-            "Compression", ["Bytes", "CZlib", "CLZ4", "CZstd", "CSnappy"],
-            exclude: ["Compression.md"]),
-        room("Patterns", ["CRE2"], exclude: ["Patterns.md"]),
-        room(
-            "Cryptography", ["Bytes", "Model", "COpenSSL"], exclude: ["Cryptography.md"]),
-        room(
-            "SASL", ["Bytes", "Model", "Wire", "WireMessages", "Cryptography"],
-            exclude: ["SASL.md"]),
-        room("Configuration", ["Model"], exclude: ["Configuration.md"]),
-        room("Records", ["Bytes", "Model", "Compression"], exclude: ["Records.md"]),
-        room("Telemetry", ["Bytes", "Model"], exclude: ["Telemetry.md"]),
-
-        // Layer 2: state machines
-        room("Raft", ["Bytes", "Model"], exclude: ["Raft.md"]),
-        room("Metadata", ["Bytes", "Model", "InternalRecords"], exclude: ["Metadata.md"]),
-        room(
-            "Controller", ["Bytes", "Model", "InternalRecords", "Metadata", "Configuration"],
-            exclude: ["Controller.md"]),
-        room("Replication", ["Model"], exclude: ["Replication.md"]),
-        room("ProducerState", ["Bytes", "Model", "Records"], exclude: ["ProducerState.md"]),
-        room("Coordination", ["Model"], exclude: ["Coordination.md"]),
-        room(
-            "Groups",
-            ["Bytes", "Model", "InternalRecords", "Metadata", "Coordination", "Configuration"],
-            exclude: ["Groups.md"]),
-        room(
-            "Transactions", ["Model", "InternalRecords", "Coordination", "Configuration"],
-            exclude: ["Transactions.md"]),
-        room(
-            "ShareState", ["Model", "InternalRecords", "Coordination", "Configuration"],
-            exclude: ["ShareState.md"]),
-        room("Shares", ["Model", "Coordination", "Configuration"], exclude: ["Shares.md"]),
-        room("Security", ["Bytes", "Model", "Metadata", "SASL"], exclude: ["Security.md"]),
-
-        // Layer 3: I/O
-        room(
-            "LogStorage", ["Bytes", "Model", "Ports", "Records", "Compression", "ProducerState"],
-            exclude: ["LogStorage.md"]),
-        room(
-            "Platform", ["Bytes", "Model", "Ports", "CPlatform"], exclude: ["Platform.md"]),
-        room(
-            "Networking", ["Bytes", "Model", "Ports", "Platform", "CPlatform", "CTLS"],
-            exclude: ["Networking.md"]),
-
-        // Layer 4: drivers
-        room(
-            "ServerCore",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Patterns",
-                "Cryptography", "SASL", "Configuration", "Records", "Telemetry", "Metadata",
-                "Replication", "Shares", "Security", "LogStorage",
-            ], exclude: ["ServerCore.md"]),
-        room(
-            "KRaftServer",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
-                "Configuration", "Records", "Telemetry", "Raft", "Metadata", "Controller",
-                "LogStorage", "ServerCore",
-            ], exclude: ["KRaftServer.md"]),
-        room(
-            "LogManager",
-            [
-                "Bytes", "Model", "Ports", "Configuration", "Telemetry", "LogStorage", "ServerCore",
-            ], exclude: ["LogManager.md"]),
-        room(
-            "RequestPipeline",
-            [
-                "Bytes", "Model", "Ports", "Wire", "InternalRecords", "Cryptography", "SASL",
-                "Configuration", "Telemetry", "Metadata", "Security", "ServerCore",
-            ], exclude: ["RequestPipeline.md"]),
-        room(
-            "Replicas",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "Compression", "Configuration",
-                "Records", "Telemetry", "Metadata", "Replication", "ProducerState", "Transactions",
-                "LogStorage", "ServerCore", "LogManager",
-            ], exclude: ["Replicas.md"]),
-        room(
-            "Coordinators",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Compression",
-                "Patterns", "Configuration", "Records", "Telemetry", "Metadata", "Replication",
-                "Coordination", "Groups", "Transactions", "ShareState", "Security", "LogStorage",
-                "ServerCore", "LogManager", "Replicas",
-            ], exclude: ["Coordinators.md"]),
-        room(
-            "ShareDelivery",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "Configuration", "Records",
-                "Telemetry", "Metadata", "Replication", "ProducerState", "Coordination", "Shares",
-                "LogStorage", "ServerCore", "Replicas", "Coordinators",
-            ], exclude: ["ShareDelivery.md"]),
-        room(
-            "ClusterMembership",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
-                "Configuration", "Telemetry", "Raft", "Metadata", "Controller", "Replication",
-                "Security", "ServerCore", "KRaftServer", "LogManager", "RequestPipeline",
-            ], exclude: ["ClusterMembership.md"]),
-        room(
-            "RequestDispatch",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "Metadata", "Controller",
-                "Replication", "Security", "ServerCore", "LogManager", "RequestPipeline",
-                "Replicas", "Coordinators", "ShareDelivery", "ClusterMembership",
-            ], exclude: ["RequestDispatch.md"]),
-        room(
-            "KafkaAPIs",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Patterns",
-                "Cryptography", "Configuration", "Records", "Telemetry", "Raft", "Metadata",
-                "Controller", "Replication", "ProducerState", "Coordination", "Groups",
-                "Transactions", "ShareState", "Shares", "Security", "LogStorage", "ServerCore",
-                "KRaftServer", "LogManager", "RequestPipeline", "Replicas", "Coordinators",
-                "ShareDelivery", "ClusterMembership", "RequestDispatch",
-            ], exclude: ["KafkaAPIs.md"]),
-        room(
-            "Broker",
-            [
-                "Bytes", "Model", "Ports", "InternalRecords", "Configuration", "Telemetry", "Raft",
-                "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
-                "LogManager", "RequestPipeline", "Replicas", "ClusterMembership", "RequestDispatch",
-                "KafkaAPIs",
-            ], exclude: ["Broker.md"]),
-        room(
-            "Client",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Compression",
-                "Records", "Cryptography", "SASL",
-            ], exclude: ["Client.md"]),
-        room(
-            "Simulation",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
-                "Configuration", "Telemetry", "Records", "Metadata", "Raft", "LogStorage",
-                "ServerCore", "Broker", "Client",
-            ], exclude: ["Simulation.md"]),
-        room(
-            "Tools",
-            [
-                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Compression",
-                "Records", "Configuration", "LogStorage", "ProducerState", "Metadata", "Client",
-                "Patterns", "SASL", "Cryptography", "Platform", "Networking",
-            ], exclude: ["Tools.md"]),
-
-        // Layer 5: executables
-        .executableTarget(
-            name: "martlet",
-            dependencies: [
-                "Bytes", "Model", "Ports", "Configuration", "Telemetry", "ServerCore", "Broker",
-                "Tools", "Platform", "Networking",
-            ],
-            swiftSettings: houseSettings),
-        .executableTarget(
-            name: "simulate", dependencies: ["Platform", "Simulation"],
-            swiftSettings: houseSettings,
-            linkerSettings: countsWithoutLocks),
-        .executableTarget(
-            name: "wire-generator", dependencies: ["WireSchema"], swiftSettings: houseSettings),
-        .plugin(
-            name: "WireGeneratorPlugin", capability: .buildTool(), dependencies: ["wire-generator"],
-            path: "Sources/WireGeneratorPlugin"),
-
-        .target(
-            name: "TestSupport", dependencies: ["Bytes", "Model", "Ports"],
-            path: "Tests/TestSupport",
-            swiftSettings: houseSettings),
-        tests("BytesTests", ["Bytes"]),
-        tests("ConfigurationTests", ["Configuration", "Model"]),
-        tests("House", ["Configuration", "Tools", "ServerCore", "RequestDispatch", "KafkaAPIs", "Model", "Wire"]),
-        tests("TelemetryTests", ["Telemetry", "Bytes", "Model"]),
-        tests("ModelTests", ["Model"]),
-        tests(
-            "LogStorageTests",
-            [
-                "LogStorage", "Bytes", "Model", "Ports", "Records", "Compression", "ProducerState",
-                "TestSupport",
-            ]),
-        tests("ReplicationTests", ["Replication", "Model", "TestSupport"]),
-        tests("RecordsTests", ["Records", "Compression", "Bytes", "Model", "TestSupport"]),
-        tests("CompressionTests", ["Compression", "Bytes", "Model"]),
-        tests("CryptographyTests", ["Cryptography", "Bytes", "Model"]),
-        tests("WireSchemaTests", ["WireSchema"]),
-        tests("WireTests", ["Bytes", "Model", "Wire", "WireMessages", "InternalRecords"]),
-        tests(
-            "WireMessagesTests",
-            ["Bytes", "Model", "Wire", "WireMessages", "InternalRecords", "WireSchema"],
-            resources: ["captured.txt", "capture.py", "golden.txt", "independent_codec.py"].map {
-                .copy($0)
-            }),
-        tests(
-            "ToolsTests",
-            [
-                "Tools", "Client", "Cryptography", "Configuration", "InternalRecords", "Metadata",
-                "Wire", "Records", "Bytes", "Model", "Telemetry", "TestSupport",
-            ]),
-        tests(
-            "ClientTests",
-            [
-                "Client", "SASL", "Wire", "WireMessages", "InternalRecords", "Records",
-                "Compression", "Bytes", "Model", "TestSupport",
-            ]),
-        tests("SecurityTests", ["Security", "SASL", "Cryptography", "Bytes", "Model"]),
-        tests("SASLTests", ["SASL", "Cryptography", "Wire", "WireMessages", "Bytes", "Model"]),
-        tests("ProducerStateTests", ["ProducerState", "Records", "Bytes", "Model", "TestSupport"]),
-        tests(
-            "RaftTests", ["Raft", "Bytes", "Model", "TestSupport"],
-            resources: [.embedInCode("Scenarios")]),
-        tests(
-            "BrokerTests",
-            [
-                "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
-                "Coordinators", "ShareDelivery", "ClusterMembership", "RequestDispatch",
-                "KafkaAPIs", "Broker", "Bytes", "Model", "Ports", "Wire", "WireMessages",
-                "InternalRecords", "Configuration", "Telemetry", "Raft", "Metadata", "Controller",
-                "LogStorage", "Security", "SASL", "ShareState", "Shares", "TestSupport",
-            ]),
-        tests(
-            "SimulationTests",
-            [
-                "Simulation", "Bytes", "Model", "Ports", "Client", "ServerCore", "Coordinators",
-                "ShareDelivery", "RequestDispatch", "Broker", "Metadata", "InternalRecords",
-                "Records", "Shares", "Wire", "WireMessages", "TestSupport",
-            ]),
-        tests("PatternsTests", ["Patterns"]),
-        tests("CoordinationTests", ["Coordination", "Model"]),
-        tests(
-            "GroupsTests",
-            [
-                "Groups", "Coordination", "Metadata", "InternalRecords", "Configuration", "Bytes",
-                "Model", "TestSupport",
-            ]),
-        tests(
-            "TransactionsTests",
-            [
-                "Transactions", "Coordination", "InternalRecords", "Configuration", "Model",
-                "TestSupport",
-            ]),
-        tests(
-            "SharesTests", ["Shares", "Coordination", "Configuration", "Model", "TestSupport"]),
-        tests(
-            "ShareStateTests",
-            [
-                "ShareState", "Coordination", "InternalRecords", "Configuration", "Bytes", "Model",
-                "TestSupport",
-            ]),
-        tests("MetadataTests", ["Metadata", "Bytes", "Model", "InternalRecords"]),
-        tests(
-            "ControllerTests",
-            [
-                "Controller", "Metadata", "Configuration", "Bytes", "Model", "InternalRecords",
-                "TestSupport",
-            ]),
-        tests("PlatformTests", ["Bytes", "Model", "Ports", "Platform", "CPlatform"]),
-        tests("NetworkingTests", ["Bytes", "Model", "Ports", "Platform", "Networking"]),
-    ]
-)
+let package = Package(name: "martlet", targets: Array(targets.joined()))

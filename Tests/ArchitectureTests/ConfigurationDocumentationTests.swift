@@ -12,7 +12,7 @@ struct ConfigurationDocumentationTests {
         } else {
             #expect(
                 tree.text(ConfigurationPage.path) == ConfigurationPage.text,
-                "run MARTLET_REGENERATE=1 swift test --filter House")
+                "run MARTLET_REGENERATE=1 swift test --filter ArchitectureTests")
         }
     }
 
@@ -42,7 +42,7 @@ struct GeneratedDocumentationTests {
             #expect(tree.write(path, text))
         } else {
             #expect(
-                tree.text(path) == text, "run MARTLET_REGENERATE=1 swift test --filter House")
+                tree.text(path) == text, "run MARTLET_REGENERATE=1 swift test --filter ArchitectureTests")
         }
     }
 

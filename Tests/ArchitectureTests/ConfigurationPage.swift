@@ -8,7 +8,7 @@ enum ConfigurationPage {
         var page = """
             # Configuration
 
-            This page is generated from `Sources/Configuration/Table`. Values take precedence in this
+            This page is generated from `Sources/Formats/Configuration/Table`. Values take precedence in this
             order: dynamic per-broker value, dynamic cluster-wide default, `server.properties` (including
             `--override key=value` on the command line), built-in default. Topic settings override broker settings.
 

@@ -12,9 +12,9 @@ enum ProtocolPage {
     static var text: String {
         var lines = [
             "# Protocol", "",
-            "Generated from `Sources/KafkaAPIs/APITable+Served.swift` and `Sources/Model/ErrorCode.swift`; a",
-            "Messages are defined in `Sources/WireMessages/Definitions`, using Martlet's",
-            "[schema grammar](../Sources/WireSchema/Grammar.md).", "", "## APIs", "",
+            "Generated from `Sources/Server/KafkaAPIs/APITable+Served.swift` and `Sources/Core/Model/ErrorCode.swift`; a",
+            "Messages are defined in `Sources/Formats/WireMessages/Definitions`, using Martlet's",
+            "[schema grammar](../Sources/Generators/WireSchema/Grammar.md).", "", "## APIs", "",
             "ApiVersions advertises these versions. Some APIs also accept lower versions, for clients that do not "
                 + "negotiate.", "",
             "| key | API | versions | available to |", "|---|---|---|---|",

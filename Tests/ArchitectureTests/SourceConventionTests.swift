@@ -79,7 +79,7 @@ struct SourceConventionTests {
     }
 
     @Test func `every TODO comment references an issue number`() {
-        for file in tree.files where file.module != "House" {
+        for file in tree.files where file.module != "ArchitectureTests" {
             for word in ["TODO", "FIXME", "XXX", "HACK"] {
                 for (number, line) in file.lines(with: word) {
                     guard let range = line.range(of: word) else { continue }
@@ -94,7 +94,7 @@ struct SourceConventionTests {
 
     @Test func `no file contains a machine-specific absolute path`() {
         let places = ["/" + "work/", "/" + "home/", "/" + "root/", "/" + "Users/"]
-        for file in tree.files where file.module != "House" {
+        for file in tree.files where file.module != "ArchitectureTests" {
             for place in places {
                 for (number, _) in file.lines(with: place) {
                     Issue.record("\(file.path):\(number): \(place)")

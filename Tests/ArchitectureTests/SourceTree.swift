@@ -3,14 +3,14 @@ import Glibc
 /// The repository's files for the architecture tests, read once and sorted by path.
 struct SourceTree: Sendable {
     struct File: Sendable {
-        /// The path relative to the repository root, such as `Sources/Raft/Quorum.swift`.
+        /// The path relative to the repository root, such as `Sources/StateMachines/Raft/Quorum.swift`.
         let path: String
         let text: String
         let lines: [Substring]
 
         var name: String { path.split(separator: "/").last.map(String.init) ?? path }
         var folders: [String] { path.split(separator: "/").dropLast().map(String.init) }
-        /// The module name, which is the second path component: `Raft` in `Sources/Raft/Quorum.swift`.
+        /// The module name, which is the second path component: `Raft` in `Sources/StateMachines/Raft/Quorum.swift`.
         var module: String { folders.count > 1 ? folders[1] : "" }
         var isSwift: Bool { path.hasSuffix(".swift") }
 
@@ -38,7 +38,7 @@ struct SourceTree: Sendable {
     }
 
     /// All Swift files except the architecture tests, which must contain the banned patterns that they search for.
-    var swift: [File] { files.filter { $0.isSwift && $0.module != "House" } }
+    var swift: [File] { files.filter { $0.isSwift && $0.module != "ArchitectureTests" } }
     var sources: [File] { swift.filter { $0.path.hasPrefix("Sources/") } }
     var tests: [File] { swift.filter(\.isTest) }
 

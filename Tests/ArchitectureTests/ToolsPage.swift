@@ -8,7 +8,7 @@ enum ToolsPage {
     static var text: String {
         var lines = [
             "# Tools", "",
-            "This page is generated from `Sources/Tools`. `martlet TOOL --help` prints the same information.",
+            "This page is generated from `Sources/Tools/Tools`. `martlet TOOL --help` prints the same information.",
             "`make install` also installs the tools under Kafka's script names. For example, "
                 + "`kafka-topics.sh` runs `martlet topics`.",
             "A tool prints an error and exits with status 1 if it cannot reach the cluster or an argument is wrong. "

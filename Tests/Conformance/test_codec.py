@@ -1,6 +1,6 @@
 """Compares Martlet's codec with kafka-python's for every version of every message that kafka-python supports.
 
-The samples are the bytes in Tests/WireMessagesTests/golden.txt, which the generated Swift code reads and writes.
+The samples are the bytes in Tests/Formats/WireMessagesTests/golden.txt, which the generated Swift code reads and writes.
 kafka-python takes its message definitions from Kafka. It must decode the samples to the same values and encode those
 values to the same bytes.
 """

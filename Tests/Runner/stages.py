@@ -154,7 +154,7 @@ def jobs_of(stage, options):
     if stage == "unit":
         return [SwiftTests(options.filter)]
     if stage == "codec":
-        command = ["python3", "Tests/WireMessagesTests/independent_codec.py", "check", WIRE_DUMP]
+        command = ["python3", "Tests/Formats/WireMessagesTests/independent_codec.py", "check", WIRE_DUMP]
         return [Job("codec", command, r"^(?P<count>\d+) messages compared.*", "codec comparisons")]
     if stage == "counts":
         command = [PYTHON, "Tests/Bench/counts.py", "debug"]

@@ -15,7 +15,7 @@ import PackagePlugin
             kind = "keys"
             spanning = ["ApiKey+All"]
             inputs += schemas(
-                in: context.package.directoryURL.appending(path: "Sources/WireMessages"))
+                in: context.package.directoryURL.appending(path: "Sources/Formats/WireMessages"))
         case "WireMessages":
             kind = "messages"
             spanning = ["MessageCatalogue"]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records the requests of real clients for `captured.txt`.
 
-    MARTLET_BINARY=.build/debug/martlet .venv/bin/python Tests/WireMessagesTests/capture.py [SARAMA] > captured.txt
+    MARTLET_BINARY=.build/debug/martlet .venv/bin/python Tests/Formats/WireMessagesTests/capture.py [SARAMA] > captured.txt
 
 A single node advertises the address of a proxy, which records the request frames that it forwards. SARAMA is the
 program built from Tests/Conformance/Programs/sarama. The output has one line for each client, API key and version, in

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An independent codec for the message schemas, written only from Sources/WireSchema/Grammar.md.
+"""An independent codec for the message schemas, written only from Sources/Generators/WireSchema/Grammar.md.
 
 It shares no code or design with the Swift generator, so a bug goes unnoticed only if both have it. Conformance tests
 import it as a module. It also has two commands:
@@ -8,7 +8,7 @@ import it as a module. It also has two commands:
     independent_codec.py golden > FILE     print the encodings of messages with seeded random values
 
 A dump line is `name TAB version TAB hex TAB value`. The value is JSON with the Swift field names
-(Sources/WireMessages/WireMessages.md).
+(Sources/Formats/WireMessages/WireMessages.md).
 """
 import glob
 import json
