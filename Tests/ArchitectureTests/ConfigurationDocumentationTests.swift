@@ -42,7 +42,8 @@ struct GeneratedDocumentationTests {
             #expect(tree.write(path, text))
         } else {
             #expect(
-                tree.text(path) == text, "run MARTLET_REGENERATE=1 swift test --filter ArchitectureTests")
+                tree.text(path) == text,
+                "run MARTLET_REGENERATE=1 swift test --filter ArchitectureTests")
         }
     }
 

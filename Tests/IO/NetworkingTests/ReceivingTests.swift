@@ -109,7 +109,7 @@ struct ReceivingTests {
 
     @Test func `a connection reset is detected while reading is paused`() throws {
         let server = try LoopbackTestServer(prepare: { _, connection in connection.setReading(false)
-            })
+        })
         let peer = try BlockingSocketClient(port: server.port)
         let (_, recorder) = try server.accepted.take()
         peer.send(SharedBytes([1]).framed.array)

@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// The memory budget that a node's compactions share for their offset maps (`log.cleaner.dedupe.buffer.size`). Each
 /// compaction reserves a share when it starts and returns it when it ends.
-package final class CleanerMemoryPool: Sendable {
+public final class CleanerMemoryPool: Sendable {
     /// The smallest share, in bytes, for a compaction that needs more. A smaller map would require too many passes over
     /// the log.
     static let shareMin = 1 << 20
@@ -11,7 +11,7 @@ package final class CleanerMemoryPool: Sendable {
 
     /// Reserves up to `wanted` bytes, leaving half of the free memory for later compactions. Returns nil if too little
     /// is free, unless no other compaction is running.
-    package func reserve(_ wanted: Int, of total: Int) -> Int? {
+    public func reserve(_ wanted: Int, of total: Int) -> Int? {
         reserved.withLock { reserved in
             let left = total > reserved ? total - reserved : 0
             let share = min(wanted, max(left / 2, min(left, Self.shareMin)))
@@ -21,7 +21,7 @@ package final class CleanerMemoryPool: Sendable {
         }
     }
 
-    package func release(_ share: Int) {
+    public func release(_ share: Int) {
         reserved.withLock { reserved in
             reserved -= share
             precondition(reserved >= 0, "cleaner memory was released twice")

@@ -1,6 +1,6 @@
-package import Configuration
-package import Metadata
-package import Model
+public import Configuration
+public import Metadata
+public import Model
 internal import Synchronization
 
 /// The token buckets that enforce client quotas (KIP-13), like Kafka's `ClientQuotaManager`. Each quota entity has one
@@ -8,14 +8,14 @@ internal import Synchronization
 ///
 /// Clients choose their own IDs, so the number of entities is unbounded. A full bucket is equivalent to a new one and
 /// is therefore evicted. Only the buckets of recently active clients remain.
-package final class ClientQuotaManager: Sendable {
-    package struct Key: Hashable {
-        package let limit: ClientQuotaType
+public final class ClientQuotaManager: Sendable {
+    public struct Key: Hashable {
+        public let limit: ClientQuotaType
         /// The quota entity. Nil for a quota on an IP address.
-        package var share: ClientQuotaGroup?
-        package var address = ""
+        public var share: ClientQuotaGroup?
+        public var address = ""
 
-        package init(limit: ClientQuotaType, share: ClientQuotaGroup? = nil, address: String = "") {
+        public init(limit: ClientQuotaType, share: ClientQuotaGroup? = nil, address: String = "") {
             self.limit = limit
             self.share = share
             self.address = address
@@ -34,7 +34,7 @@ package final class ClientQuotaManager: Sendable {
     var count: Int { state.withLock { $0.buckets.count } }
 
     /// Consumes `amount` tokens and returns the throttle time. The bucket holds at most `rate * seconds` tokens.
-    package func consume(
+    public func consume(
         _ amount: Double, of key: Key, rate: Double, burstSeconds: Double, at now: Instant
     ) -> Duration {
         withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
@@ -44,7 +44,7 @@ package final class ClientQuotaManager: Sendable {
     }
 
     /// Consumes one token. Returns false if no token is available.
-    package func tryConsumeOne(of key: Key, rate: Double, burstSeconds: Double, at now: Instant)
+    public func tryConsumeOne(of key: Key, rate: Double, burstSeconds: Double, at now: Instant)
         -> Bool
     {
         withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
@@ -77,7 +77,7 @@ package final class ClientQuotaManager: Sendable {
 extension NodeConfiguration {
     /// Whether `max.connections` and the related limits apply to `listener`. A dedicated inter-broker listener is
     /// exempt, so that clients cannot lock out other brokers.
-    package func limitsConnections(to listener: ListenerContext) -> Bool {
+    public func limitsConnections(to listener: ListenerContext) -> Bool {
         listener.kind == .broker
             && (listener.name != interBrokerListener || brokerListeners.count == 1)
     }

@@ -1,13 +1,13 @@
-package import Model
+public import Model
 internal import Synchronization
 
 /// The byte rate limit for this node's throttled replicas in one direction (KIP-73), like Kafka's
 /// `ReplicationQuotaManager`. All event loops share it.
-package final class ReplicationQuota: Sendable {
+public final class ReplicationQuota: Sendable {
     private let bucket = Mutex(TokenBucket())
 
     /// Whether throttled replicas must wait. A new `rate` begins with a full bucket.
-    package func isExceeded(at now: Instant, rate: Int) -> Bool {
+    public func isExceeded(at now: Instant, rate: Int) -> Bool {
         guard rate < .max else { return false }
         return bucket.withLock { bucket in
             bucket.refill(at: now, rate: Double(rate), seconds: 1)
@@ -16,7 +16,7 @@ package final class ReplicationQuota: Sendable {
     }
 
     /// Records that throttled replicas transferred `bytes`.
-    package func record(_ bytes: Int, at now: Instant) {
+    public func record(_ bytes: Int, at now: Instant) {
         bucket.withLock { bucket in
             guard bucket.rate < .infinity else { return }
             bucket.refill(at: now, rate: bucket.rate, seconds: 1)

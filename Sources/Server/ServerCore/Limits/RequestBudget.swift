@@ -11,7 +11,7 @@ internal import Synchronization
 /// deadlock: client requests wait for coordinators, transaction markers, followers and controllers; coordinators and
 /// markers wait for followers; and followers wait for nothing. A request that waits for other clients has a timeout.
 /// Regardless of the limit, each connection from a node may hold `ClientConnection.inFlightBytesMax` plus one request.
-package final class RequestBudget: Sendable {
+public final class RequestBudget: Sendable {
     /// The limit in bytes if `queued.max.request.bytes` is -1.
     static let defaultLimit = 256 << 20
 
@@ -36,7 +36,7 @@ package final class RequestBudget: Sendable {
         }
     }
 
-    package let limit: Int
+    public let limit: Int
     private let state = Mutex(State())
 
     init(limit: Int) {
@@ -45,14 +45,14 @@ package final class RequestBudget: Sendable {
     }
 
     /// The total size in bytes of the requests in flight.
-    package var used: Int { state.withLock { $0.used } }
+    public var used: Int { state.withLock { $0.used } }
 
-    package var isFull: Bool { used >= limit }
+    public var isFull: Bool { used >= limit }
 
-    package func acquire(_ count: Int) { state.withLock { $0.used += count } }
+    public func acquire(_ count: Int) { state.withLock { $0.used += count } }
 
     /// Releases `count` bytes and resumes the next waiting connection if usage is below the limit.
-    package func release(_ count: Int) {
+    public func release(_ count: Int) {
         state.withLock { state in
             precondition(state.used >= count, "More bytes were released than were acquired.")
             state.used -= count
@@ -61,14 +61,14 @@ package final class RequestBudget: Sendable {
     }
 
     /// Resumes the next waiting connection if usage is below the limit. A resumed connection calls this after its read.
-    package func resumeNextWaiter() {
+    public func resumeNextWaiter() {
         let resume = state.withLock { $0.used < limit ? $0.next() : nil }
         resume?()
     }
 
     /// Queues `resume`, which is called once, on any thread, when memory is available. Returns false, without queuing,
     /// if memory is available now.
-    package func enqueueWaiter(_ resume: @escaping @Sendable () -> Void) -> Bool {
+    public func enqueueWaiter(_ resume: @escaping @Sendable () -> Void) -> Bool {
         state.withLock { state in
             guard state.used >= limit else { return false }
             state.waiters.append(resume)

@@ -1,5 +1,5 @@
 internal import Synchronization
-package import Wire
+public import Wire
 
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
@@ -9,14 +9,14 @@ package import Wire
 ///    requests wait. Small responses and fetch responses never wait, so producers, consumers and followers proceed.
 /// 3. While a response waits, or from `evictionLimit`, connections that do not read their responses are closed.
 /// 4. A large response that cannot wait and would exceed `hardLimit` closes its connection.
-package final class ResponseBudget: Sendable {
+public final class ResponseBudget: Sendable {
     /// The default of `limit`.
     static let defaultLimit = 128 << 20
     /// The default of `responseMax`. A larger `socket.request.max.bytes` raises it.
     static let defaultResponseMax = 100 << 20
     /// The size above which a response reserves memory before it is encoded. Also the amount of unread responses
     /// from which a connection is charged.
-    package static let smallMax = 64 << 10
+    public static let smallMax = 64 << 10
     /// The total size of the requests that may wait for memory.
     static let waitingBytesMax = 32 << 20
     /// The size that each waiting request counts as at least.
@@ -35,9 +35,9 @@ package final class ResponseBudget: Sendable {
     }
 
     /// The size in bytes of the largest response. Records in fetch responses are limited by `fetch.max.bytes` instead.
-    package let responseMax: Int
+    public let responseMax: Int
     let limit: Int
-    package let copyLimit: Int
+    public let copyLimit: Int
     let evictionLimit: Int
     let hardLimit: Int
     private let usedBytes = Atomic<Int>(0)
@@ -53,24 +53,24 @@ package final class ResponseBudget: Sendable {
     }
 
     /// The number of bytes that are reserved.
-    package var used: Int { usedBytes.load(ordering: .relaxed) }
+    public var used: Int { usedBytes.load(ordering: .relaxed) }
 
     /// The number of requests that are waiting for memory.
-    package var waitingCount: Int { waiters.withLock { $0.list.count } }
+    public var waitingCount: Int { waiters.withLock { $0.list.count } }
 
-    package var isFull: Bool { used >= limit }
+    public var isFull: Bool { used >= limit }
 
     /// Whether connections that do not read their responses must be closed.
-    package var mustEvict: Bool { used >= evictionLimit || waitingCount > 0 }
+    public var mustEvict: Bool { used >= evictionLimit || waitingCount > 0 }
 
     /// Accounts for memory that is already allocated.
-    package func charge(_ size: Int) -> ResponseReservation {
+    public func charge(_ size: Int) -> ResponseReservation {
         usedBytes.add(size, ordering: .relaxed)
         return ResponseReservation(size, of: self)
     }
 
     /// Reserves memory for a response that is not encoded yet. Returns nil if the budget does not allow it.
-    package func reserve(_ size: Int, canWait: Bool) -> ResponseReservation? {
+    public func reserve(_ size: Int, canWait: Bool) -> ResponseReservation? {
         waiters.withLock { _ in
             (canWait ? used < limit : used + size <= hardLimit) ? charge(size) : nil
         }
@@ -79,7 +79,7 @@ package final class ResponseBudget: Sendable {
     /// Calls `resume` once, on any thread, when `size` bytes are reserved. Smaller responses go first.
     ///
     /// - Returns: False, without calling `resume`, if `waitingBytesMax` would be exceeded.
-    package func wait(
+    public func wait(
         for size: Int, requestBytes: Int,
         resume: @escaping @Sendable (ResponseReservation) -> Void
     ) -> Bool {
@@ -115,7 +115,7 @@ package final class ResponseBudget: Sendable {
 }
 
 /// A share of the `ResponseBudget`. The memory returns to the budget when this object is released.
-package final class ResponseReservation: Sendable {
+public final class ResponseReservation: Sendable {
     let size: Int
     private let budget: ResponseBudget
 
@@ -130,7 +130,7 @@ package final class ResponseReservation: Sendable {
 extension ApiKey {
     /// Whether the broker may drop a response of this API and run the request again when memory is available.
     /// That holds for read-only APIs that nodes do not send to each other.
-    package var canWaitForResponseMemory: Bool { Self.repeatable.contains(self) }
+    public var canWaitForResponseMemory: Bool { Self.repeatable.contains(self) }
 
     private static let repeatable: Set<ApiKey> = [
         .metadata, .describeTopicPartitions, .describeConfigs, .listConfigResources,

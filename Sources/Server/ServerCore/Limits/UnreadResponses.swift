@@ -1,11 +1,11 @@
 internal import Bytes
-package import Ports
+public import Ports
 
 /// An estimate of the memory that the responses in one connection's send queue hold.
 ///
 /// The estimate differs from the number of unsent bytes. Records that are sent from files hold no memory, a small
 /// response holds a whole buffer, and a partly sent response holds all of its memory.
-package struct UnreadResponses {
+public struct UnreadResponses {
     /// The memory of a response in addition to its bytes: unused buffer capacity and object headers.
     static let responseOverhead = 512
     /// The memory of each piece of a response in the send queue.
@@ -16,14 +16,14 @@ package struct UnreadResponses {
     /// The memory of the responses after the last group.
     private var newestMemory = 0
     /// The number of bytes that were ever queued.
-    package private(set) var queuedBytes = 0
+    public private(set) var queuedBytes = 0
     /// The estimate in bytes.
-    package private(set) var memory = 0
+    public private(set) var memory = 0
 
-    package init() {}
+    public init() {}
 
     /// The memory that `pieces` hold.
-    package static func memory(of pieces: [OutgoingChunk]) -> Int {
+    public static func memory(of pieces: [OutgoingChunk]) -> Int {
         var total = responseOverhead + pieces.count * pieceOverhead
         var index = 0
         while index < pieces.count {
@@ -34,7 +34,7 @@ package struct UnreadResponses {
     }
 
     /// Records responses that take `bytes` on the wire and hold `memory`.
-    package mutating func add(bytes: Int, memory added: Int) {
+    public mutating func add(bytes: Int, memory added: Int) {
         queuedBytes += bytes
         memory += added
         newestMemory += added
@@ -44,7 +44,7 @@ package struct UnreadResponses {
     }
 
     /// Forgets the responses that have left, given that `unsent` bytes remain in the send queue.
-    package mutating func update(unsent: Int) {
+    public mutating func update(unsent: Int) {
         if unsent == 0 {
             if memory != newestMemory { older = [] }
             memory = 0

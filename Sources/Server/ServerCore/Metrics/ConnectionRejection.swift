@@ -1,12 +1,12 @@
 /// The reason for rejecting a connection, and the `reason` label of `martlet_connections_refused_total`.
-package enum ConnectionRejection: String, CaseIterable, Sendable {
+public enum ConnectionRejection: String, CaseIterable, Sendable {
     case connectionLimit = "connection_limit"
     case creationRate = "connection_creation_rate"
     case descriptors = "file_descriptors"
     case tlsHandshake = "tls_handshake"
 
     /// The cause for the log.
-    package var cause: String {
+    public var cause: String {
         switch self {
         case .connectionLimit: "The connection exceeds max.connections or max.connections.per.ip."
         case .creationRate: "connection_creation_rate"

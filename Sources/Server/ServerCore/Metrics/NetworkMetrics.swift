@@ -1,9 +1,9 @@
-package import Model
+public import Model
 internal import Telemetry
-package import Wire
+public import Wire
 
 /// One loop's metrics of requests, and of connections by listener.
-package final class NetworkMetrics {
+public final class NetworkMetrics {
     private let registry: Metrics
     private let paused: Counter
     private var limits: [RequestLimit: Counter] = [:]
@@ -22,19 +22,19 @@ package final class NetworkMetrics {
     }
 
     /// Returns a listener's metrics. Each connection looks them up once.
-    package func listener(_ name: String) -> ListenerMetrics {
+    public func listener(_ name: String) -> ListenerMetrics {
         if let known = listeners[name] { return known }
         let newMetrics = ListenerMetrics(registry, name)
         listeners[name] = newMetrics
         return newMetrics
     }
 
-    package func readingPaused() { paused.add() }
+    public func readingPaused() { paused.add() }
 
-    package func limitReached(_ limit: RequestLimit) { limits[limit]?.add() }
+    public func limitReached(_ limit: RequestLimit) { limits[limit]?.add() }
 
     /// Records the total time from a request's arrival to its response, including waits for replicas or records.
-    package func requestCompleted(
+    public func requestCompleted(
         _ api: ApiKey, isFollower: Bool, latency: Duration, at now: Instant
     ) {
         let key = Int32(api.rawValue) << 1 | (isFollower ? 1 : 0)
@@ -49,7 +49,7 @@ package final class NetworkMetrics {
         histogram.record(latency, at: now)
     }
 
-    package func requestStarted(_ api: ApiKey, version: Int16, isFollower: Bool = false) {
+    public func requestStarted(_ api: ApiKey, version: Int16, isFollower: Bool = false) {
         let key =
             Int64(api.rawValue) << 17 | Int64(UInt16(bitPattern: version)) << 1
             | (isFollower ? 1 : 0)
@@ -73,7 +73,7 @@ package final class NetworkMetrics {
 }
 
 /// One loop's metrics of the connections to one listener.
-package final class ListenerMetrics {
+public final class ListenerMetrics {
     private let connections: Gauge
     private let created: Counter
     private let closed: Counter
@@ -101,25 +101,25 @@ package final class ListenerMetrics {
         sessionsExpired = registry.counter(MetricCatalog.sessionsExpired, name)
     }
 
-    package func connectionOpened() {
+    public func connectionOpened() {
         connections.add(1)
         created.add()
     }
 
-    package func connectionClosed() {
+    public func connectionClosed() {
         connections.add(-1)
         closed.add()
     }
 
-    package func requestRejected() { rejectedFrames.add() }
-    package func connectionRejected(_ reason: ConnectionRejection) {
+    public func requestRejected() { rejectedFrames.add() }
+    public func connectionRejected(_ reason: ConnectionRejection) {
         rejectedConnections[reason]?.add()
     }
-    package func authenticationSucceeded(isReauthentication: Bool) {
+    public func authenticationSucceeded(isReauthentication: Bool) {
         (isReauthentication ? reauthentications : authentications).add()
     }
-    package func authenticationFailed(isReauthentication: Bool) {
+    public func authenticationFailed(isReauthentication: Bool) {
         (isReauthentication ? failedReauthentications : failedAuthentications).add()
     }
-    package func sessionExpired() { sessionsExpired.add() }
+    public func sessionExpired() { sessionsExpired.add() }
 }

@@ -1,5 +1,5 @@
 /// The limits on the cost of a request, as the metric `martlet_request_limit_reached_total` labels them.
-package enum RequestLimit: String, CaseIterable, Sendable {
+public enum RequestLimit: String, CaseIterable, Sendable {
     /// The request had too many entries. See `RequestEntryLimits`.
     case entries = "request_entries"
     /// The request repeated an entry more than `RequestEntryLimits.repeatsMax` times.

@@ -1,10 +1,10 @@
-package import Model
-package import Records
-package import Telemetry
+public import Model
+public import Records
+public import Telemetry
 
 /// The metrics of one shard. Only the shard's loop updates them.
-package final class ShardMetrics {
-    package let network: NetworkMetrics
+public final class ShardMetrics {
+    public let network: NetworkMetrics
     private let registry: Metrics
     private var topics: [Identifier: TopicCounters] = [:]
     private let replicationIn: Counter
@@ -19,10 +19,10 @@ package final class ShardMetrics {
     private let invalidMagic: Counter
     private let invalidCRC: Counter
     private let invalidOffset: Counter
-    package let sessions: Gauge
-    package let sessionPartitions: Gauge
-    package let fetchPartitionsRead: Counter
-    package let descriptorRejections: Counter
+    public let sessions: Gauge
+    public let sessionPartitions: Gauge
+    public let fetchPartitionsRead: Counter
+    public let descriptorRejections: Counter
 
     /// The most topics with metrics of their own. Further topics share the label `other`, which bounds memory use.
     static let topicsMax = 10_000
@@ -95,32 +95,32 @@ package final class ShardMetrics {
     }
 
     /// Removes the metrics of a topic that was deleted or recreated.
-    package func topicDeleted(_ topic: Identifier) {
+    public func topicDeleted(_ topic: Identifier) {
         topics.removeValue(forKey: topic)?.remove(from: registry, topic.text)
     }
 
-    package func appended(topic: Identifier, bytes: Int, records: Int) {
+    public func appended(topic: Identifier, bytes: Int, records: Int) {
         let counters = counters(of: topic)
         counters.messagesIn.add(Int64(records))
         counters.bytesIn.add(Int64(bytes))
         counters.produceRequests.add()
     }
 
-    package func produceFailed(topic: Identifier) {
+    public func produceFailed(topic: Identifier) {
         let counters = counters(of: topic)
         counters.produceRequests.add()
         counters.failedProduce.add()
     }
 
-    package func produceExpired() { expiredProduces.add() }
+    public func produceExpired() { expiredProduces.add() }
 
-    package func fetchFailed(topic: Identifier) { counters(of: topic).failedFetch.add() }
+    public func fetchFailed(topic: Identifier) { counters(of: topic).failedFetch.add() }
 
-    package func fetchExpired(isFollower: Bool) {
+    public func fetchExpired(isFollower: Bool) {
         (isFollower ? expiredFetches.followers : expiredFetches.consumers).add()
     }
 
-    package func read(topic: Identifier, bytes: Int, partitions: Int, isFollower: Bool) {
+    public func read(topic: Identifier, bytes: Int, partitions: Int, isFollower: Bool) {
         if isFollower {
             replicationOut.add(Int64(bytes))
         } else {
@@ -130,11 +130,11 @@ package final class ShardMetrics {
         }
     }
 
-    package func replicatedIn(bytes: Int) { replicationIn.add(Int64(bytes)) }
+    public func replicatedIn(bytes: Int) { replicationIn.add(Int64(bytes)) }
 
-    package func isrChangeProposed(isShrink: Bool) { (isShrink ? shrinks : expands).add() }
+    public func isrChangeProposed(isShrink: Bool) { (isShrink ? shrinks : expands).add() }
 
-    package func rejected(_ cause: BatchRejection) {
+    public func rejected(_ cause: BatchRejection) {
         switch cause {
         case .malformed(.unsupportedMagic): invalidMagic.add()
         case .malformed(.crcMismatch): invalidCRC.add()
@@ -145,7 +145,7 @@ package final class ShardMetrics {
 
     func isrChangeFailed() { failedChanges.add() }
 
-    package func synced(files: Int, latency: Duration, at now: Instant) {
+    public func synced(files: Int, latency: Duration, at now: Instant) {
         flushTime.record(latency, at: now)
         flushed.record(Int64(files), at: now)
     }

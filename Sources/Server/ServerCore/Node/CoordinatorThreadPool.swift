@@ -1,9 +1,9 @@
-package import Ports
+public import Ports
 internal import Synchronization
 
 /// The thread pool for slow coordinator work (`group.coordinator.background.threads`): target assignments of large
 /// groups and regular expression matching. Threads start on first use. Safe to call from any loop.
-package final class CoordinatorThreadPool: Sendable {
+public final class CoordinatorThreadPool: Sendable {
     /// The most tasks that can be queued or running. Further tasks are rejected.
     static let waitingMax = 1_000
 
@@ -14,11 +14,11 @@ package final class CoordinatorThreadPool: Sendable {
     init(threads: Int) { threadCount = max(1, threads) }
 
     /// The number of queued or running tasks.
-    package var count: Int { waiting.load(ordering: .relaxed) }
+    public var count: Int { waiting.load(ordering: .relaxed) }
 
     /// Queues `body` on the thread assigned to `partition`, which runs tasks in order. Returns false if the pool is
     /// full.
-    package func perform(
+    public func perform(
         for partition: Int32, _ files: any FileSystem, in directory: String,
         _ body: @escaping @Sendable () -> Void
     ) -> Bool {

@@ -1,24 +1,24 @@
 internal import Configuration
-package import Model
+public import Model
 
 /// The node settings that every fetch needs. They are cached because a setting lookup costs more than a partition
 /// lookup.
-package struct FetchSettings: Sendable {
+public struct FetchSettings: Sendable {
     /// The longest time that a follower's fetch waits at the leader.
-    package let waitMax: Duration
+    public let waitMax: Duration
     /// The timeout of a replica fetcher's requests.
-    package let socketTimeout: Duration
+    public let socketTimeout: Duration
     /// The socket receive buffer size of a replica fetcher, or -1 for the OS default.
-    package let receiveBufferBytes: Int
+    public let receiveBufferBytes: Int
     /// The byte limits of a follower's fetch, per partition and per response.
-    package let partitionMaxBytes: Int32
-    package let responseMaxBytes: Int32
+    public let partitionMaxBytes: Int32
+    public let responseMaxBytes: Int32
     /// The longest time that a session skips idle partitions: a sixth of `replica.lag.time.max.ms`. The leader
     /// refreshes a follower's last caught-up time only when a fetch reads the partition.
-    package let idleMax: Duration
+    public let idleMax: Duration
     /// This broker's rack, and whether consumers are redirected to replicas in their own rack (KIP-392).
-    package let rack: Identifier?
-    package let usesRackAwareReplicas: Bool
+    public let rack: Identifier?
+    public let usesRackAwareReplicas: Bool
 
     init(_ configuration: NodeConfiguration) {
         waitMax = configuration.replicaFetchWaitMax

@@ -1,8 +1,8 @@
 public import Configuration
-package import Model
+public import Model
 public import Ports
-package import Replication
-package import Synchronization
+public import Replication
+public import Synchronization
 public import Telemetry
 
 /// The state that all components of a running node share. It is immutable or synchronized, so any loop can use it.
@@ -13,55 +13,55 @@ public final class Node: Sendable {
     public let logging: Logging
     public let log: Log
     public let metrics: Metrics
-    package let processStats: @Sendable () -> ProcessStats?
-    package let security: NodeSecurity
+    public let processStats: @Sendable () -> ProcessStats?
+    public let security: NodeSecurity
     /// The lease that allows this broker to serve requests as a partition leader.
-    package let lease = SharedLeaseExpiry()
-    package let health: NodeHealth
-    package let disconnectedLeaders = DisconnectedLeaders()
-    package let fetchSettings: FetchSettings
+    public let lease = SharedLeaseExpiry()
+    public let health: NodeHealth
+    public let disconnectedLeaders = DisconnectedLeaders()
+    public let fetchSettings: FetchSettings
     /// The most fetch sessions across all loops.
-    package let fetchSessionSlots: Int
-    package let shareSessions: SynchronizedShareSessions
+    public let fetchSessionSlots: Int
+    public let shareSessions: SynchronizedShareSessions
     /// The connection counts and limits for clients, and for nodes that use the same listener.
-    package let connections: ConnectionLimiter
+    public let connections: ConnectionLimiter
     /// The limit of open file descriptors at startup.
-    package let descriptorLimit: Int
+    public let descriptorLimit: Int
     /// The ports that the listeners have bound, by listener name. Written only during startup.
-    package let boundPorts = Mutex<[String: UInt16]>([:])
+    public let boundPorts = Mutex<[String: UInt16]>([:])
     /// The memory budget for received client requests.
-    package let requestBudget: RequestBudget
+    public let requestBudget: RequestBudget
     /// A budget of the same size for requests that are still being received.
-    package let partialFrameBudget: RequestBudget
+    public let partialFrameBudget: RequestBudget
     /// The budget for large incomplete frames on controller listeners.
-    package let controllerPartialFrameBudget: RequestBudget
+    public let controllerPartialFrameBudget: RequestBudget
     /// The memory of unread responses on broker listeners.
-    package let responseBudget: ResponseBudget
+    public let responseBudget: ResponseBudget
     /// A separate budget for controller listeners, which the clients of a broker cannot exhaust.
-    package let controllerResponseBudget: ResponseBudget
+    public let controllerResponseBudget: ResponseBudget
     /// Held by the background thread that decompresses a large batch, so that only one is in memory at a time.
-    package let largeDecompression = Mutex(())
+    public let largeDecompression = Mutex(())
     /// The replication throttles for sending as a leader and for fetching as a follower.
-    package let leaderQuota = ReplicationQuota()
-    package let followerQuota = ReplicationQuota()
+    public let leaderQuota = ReplicationQuota()
+    public let followerQuota = ReplicationQuota()
     /// The clients' usage of their quotas.
-    package let clientQuotas = ClientQuotaManager()
+    public let clientQuotas = ClientQuotaManager()
     /// The keys for delegation tokens, or nil if tokens are disabled.
-    package let tokenKeys: DelegationTokenKeyCache?
+    public let tokenKeys: DelegationTokenKeyCache?
     /// The authentication settings for inbound connections and for this node's outbound connections.
-    package let authConfig: NodeAuthConfig
+    public let authConfig: NodeAuthConfig
     /// `log.cleaner.io.max.bytes.per.second` and `log.scrub.io.max.bytes.per.second`.
-    package let cleaningRate = IOThrottler()
-    package let cleaningMemory = CleanerMemoryPool()
-    package let scrubbingRate = IOThrottler()
+    public let cleaningRate = IOThrottler()
+    public let cleaningMemory = CleanerMemoryPool()
+    public let scrubbingRate = IOThrottler()
     /// The thread pool for slow coordinator work.
-    package let coordinatorWork: CoordinatorThreadPool
+    public let coordinatorWork: CoordinatorThreadPool
     private let open = Atomic<Bool>(false)
     private let loading = Atomic<Int>(0)
     private let rawState = Atomic<Int>(BrokerState.starting.rawValue)
 
     /// The broker's state as Kafka numbers it in `BrokerState`.
-    package enum BrokerState: Int, Sendable {
+    public enum BrokerState: Int, Sendable {
         case notRunning = 0
         case starting = 1
         case recovery = 2
@@ -70,7 +70,7 @@ public final class Node: Sendable {
         case shuttingDown = 7
     }
 
-    package init(
+    public init(
         configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String,
         logging: Logging,
         metrics: Metrics, security: NodeSecurity,
@@ -110,30 +110,30 @@ public final class Node: Sendable {
     }
 
     /// The configuration with each advertised port 0 replaced by the bound port.
-    package var boundConfiguration: NodeConfiguration {
+    public var boundConfiguration: NodeConfiguration {
         configuration.advertising(boundPorts: boundPorts.withLock { $0 })
     }
 
-    package var state: BrokerState {
+    public var state: BrokerState {
         get { BrokerState(rawValue: rawState.load(ordering: .acquiring)) ?? .notRunning }
         set { rawState.store(newValue.rawValue, ordering: .releasing) }
     }
 
     /// True if the node can serve requests. A broker opens, and accepts clients, once it has replayed its own
     /// registration. A controller-only node is open while the quorum has a leader.
-    package var isOpen: Bool {
+    public var isOpen: Bool {
         get { open.load(ordering: .acquiring) }
         set { open.store(newValue, ordering: .releasing) }
     }
 
     /// The number of logs that remain to be opened at startup, or `Int.max` until they have been counted.
-    package var remainingLogCount: Int {
+    public var remainingLogCount: Int {
         get { loading.load(ordering: .acquiring) }
         set { loading.store(newValue, ordering: .releasing) }
     }
 
     /// Returns the index of the shard that owns a partition. The mapping is fixed for the lifetime of the process.
-    package func shardIndex(of key: PartitionKey) -> Int {
+    public func shardIndex(of key: PartitionKey) -> Int {
         // Topic IDs are random, so topics spread evenly. A topic's partitions are assigned round-robin.
         let spread = key.topicID.uuid.low &+ UInt64(UInt32(bitPattern: key.partition))
         return Int(spread % UInt64(world.dataLoops.count))
@@ -141,7 +141,7 @@ public final class Node: Sendable {
 }
 
 /// The total and per-address connection limits (`max.connections`, KIP-402). Safe to use from any loop.
-package final class ConnectionLimiter: Sendable {
+public final class ConnectionLimiter: Sendable {
     private let limits: Mutex<ConnectionLimits>
     private let addresses: [String: [String]]
     private let counts = Mutex<(all: Int, byAddress: [String: Int])>((0, [:]))
@@ -158,7 +158,7 @@ package final class ConnectionLimiter: Sendable {
     }
 
     /// Counts a new connection and returns true, or returns false if it would exceed a limit.
-    package func admit(_ address: String) -> Bool {
+    public func admit(_ address: String) -> Bool {
         let (max, ownMax) = limits.withLock { ($0.total, $0.limit(of: address)) }
         return counts.withLock { counts in
             let own = counts.byAddress[address, default: 0]
@@ -170,7 +170,7 @@ package final class ConnectionLimiter: Sendable {
     }
 
     /// Removes an admitted connection from the counts after it has closed.
-    package func release(_ address: String) {
+    public func release(_ address: String) {
         counts.withLock { counts in
             counts.all -= 1
             let left = counts.byAddress[address, default: 1] - 1
@@ -180,22 +180,22 @@ package final class ConnectionLimiter: Sendable {
 }
 
 /// The expiry time of this broker's `LeadershipLease`, readable from any loop.
-package final class SharedLeaseExpiry: Sendable {
+public final class SharedLeaseExpiry: Sendable {
     private let expiry = Atomic<Int64>(0)
     private let renewalDeadline = Atomic<Int64>(0)
 
-    package func set(_ lease: LeadershipLease) {
+    public func set(_ lease: LeadershipLease) {
         expiry.store(lease.expiry.nanoseconds, ordering: .releasing)
         renewalDeadline.store(lease.renewalDeadline.nanoseconds, ordering: .releasing)
     }
 
     /// True if the lease is held, or if the controller responds slowly and its next response is not overdue. This
     /// grants nothing; it distinguishes a slow controller from a lost one.
-    package func isRenewing(at now: Instant) -> Bool {
+    public func isRenewing(at now: Instant) -> Bool {
         isHeld(at: now) || now.nanoseconds < renewalDeadline.load(ordering: .acquiring)
     }
 
-    package func isHeld(at now: Instant) -> Bool {
+    public func isHeld(at now: Instant) -> Bool {
         now.nanoseconds < expiry.load(ordering: .acquiring)
     }
 }
@@ -224,12 +224,12 @@ extension Node {
 
 extension Node {
     /// For connections to other brokers.
-    package var interBrokerSecurity: PeerSecurity {
+    public var interBrokerSecurity: PeerSecurity {
         peerSecurity(by: configuration.interBrokerListener)
     }
 
     /// For connections to controllers.
-    package var controllerSecurity: PeerSecurity {
+    public var controllerSecurity: PeerSecurity {
         peerSecurity(by: configuration.controllerListenerNames.first ?? "")
     }
 

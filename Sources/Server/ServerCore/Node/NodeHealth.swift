@@ -1,8 +1,8 @@
-package import Model
+public import Model
 internal import Synchronization
 
 /// The conditions that `/ready` and `/live` report besides the broker state. Usable from any thread.
-package final class NodeHealth: Sendable {
+public final class NodeHealth: Sendable {
     /// How long an event loop may be blocked before the node is not ready.
     static let readyLoopDelayMax = Duration.seconds(10)
     /// How long an event loop may be blocked before the node is not live. It exceeds a typical storage failover,
@@ -22,21 +22,21 @@ package final class NodeHealth: Sendable {
     }
 
     /// The paths of the directories with an overdue sync.
-    package var stalledDirectories: [String] {
+    public var stalledDirectories: [String] {
         get { state.withLock { $0.stalledDirectories } }
         set { state.withLock { $0.stalledDirectories = newValue } }
     }
 
     /// Called once a second by the metadata loop.
-    package func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
+    public func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
 
     /// Called once a second by each data loop.
-    package func dataLoopRan(_ index: Int, at now: Instant) {
+    public func dataLoopRan(_ index: Int, at now: Instant) {
         state.withLock { $0.dataLoopsRan[index] = now }
     }
 
     /// Returns why the node cannot serve at the moment, or nil.
-    package func readinessProblem(at now: Instant) -> String? {
+    public func readinessProblem(at now: Instant) -> String? {
         guard let path = stalledDirectories.first else {
             return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
         }
@@ -44,7 +44,7 @@ package final class NodeHealth: Sendable {
     }
 
     /// Returns why the node needs a restart, or nil.
-    package func livenessProblem(at now: Instant) -> String? {
+    public func livenessProblem(at now: Instant) -> String? {
         blockedLoop(longerThan: Self.liveLoopDelayMax, at: now)
     }
 

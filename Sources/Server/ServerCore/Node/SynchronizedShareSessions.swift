@@ -1,19 +1,19 @@
-package import Shares
+public import Shares
 internal import Synchronization
 
 /// The broker's share session cache. All loops share it, because a member may reconnect on a different loop.
-package final class SynchronizedShareSessions: Sendable {
+public final class SynchronizedShareSessions: Sendable {
     private let sessions: Mutex<ShareSessionCache>
     private let connections = Atomic<UInt64>(0)
 
     init(countMax: Int) { sessions = Mutex(ShareSessionCache(countMax: countMax)) }
 
     /// Returns a unique ID for a connection that carries share sessions.
-    package func nextConnectionID() -> UInt64 {
+    public func nextConnectionID() -> UInt64 {
         connections.add(1, ordering: .relaxed).newValue
     }
 
-    package func withSessions<Value: Sendable>(
+    public func withSessions<Value: Sendable>(
         _ body: (inout ShareSessionCache) throws(ShareSessionError) -> Value
     ) throws(ShareSessionError) -> Value {
         let result: Result<Value, ShareSessionError> = sessions.withLock { sessions in
@@ -26,13 +26,13 @@ package final class SynchronizedShareSessions: Sendable {
         return try result.get()
     }
 
-    package func has(_ member: ShareSessionKey) -> Bool { sessions.withLock { $0.has(member) } }
+    public func has(_ member: ShareSessionKey) -> Bool { sessions.withLock { $0.has(member) } }
 
-    package var count: Int { sessions.withLock { $0.count } }
+    public var count: Int { sessions.withLock { $0.count } }
 
-    package func end(_ member: ShareSessionKey) -> Bool { sessions.withLock { $0.end(member) } }
+    public func end(_ member: ShareSessionKey) -> Bool { sessions.withLock { $0.end(member) } }
 
-    package func connectionClosed(_ connection: UInt64) -> [ShareSessionKey] {
+    public func connectionClosed(_ connection: UInt64) -> [ShareSessionKey] {
         sessions.withLock { $0.connectionClosed(connection) }
     }
 }

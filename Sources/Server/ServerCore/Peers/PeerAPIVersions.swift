@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Model
-package import Wire
-package import WireMessages
+public import Wire
+public import WireMessages
 
 /// The API versions that another node supports, from its ApiVersions response (KIP-35). The nodes of a cluster may run
 /// different builds, so requests use only versions that the peer has advertised.
-package struct PeerAPIVersions: Hashable, Sendable {
+public struct PeerAPIVersions: Hashable, Sendable {
     private var offered: [ApiKey: ClosedRange<Int16>] = [:]
     /// Nil if the peer does not report its identity.
     let identity: NodeIdentity?
@@ -19,7 +19,7 @@ package struct PeerAPIVersions: Hashable, Sendable {
     }
 
     /// The supported versions of an API, or nil if the peer does not support it.
-    package subscript(_ key: ApiKey) -> ClosedRange<Int16>? { offered[key] }
+    public subscript(_ key: ApiKey) -> ClosedRange<Int16>? { offered[key] }
 
     /// Returns the newest version in `wanted` that the peer supports.
     func latestUsableVersion(of wanted: ClosedRange<Int16>, for key: ApiKey) -> Int16? {
@@ -32,10 +32,10 @@ package struct PeerAPIVersions: Hashable, Sendable {
     static let latestRequestVersion = ApiVersionsRequest.validVersions.upperBound
 
     /// The client software name by which a node recognizes another node's connection from its first request.
-    package static let softwareName = "martlet"
+    public static let softwareName = "martlet"
 
     /// An ApiVersions request with this node's client software name and version.
-    package static var apiVersionsRequest: ApiVersionsRequest {
+    public static var apiVersionsRequest: ApiVersionsRequest {
         var request = ApiVersionsRequest()
         request.clientSoftwareName = softwareName
         request.clientSoftwareVersion = "0.1.0"

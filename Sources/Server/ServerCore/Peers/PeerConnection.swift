@@ -1,8 +1,8 @@
-package import Bytes
-package import Model
-package import Ports
+public import Bytes
+public import Model
+public import Ports
 internal import SASL
-package import Wire
+public import Wire
 internal import WireMessages
 
 /// A client connection from this node to one other node. It connects on first use and reconnects on the next request
@@ -23,7 +23,7 @@ internal import WireMessages
 /// second, short-lived attempt runs beside the first, so that a healed partition or a new address is noticed within
 /// about a second. The timeout of a sent request counts only time in which no bytes arrive, and backs off
 /// (`PeerBackoff`).
-package final class PeerConnection {
+public final class PeerConnection {
     /// The maximum number of requests that are queued or in flight.
     static let inFlightMax = 1_000
     /// The limit for the whole setup of a connection.
@@ -35,20 +35,20 @@ package final class PeerConnection {
     /// How long a second attempt runs before another replaces it.
     static let secondAttemptTimeout = Duration.seconds(2)
     /// The limit for a request whose response keeps arriving.
-    package static let transferTimeout = Duration.seconds(600)
+    public static let transferTimeout = Duration.seconds(600)
 
-    package let host: String
-    package let port: UInt16
+    public let host: String
+    public let port: UInt16
     private let loop: any EventLoop
     private let transport: any Transport
     private let clientID: Identifier
     private let security: PeerSecurity
     private let options: SocketOptions
-    package var backoff = PeerBackoff()
+    public var backoff = PeerBackoff()
     /// Called when an established connection, or an attempt, ends.
-    package var disconnected: ((CloseReason) -> Void)?
+    public var disconnected: ((CloseReason) -> Void)?
     /// Called with the peer's API versions when a connection's setup completes.
-    package var negotiated: ((PeerAPIVersions) -> Void)?
+    public var negotiated: ((PeerAPIVersions) -> Void)?
 
     private enum State {
         case idle
@@ -85,7 +85,7 @@ package final class PeerConnection {
         var sentAt = Instant.zero
     }
 
-    package init(
+    public init(
         host: String, port: UInt16, clientID: Identifier, loop: any EventLoop,
         transport: any Transport,
         security: PeerSecurity = .none, frameLimit: Int = 128 << 20, receiveBufferBytes: Int = 0
@@ -107,7 +107,7 @@ package final class PeerConnection {
 
     /// Sends `request` in the newest of `versions` that the peer supports. `completion` runs exactly once, on this
     /// loop.
-    package func send<Request: RequestMessage>(
+    public func send<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16>, timeout: Duration,
         completion: @escaping (Result<Request.Response, PeerError>) -> Void
     ) {
@@ -226,14 +226,14 @@ package final class PeerConnection {
 
     /// Returns the earliest time for a response to the oldest request in flight, which is one round trip after it was
     /// sent, and when bytes last arrived after it was sent. Returns nil if no request was sent.
-    package func progress() -> (expectedAt: Instant, receivedAt: Instant?)? {
+    public func progress() -> (expectedAt: Instant, receivedAt: Instant?)? {
         guard let request = waiting.first, request.sentVersion != nil else { return nil }
         let receivedAt = lastReceiveTime()
         return (request.sentAt + roundTripTime, receivedAt > request.sentAt ? receivedAt : nil)
     }
 
     /// Fails all requests. Closes the connection only if a request was sent on it, so that a slow setup continues.
-    package func cancelRequests() {
+    public func cancelRequests() {
         if waiting.first?.sentVersion != nil { close() } else { failAll(.timedOut) }
     }
 
@@ -294,7 +294,7 @@ package final class PeerConnection {
     }
 
     /// Closes the connection and fails all pending requests.
-    package func close() { abandon(.disconnected(.closedLocally)) }
+    public func close() { abandon(.disconnected(.closedLocally)) }
 
     private func abandon(_ error: PeerError) {
         endSetup()
@@ -325,7 +325,7 @@ package final class PeerConnection {
 }
 
 extension PeerConnection: ConnectionHandler {
-    package func connected(_ connection: any Connection) {
+    public func connected(_ connection: any Connection) {
         if let secondAttempt, secondAttempt.connection === connection {
             let request = PeerAPIVersions.encodedRequest(
                 PeerAPIVersions.latestRequestVersion, correlationID: secondAttempt.correlationID,
@@ -347,7 +347,7 @@ extension PeerConnection: ConnectionHandler {
         ])
     }
 
-    package func received(_ frames: [SharedBytes], on connection: any Connection) {
+    public func received(_ frames: [SharedBytes], on connection: any Connection) {
         if secondAttempt?.connection === connection { adoptSecondAttempt() }
         for frame in frames where owns(connection) {
             lastFrameAt = loop.now
@@ -455,9 +455,9 @@ extension PeerConnection: ConnectionHandler {
         request.finish(.success(frame), version)
     }
 
-    package func drained(_ connection: any Connection) {}
+    public func drained(_ connection: any Connection) {}
 
-    package func closed(_ connection: any Connection, _ reason: CloseReason) {
+    public func closed(_ connection: any Connection, _ reason: CloseReason) {
         if secondAttempt?.connection === connection { secondAttempt = nil }
         guard owns(connection) else { return }
         if isOpen, case .failed(let error) = reason, error.kind == .timedOut {

@@ -1,12 +1,12 @@
-package import Bytes
+public import Bytes
 internal import Model
-package import Ports
-package import SASL
-package import Wire
-package import WireMessages
+public import Ports
+public import SASL
+public import Wire
+public import WireMessages
 
 /// The reason why a request to another node failed without a response.
-package enum PeerError: Error, Equatable {
+public enum PeerError: Error, Equatable {
     case disconnected(CloseReason)
     case timedOut
     case undecodable(DecodeError)
@@ -22,7 +22,7 @@ package enum PeerError: Error, Equatable {
 }
 
 extension PeerError: CustomStringConvertible {
-    package var description: String {
+    public var description: String {
         switch self {
         case .disconnected(let reason): "disconnected: \(reason)"
         case .timedOut: "the request timed out"

@@ -1,14 +1,14 @@
-package import Bytes
+public import Bytes
 internal import Configuration
-package import Cryptography
+public import Cryptography
 internal import InternalRecords
-package import Metadata
-package import Model
+public import Metadata
+public import Model
 internal import Synchronization
 
 /// A cache of the HMACs and SCRAM keys of delegation tokens, shared by all event loops. Requests identify a token by
 /// its HMAC rather than its ID, and deriving SCRAM keys takes milliseconds, so both are computed only once.
-package final class DelegationTokenKeyCache: Sendable {
+public final class DelegationTokenKeyCache: Sendable {
     private struct ScramCacheKey: Hashable {
         let token: Identifier
         let mechanism: ScramMechanism
@@ -31,12 +31,12 @@ package final class DelegationTokenKeyCache: Sendable {
 
     init(_ secret: DelegationTokenSecret) { self.secret = secret }
 
-    package func signature(ofToken id: Identifier) throws(CryptographyError) -> SharedBytes {
+    public func signature(ofToken id: Identifier) throws(CryptographyError) -> SharedBytes {
         try secret.signature(ofToken: id.text)
     }
 
     /// Returns the SCRAM keys against which authentication with a token is verified.
-    package func keys(
+    public func keys(
         ofToken id: Identifier, _ mechanism: ScramMechanism
     ) throws(CryptographyError) -> ScramKeys {
         let cacheKey = ScramCacheKey(token: id, mechanism: mechanism)
@@ -50,7 +50,7 @@ package final class DelegationTokenKeyCache: Sendable {
     }
 
     /// Returns the ID of the token whose HMAC is `signature`, or nil if there is no such token.
-    package func token(
+    public func token(
         signed signature: SharedBytes, in image: MetadataImage
     ) throws(CryptographyError) -> Identifier? {
         try signatures.withLock { known throws(CryptographyError) -> Identifier? in

@@ -2,24 +2,24 @@ internal import Configuration
 internal import Model
 internal import Ports
 internal import SASL
-package import Security
+public import Security
 internal import Telemetry
 
 /// The SASL configuration of this node for inbound and outbound connections, by listener name.
-package final class NodeAuthConfig: Sendable {
+public final class NodeAuthConfig: Sendable {
     /// The SASL server configuration of one listener.
-    package struct ListenerAuthConfig: Sendable {
-        package let saslSettings: SASLListenerConfig
+    public struct ListenerAuthConfig: Sendable {
+        public let saslSettings: SASLListenerConfig
         /// The JWKS file for verifying OAuth tokens. Nil if the listener does not accept signed tokens.
-        package let keys: JWKSFile?
+        public let keys: JWKSFile?
     }
 
     private let inbound: [String: ListenerAuthConfig]
     private let outbound: [String: SASLClientConfig]
     /// The maximum size in bytes of a request from an unauthenticated client.
-    package let requestMaxBytes: Int
+    public let requestMaxBytes: Int
     /// The delay before the response to a failed authentication (KIP-306).
-    package let failedAuthenticationDelay: Duration
+    public let failedAuthenticationDelay: Duration
 
     init(_ configuration: NodeConfiguration, _ world: NodeEnvironment, _ log: Log) {
         let settings = configuration.settings
@@ -43,14 +43,14 @@ package final class NodeAuthConfig: Sendable {
     }
 
     /// Returns the SASL server configuration of `listener`, or nil if it does not use SASL.
-    package func serverConfig(of listener: String) -> ListenerAuthConfig? { inbound[listener] }
+    public func serverConfig(of listener: String) -> ListenerAuthConfig? { inbound[listener] }
 
     /// Returns the SASL client configuration for connecting to `listener` on other nodes, or nil if it does not use
     /// SASL.
     func clientConfig(on listener: String) -> SASLClientConfig? { outbound[listener] }
 
     /// True if any listener enables SCRAM, whose credentials are stored in the metadata log.
-    package var needsCredentials: Bool {
+    public var needsCredentials: Bool {
         inbound.values.contains { authConfig in
             authConfig.saslSettings.mechanisms.contains {
                 if case .scram = $0 { true } else { false }
@@ -59,7 +59,7 @@ package final class NodeAuthConfig: Sendable {
     }
 
     /// The error of the first listener whose JWKS file cannot be loaded, or nil if there is none.
-    package var loadError: String? {
+    public var loadError: String? {
         for (listener, authConfig) in inbound.sorted(by: { $0.key < $1.key }) {
             if let loadError = authConfig.keys?.loadError {
                 return "listener \(listener): \(loadError)"

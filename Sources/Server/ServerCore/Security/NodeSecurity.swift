@@ -1,20 +1,20 @@
-package import Configuration
-package import Model
-package import Ports
+public import Configuration
+public import Model
+public import Ports
 internal import Security
-package import Telemetry
+public import Telemetry
 internal import WireMessages
 
 /// The node's TLS contexts and principal mappings, by listener name. A context serves both inbound connections to the
 /// listener and outbound connections to other nodes' listeners of the same name.
-package final class NodeSecurity: Sendable {
+public final class NodeSecurity: Sendable {
     private let configuration: NodeConfiguration
     private let contexts: [String: any TLSContext]
     private let mappings: [String: SSLPrincipalMapper]
     private let log: Log
 
     /// Reads the keys and certificates of all encrypted listeners.
-    package init(
+    public init(
         _ configuration: NodeConfiguration, _ transport: any Transport, log: Log
     ) throws(StartError) {
         var contexts: [String: any TLSContext] = [:]
@@ -56,13 +56,13 @@ package final class NodeSecurity: Sendable {
     }
 
     /// Returns the listener's TLS context, or nil for a plaintext listener.
-    package func tls(of listener: String) -> (any TLSContext)? { contexts[listener] }
+    public func tls(of listener: String) -> (any TLSContext)? { contexts[listener] }
 
     // MARK: Principals
 
     /// Maps a certificate subject to a principal such as `User:ann`. A nil subject maps to the anonymous principal.
     /// Returns nil if no mapping rule matches.
-    package func principal(ofSubject subject: String?, by listener: String) -> Identifier? {
+    public func principal(ofSubject subject: String?, by listener: String) -> Identifier? {
         guard let subject else { return AclBinding.anonymous }
         return mappings[listener]?.name(for: subject).map { "User:\($0)" }
     }
@@ -117,7 +117,7 @@ package final class NodeSecurity: Sendable {
 
     /// Validates `settings` for all TLS listeners without applying them. `done` receives the error or nil, on any
     /// thread.
-    package func check(_ settings: BrokerSettings, done: @escaping @Sendable (String?) -> Void) {
+    public func check(_ settings: BrokerSettings, done: @escaping @Sendable (String?) -> Void) {
         var validations: [PendingValidation] = []
         do throws(ConfigError) {
             for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
@@ -151,7 +151,7 @@ package final class NodeSecurity: Sendable {
 }
 
 /// The TLS, authentication and identity checks for this node's outbound connections to one listener.
-package struct PeerSecurity: Sendable {
+public struct PeerSecurity: Sendable {
     /// The TLS context, or nil for plaintext.
     let tls: (any TLSContext)?
     /// The SASL login, or nil if the listener does not use SASL.
@@ -174,7 +174,7 @@ package struct PeerSecurity: Sendable {
     static let none = PeerSecurity()
 
     /// Returns a copy that accepts only the node `id` as the peer.
-    package func expecting(_ id: BrokerID) -> PeerSecurity {
+    public func expecting(_ id: BrokerID) -> PeerSecurity {
         var copy = self
         copy.nodeID = id
         return copy

@@ -1,29 +1,29 @@
-package import Bytes
+public import Bytes
 internal import InternalRecords
-package import Model
-package import Wire
+public import Model
+public import Wire
 
 /// A client's principal, like Kafka's `KafkaPrincipal`. Brokers send it to the controller in an Envelope (KIP-590).
-package struct Principal {
+public struct Principal {
     /// The principal type, such as `User` in `User:ann`.
-    package let type: Identifier
-    package let name: Identifier
+    public let type: Identifier
+    public let name: Identifier
     /// True if the client authenticated with a delegation token.
-    package let isTokenAuthenticated: Bool
+    public let isTokenAuthenticated: Bool
 
-    package init(_ text: Identifier, isTokenAuthenticated: Bool = false) {
+    public init(_ text: Identifier, isTokenAuthenticated: Bool = false) {
         self.isTokenAuthenticated = isTokenAuthenticated
         (type, name) = (text.principalType, text.principalName)
     }
 
-    package init(type: Identifier, name: Identifier) {
+    public init(type: Identifier, name: Identifier) {
         (self.type, self.name, isTokenAuthenticated) = (type, name, false)
     }
 
-    package var text: Identifier { "\(type):\(name)" }
+    public var text: Identifier { "\(type):\(name)" }
 
     /// Decodes Kafka's serialized form: a 16-bit version followed by `DefaultPrincipalData`.
-    package init(serialized: SharedBytes) throws(DecodeError) {
+    public init(serialized: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(serialized)
         let version = try reader.int16()
         let data = try DefaultPrincipalData(from: &reader, version: version)
@@ -33,7 +33,7 @@ package struct Principal {
     /// The form that `init(serialized:)` reads.
     ///
     /// - Throws: if the name is too long, which is possible for a name from a certificate or an OAuth token.
-    package func serialized() throws(EncodeError) -> SharedBytes {
+    public func serialized() throws(EncodeError) -> SharedBytes {
         var writer = ByteWriter()
         writer.int16(0)
         try DefaultPrincipalData(type: type, name: name, tokenAuthenticated: isTokenAuthenticated)

@@ -1,18 +1,18 @@
-package import Configuration
-package import Model
-package import Security
-package import Telemetry
+public import Configuration
+public import Model
+public import Security
+public import Telemetry
 
 /// The authorization checks for the client of one request.
-package struct RequestAuthorizer: Sendable {
-    package let authorizer: Authorizer
+public struct RequestAuthorizer: Sendable {
+    public let authorizer: Authorizer
     /// The client's principal, such as `User:ann`.
-    package let principal: Identifier
+    public let principal: Identifier
     /// The client's address.
-    package let host: Identifier
-    package let log: Log
+    public let host: Identifier
+    public let log: Log
 
-    package init(authorizer: Authorizer, principal: Identifier, host: Identifier, log: Log) {
+    public init(authorizer: Authorizer, principal: Identifier, host: Identifier, log: Log) {
         self.authorizer = authorizer
         self.principal = principal
         self.host = host
@@ -20,7 +20,7 @@ package struct RequestAuthorizer: Sendable {
     }
 
     /// Whether the client may perform `operation` on a resource. A denial is logged, subject to rate limiting.
-    package func authorize(
+    public func authorize(
         _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {
         if isAllowed(operation, kind, name) { return true }
@@ -29,28 +29,28 @@ package struct RequestAuthorizer: Sendable {
     }
 
     /// Whether the client may perform `operation` on the cluster. A denial is logged.
-    package func authorize(_ operation: AclOperation) -> Bool {
+    public func authorize(_ operation: AclOperation) -> Bool {
         authorize(operation, .cluster, AclResourceType.clusterName)
     }
 
     /// Like `authorize`, but does not log a denial. Used to filter listings and to compute authorized operations, where the
     /// client did not request the resource.
-    package func isAllowed(
+    public func isAllowed(
         _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {
         authorizer.allows(principal, from: host, to: operation, kind, name)
     }
 
-    package func isAllowed(_ operation: AclOperation) -> Bool {
+    public func isAllowed(_ operation: AclOperation) -> Bool {
         isAllowed(operation, .cluster, AclResourceType.clusterName)
     }
 
     /// True if the client can be authorized now, because the ACLs are loaded or the client is a super user.
-    package var isReady: Bool { authorizer.hasLoadedAcls || authorizer.isSuperUser(principal) }
+    public var isReady: Bool { authorizer.hasLoadedAcls || authorizer.isSuperUser(principal) }
 
     /// Whether the client may produce idempotently. That requires IDEMPOTENT_WRITE on the cluster or WRITE on any
     /// topic.
-    package var mayProduceIdempotently: Bool {
+    public var mayProduceIdempotently: Bool {
         if isAllowed(.idempotentWrite) { return true }
         if authorizer.allowsAnyResource(principal, from: host, to: .write, .topic) { return true }
         logDenial(.idempotentWrite, "cluster \(AclResourceType.clusterName)")
@@ -71,32 +71,32 @@ package struct RequestAuthorizer: Sendable {
 /// count. Nil stands for a cluster without an authorizer.
 extension RequestAuthorizer? {
     /// Whether the client may learn of a resource that it did not name. A denial is not logged.
-    package func canSee(_ kind: AclResourceType, _ name: Identifier) -> Bool {
+    public func canSee(_ kind: AclResourceType, _ name: Identifier) -> Bool {
         self?.isAllowed(.describe, kind, name) ?? true
     }
 
     /// Whether the client may describe a topic that it named. A denial is logged.
-    package func mayDescribe(topic name: Identifier) -> Bool {
+    public func mayDescribe(topic name: Identifier) -> Bool {
         self?.authorize(.describe, .topic, name) ?? true
     }
 
     /// Whether the client may learn of all of `topics`.
-    package func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {
+    public func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {
         self == nil || Set(topics()).allSatisfy { canSee(.topic, $0) }
     }
 
     /// The operations that the client may perform on a topic (KIP-430).
-    package func operations(onTopic name: Identifier) -> Int32 {
+    public func operations(onTopic name: Identifier) -> Int32 {
         map { AuthorizedOperations.topic(name, $0) } ?? AuthorizedOperations.topic
     }
 
     /// The operations that the client may perform on a group (KIP-430).
-    package func operations(onGroup name: Identifier) -> Int32 {
+    public func operations(onGroup name: Identifier) -> Int32 {
         map { AuthorizedOperations.group(name, $0) } ?? AuthorizedOperations.group
     }
 
     /// The operations that the client may perform on the cluster (KIP-430). None without DESCRIBE, as in Kafka.
-    package var clusterOperations: Int32 {
+    public var clusterOperations: Int32 {
         map { $0.isAllowed(.describe) ? AuthorizedOperations.cluster($0) : 0 }
             ?? AuthorizedOperations.cluster
     }
@@ -104,13 +104,13 @@ extension RequestAuthorizer? {
 
 extension RequestAuthorizer {
     /// The error message for a group that uses a topic that the client may not describe.
-    package static let hiddenTopicsMessage =
+    public static let hiddenTopicsMessage =
         "The group has described topic(s) that the client is not authorized to describe."
 }
 
 extension NodeConfiguration {
     /// The authorizer settings, such as `super.users`. Nil if no authorizer is configured.
-    package var authorization: Authorizer.Settings? {
+    public var authorization: Authorizer.Settings? {
         guard settings.hasAuthorizer else { return nil }
         return Authorizer.Settings(
             superUsers: superUsers,

@@ -1,5 +1,5 @@
-package import InternalRecords
-package import Metadata
+public import InternalRecords
+public import Metadata
 
 /// The SCRAM credentials in the cluster metadata, by user and mechanism.
-package typealias ScramCredentials = PersistentMap<ScramCredentialKey, UserScramCredentialRecord>
+public typealias ScramCredentials = PersistentMap<ScramCredentialKey, UserScramCredentialRecord>

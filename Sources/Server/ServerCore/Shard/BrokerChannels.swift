@@ -1,23 +1,23 @@
 internal import Configuration
 internal import Metadata
-package import Model
+public import Model
 internal import Ports
 
 /// One event loop's connections to the cluster's brokers for one purpose. Responses arrive in request order, so each
 /// purpose has its own connections to keep slow requests from blocking others.
-package final class BrokerChannels {
+public final class BrokerChannels {
     private let context: ShardContext
     private let purpose: String
     private var open: [BrokerID: PeerConnection] = [:]
 
-    package init(_ context: ShardContext, for purpose: String) {
+    public init(_ context: ShardContext, for purpose: String) {
         self.context = context
         self.purpose = purpose
     }
 
     /// Returns the connection to a broker, creating it on first use. Returns nil if the metadata has no endpoint for
     /// it.
-    package func channel(to id: BrokerID) -> PeerConnection? {
+    public func channel(to id: BrokerID) -> PeerConnection? {
         let listener = context.node.configuration.interBrokerListener
         guard let endpoint = context.image.broker(id)?.endpoint(of: listener) else { return nil }
         if let known = open[id] {
@@ -35,7 +35,7 @@ package final class BrokerChannels {
 
     /// Closes the connection to a broker that was fenced or unregistered. That broker may never respond, so its pending
     /// requests fail and can be retried at the new leaders.
-    package func brokerChanged(_ id: BrokerID) {
+    public func brokerChanged(_ id: BrokerID) {
         guard context.image.broker(id)?.isFenced != false else { return }
         open.removeValue(forKey: id)?.close()
     }

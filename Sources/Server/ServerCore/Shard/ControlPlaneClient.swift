@@ -1,11 +1,11 @@
-package import Model
-package import Replication
-package import WireMessages
+public import Model
+public import Replication
+public import WireMessages
 
 /// The operations that the components of a shard request from the node's control plane.
 ///
 /// All methods are called on the metadata loop, and completion handlers run there.
-package protocol ControlPlaneClient: AnyObject, SendableMetatype {
+public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     /// Sends an ISR change to the active controller.
     func propose(_ proposal: ISRProposal)
     /// Reports a replica's log directory to the active controller (KIP-858).
@@ -32,12 +32,12 @@ package protocol ControlPlaneClient: AnyObject, SendableMetatype {
 }
 
 /// An ISR change that a leader proposes to the controller.
-package struct ISRProposal: Sendable, Equatable {
-    package let key: PartitionKey
-    package let change: ISRChange
-    package let shard: Int
+public struct ISRProposal: Sendable, Equatable {
+    public let key: PartitionKey
+    public let change: ISRChange
+    public let shard: Int
 
-    package init(key: PartitionKey, change: ISRChange, shard: Int) {
+    public init(key: PartitionKey, change: ISRChange, shard: Int) {
         self.key = key
         self.change = change
         self.shard = shard
@@ -45,7 +45,7 @@ package struct ISRProposal: Sendable, Equatable {
 }
 
 /// The outcome of an ISR change, derived from the AlterPartition response.
-package enum AlterPartitionOutcome: Equatable, Sendable {
+public enum AlterPartitionOutcome: Equatable, Sendable {
     /// The partition's state after the change.
     case state(ReplicaAssignmentState)
     /// The controller definitely rejected the change. The previous ISR remains valid.
@@ -56,7 +56,7 @@ package enum AlterPartitionOutcome: Equatable, Sendable {
     /// The controller did not process the change. The broker retries it.
     case retriable
 
-    package init(_ data: AlterPartitionResponse.PartitionData) {
+    public init(_ data: AlterPartitionResponse.PartitionData) {
         switch data.errorCode {
         case .none:
             self = .state(

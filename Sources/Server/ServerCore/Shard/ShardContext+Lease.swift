@@ -15,7 +15,7 @@ extension ShardContext {
     /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
     /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).
     /// The wait is longer while the controller responds slowly.
-    package func whenLeased(
+    public func whenLeased(
         unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {
         waitForLease(covering: loop.clock, unless: isCancelled, body)

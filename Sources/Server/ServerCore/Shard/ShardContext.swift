@@ -1,41 +1,41 @@
-package import Configuration
-package import Metadata
-package import Model
-package import Ports
-package import Security
+public import Configuration
+public import Metadata
+public import Model
+public import Ports
+public import Security
 internal import Telemetry
 
 /// The state that all components of one event loop share: the loop, the node, and the current metadata and settings.
 ///
 /// The context refers to no component, so every component may hold it strongly. It is used only on its loop.
-package final class ShardContext {
-    package let index: Int
-    package let loop: any EventLoop
-    package let node: Node
-    package let nodeID: BrokerID
-    package let metrics: ShardMetrics
+public final class ShardContext {
+    public let index: Int
+    public let loop: any EventLoop
+    public let node: Node
+    public let nodeID: BrokerID
+    public let metrics: ShardMetrics
     /// The metadata as last published to this loop.
-    package var image = MetadataImage()
+    public var image = MetadataImage()
     /// The ACL authorizer, or nil if authorization is disabled.
-    package var authorizer: Authorizer?
+    public var authorizer: Authorizer?
 
     /// The broker configuration, including dynamic overrides.
-    package var brokerSettings: BrokerSettings {
+    public var brokerSettings: BrokerSettings {
         didSet { fetchMaxBytes = brokerSettings.int(Self.fetchMaxBytesName) }
     }
 
     /// The cached value of `fetch.max.bytes`, which every fetch reads.
-    package private(set) var fetchMaxBytes: Int
+    public private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
-    package let turns: TimeSliceScheduler
+    public let turns: TimeSliceScheduler
     /// True once the logs have been closed for shutdown.
-    package var isClosed = false
+    public var isClosed = false
     /// The epoch of this broker's registration, or `.none` until it has registered.
-    package var brokerEpoch = BrokerEpoch.none
+    public var brokerEpoch = BrokerEpoch.none
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
-    package var controlPlane: LoopBound<any ControlPlaneClient>?
+    public var controlPlane: LoopBound<any ControlPlaneClient>?
 
-    package init(index: Int, loop: any EventLoop, node: Node) {
+    public init(index: Int, loop: any EventLoop, node: Node) {
         self.index = index
         self.loop = loop
         self.node = node
@@ -48,7 +48,7 @@ package final class ShardContext {
     }
 
     /// Replaces the dynamic broker configs with those in `image`.
-    package func reloadBrokerSettings() {
+    public func reloadBrokerSettings() {
         let problems = brokerSettings.replaceDynamic(
             clusterDefault: dynamicConfigs(of: ""),
             perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
@@ -70,8 +70,8 @@ package final class ShardContext {
 
 extension ShardContext {
     /// True if the finalized `share.version` enables share groups (KIP-932).
-    package var servesShareGroups: Bool { image.level(of: FeatureName.shareVersion) >= 1 }
+    public var servesShareGroups: Bool { image.level(of: FeatureName.shareVersion) >= 1 }
 
     /// True if the finalized `streams.version` enables streams groups (KIP-1071).
-    package var servesStreamsGroups: Bool { image.level(of: FeatureName.streamsVersion) >= 1 }
+    public var servesStreamsGroups: Bool { image.level(of: FeatureName.streamsVersion) >= 1 }
 }

@@ -1,14 +1,14 @@
 internal import Metadata
-package import Model
+public import Model
 internal import Ports
 
 /// Delays work until topics appear in the shard's metadata image.
-package final class TopicWaiter {
+public final class TopicWaiter {
     private let context: ShardContext
     /// Responses that are waiting for topics to appear in this shard's metadata.
-    package var topicWaits: [TopicCreationWaiter] = []
+    public var topicWaits: [TopicCreationWaiter] = []
 
-    package init(context: ShardContext) { self.context = context }
+    public init(context: ShardContext) { self.context = context }
 
     /// How long a request waits for a newly created topic to appear in this shard's metadata image.
     static let topicWaitMax = Duration.seconds(2)
@@ -28,7 +28,7 @@ package final class TopicWaiter {
     }
 
     /// Completes the waits whose topics now exist. Called after each metadata update.
-    package func checkTopicWaits() {
+    public func checkTopicWaits() {
         guard !topicWaits.isEmpty else { return }
         for wait in topicWaits
         where wait.topics.allSatisfy({ context.image.topicID(named: $0) != nil }) {
@@ -39,7 +39,7 @@ package final class TopicWaiter {
 
     /// Creates an internal topic if it does not exist, and runs `body` once it is in this shard's metadata image.
     /// `body` also runs if creation fails, so it must check for the topic.
-    package func ensureInternalTopic(_ topic: Identifier, _ body: @escaping () -> Void) {
+    public func ensureInternalTopic(_ topic: Identifier, _ body: @escaping () -> Void) {
         guard context.image.topicID(named: topic) == nil else {
             body()
             return
@@ -55,7 +55,7 @@ package final class TopicWaiter {
 }
 
 /// A callback that waits for topics to appear in the metadata image.
-package final class TopicCreationWaiter {
+public final class TopicCreationWaiter {
     let topics: [Identifier]
     private let body: () -> Void
     private(set) var isDone = false

@@ -1,6 +1,6 @@
-package import LogStorage
+public import LogStorage
 internal import Model
-package import Ports
+public import Ports
 internal import Synchronization
 
 /// The `.martlet_reserve` file, which reserves disk space for the metadata log.
@@ -9,14 +9,14 @@ internal import Synchronization
 /// from the cluster although it could still serve reads. When a metadata write runs out of space, the reserve is
 /// released and the write is retried once. All other appends on that disk are blocked until the reserve has been
 /// restored.
-package final class DiskReserve: Sendable {
+public final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 16 << 20
     /// A new reserve takes the free space divided by this number, so that it stays small on a small disk.
     static let freeSpaceDivisor: Int64 = 16
 
-    package let size: Int64
+    public let size: Int64
     private let path: String
     private let fileSystem: any FileSystem
     private let held = Atomic<Bool>(false)
@@ -24,7 +24,7 @@ package final class DiskReserve: Sendable {
     private let releasing: @Sendable () -> Void
 
     /// Determines the size of the reserve without allocating it.
-    package init(
+    public init(
         in directory: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
     ) throws(FileError) {
@@ -42,7 +42,7 @@ package final class DiskReserve: Sendable {
     private static func path(in directory: String) -> String { "\(directory)/\(name)" }
 
     /// Returns the size in bytes of the reserve that a previous run left in `directory`, or nil if there is none.
-    package static func size(
+    public static func size(
         in directory: String, on fileSystem: any FileSystem
     ) throws(FileError) -> Int64? {
         guard fileSystem.exists(path(in: directory)) else { return nil }
@@ -52,10 +52,10 @@ package final class DiskReserve: Sendable {
         return size > 0 ? min(size, sizeMax) : nil
     }
 
-    package var isHeld: Bool { held.load(ordering: .acquiring) }
+    public var isHeld: Bool { held.load(ordering: .acquiring) }
 
     /// Allocates the reserve unless it is already held. Blocks on disk I/O. Throws `noSpace` if the disk is full.
-    package func allocate() throws(FileError) {
+    public func allocate() throws(FileError) {
         guard !isHeld else { return }
         let file = try fileSystem.open(path, .create)
         defer { file.close() }
@@ -66,7 +66,7 @@ package final class DiskReserve: Sendable {
     }
 
     /// Releases the reserved space. Returns false if it was not held.
-    package func release() throws(FileError) -> Bool {
+    public func release() throws(FileError) -> Bool {
         guard held.exchange(false, ordering: .acquiringAndReleasing) else { return false }
         releasing()
         try fileSystem.remove(path)
@@ -74,7 +74,7 @@ package final class DiskReserve: Sendable {
     }
 
     /// Runs `write`. If it runs out of space, releases the reserve and retries once.
-    package func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
+    public func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
         -> Result
     {
         do throws(LogError) {

@@ -1,15 +1,15 @@
-package import Model
+public import Model
 
 /// Substitutes for error codes that an API supports only from version `first`.
 extension ErrorCode {
     /// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for versions before `first` (KIP-588).
-    package func downgradingProducerFenced(before first: Int16, in version: Int16) -> ErrorCode {
+    public func downgradingProducerFenced(before first: Int16, in version: Int16) -> ErrorCode {
         self == .producerFenced && version < first ? .invalidProducerEpoch : self
     }
 
     /// Maps KAFKA_STORAGE_ERROR to NOT_LEADER_OR_FOLLOWER for versions before `first`, so that older clients retry
     /// instead of failing (KIP-112).
-    package func downgradingStorageError(before first: Int16, in version: Int16) -> ErrorCode {
+    public func downgradingStorageError(before first: Int16, in version: Int16) -> ErrorCode {
         self == .kafkaStorageError && version < first ? .notLeaderOrFollower : self
     }
 }

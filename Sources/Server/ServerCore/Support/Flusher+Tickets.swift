@@ -1,10 +1,10 @@
-package import LogStorage
-package import Ports
+public import LogStorage
+public import Ports
 
 extension Flusher {
     /// Syncs the files of `tickets` and then their parent directories. Calls `completion` on `loop` with the first
     /// error.
-    package func sync(
+    public func sync(
         _ tickets: [FlushRequest], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {

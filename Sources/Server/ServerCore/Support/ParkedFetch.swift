@@ -1,5 +1,5 @@
 /// A fetch request that may be waiting for records.
-package protocol ParkedFetch: AnyObject {
+public protocol ParkedFetch: AnyObject {
     /// True once the fetch has produced its response.
     var isCompleted: Bool { get }
     /// Responds now with the available records, because the client has sent another request or has disconnected.

@@ -1,12 +1,12 @@
-package import Bytes
-package import Model
+public import Bytes
+public import Model
 
 /// Parsing and formatting of a peer's `address:port` string.
-package enum PeerAddress {
+public enum PeerAddress {
     private static let colon = UInt8(ascii: ":")
 
     /// Returns the address without its port. The log uses it to group messages by peer.
-    package static func host(of peer: String) -> String {
+    public static func host(of peer: String) -> String {
         // Search the UTF-8 bytes, because many requests call this method and a search by `Character` is slow.
         if peer.utf8.first == UInt8(ascii: "[") {
             return String(peer.dropFirst().prefix { $0 != "]" })
@@ -18,22 +18,22 @@ package enum PeerAddress {
     }
 
     /// Returns the host in the format of ACLs. Like Kafka, it writes all eight groups of an IPv6 address.
-    package static func aclHost(of peer: String) -> Identifier {
+    public static func aclHost(of peer: String) -> Identifier {
         let host = host(of: peer)
         return Identifier(host.utf8.contains(colon) ? text(of: bytes(of: peer)) : host)
     }
 
     /// Returns the host in the format of group descriptions, with a leading slash.
-    package static func displayHost(of peer: String) -> Identifier { "/\(aclHost(of: peer))" }
+    public static func displayHost(of peer: String) -> Identifier { "/\(aclHost(of: peer))" }
 
     /// Returns 4 bytes for an IPv4 address, 16 bytes for an IPv6 address, and no bytes otherwise.
-    package static func bytes(of peer: String) -> SharedBytes {
+    public static func bytes(of peer: String) -> SharedBytes {
         let bytes = InternetAddress.bytes(of: host(of: peer))
         return bytes.isEmpty ? .empty : SharedBytes(bytes)
     }
 
     /// Formats an address in the encoding of `bytes(of:)`. Returns `unknown` unless it has 4 or 16 bytes.
-    package static func text(of bytes: SharedBytes) -> String {
+    public static func text(of bytes: SharedBytes) -> String {
         switch bytes.count {
         case 4:
             (0..<4).map { String(bytes[$0]) }.joined(separator: ".")

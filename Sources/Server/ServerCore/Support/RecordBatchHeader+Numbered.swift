@@ -1,9 +1,9 @@
-package import Bytes
-package import Records
+public import Bytes
+public import Records
 
 extension RecordBatchHeader {
     /// Returns the header of a batch that has a producer ID and sequence numbers, or nil for any other bytes.
-    package static func idempotentHeader(_ bytes: SharedBytes) -> RecordBatchHeader? {
+    public static func idempotentHeader(_ bytes: SharedBytes) -> RecordBatchHeader? {
         do throws(RecordBatchError) {
             let header = try RecordBatchHeader(bytes)
             return header.hasProducerID ? header : nil

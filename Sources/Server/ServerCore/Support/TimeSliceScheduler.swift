@@ -1,12 +1,12 @@
-package import Model
-package import Ports
+public import Model
+public import Ports
 
 /// Shares the time of one event loop among requests. Used only on that loop.
 ///
 /// Work that finds the current time slice used up waits here. The scheduler runs one slice of waiting work in each
 /// turn, so the loop polls its sockets and fires its timers between slices (decision 0075). The queues hold at most
 /// one job for each connection and for each request in flight.
-package final class TimeSliceScheduler {
+public final class TimeSliceScheduler {
     /// The length of a time slice. A job that has started runs to its end.
     static let sliceMax = Duration.milliseconds(20)
     private static let sliceNanoseconds = sliceMax.inMilliseconds * 1_000_000
@@ -20,24 +20,24 @@ package final class TimeSliceScheduler {
     /// When the scheduler last started a slice, in nanoseconds. Each turn of the loop also starts one.
     private var sliceStart: Int64 = 0
 
-    package init(on loop: any EventLoop) { self.loop = loop }
+    public init(on loop: any EventLoop) { self.loop = loop }
 
     /// Whether the current slice is used up.
-    package var isSliceOver: Bool { isSliceOver(at: loop.clock) }
+    public var isSliceOver: Bool { isSliceOver(at: loop.clock) }
 
     /// Whether the current slice is used up at `clock`, which the caller has just read.
-    package func isSliceOver(at clock: Instant) -> Bool {
+    public func isSliceOver(at clock: Instant) -> Bool {
         clock.nanoseconds - loop.now.nanoseconds >= Self.sliceNanoseconds
             && clock.nanoseconds - sliceStart >= Self.sliceNanoseconds
     }
 
     /// Runs `job` now if the slice has time left and nothing waits. Jobs that are submitted this way keep their order.
-    package func runInOrder(_ job: @escaping () -> Void) {
+    public func runInOrder(_ job: @escaping () -> Void) {
         if !isPosted, !isSliceOver { job() } else { enqueue(isExpensive: false, job) }
     }
 
     /// Runs `job` in a later turn.
-    package func enqueue(isExpensive: Bool, _ job: @escaping () -> Void) {
+    public func enqueue(isExpensive: Bool, _ job: @escaping () -> Void) {
         if isExpensive { expensive.append(LoopTask(job)) } else { cheap.append(LoopTask(job)) }
         post()
     }
