@@ -171,7 +171,7 @@ public struct PeerSecurity: Sendable {
         self.log = log
     }
 
-    static let none = PeerSecurity()
+    public static let none = PeerSecurity()
 
     /// Returns a copy that accepts only the node `id` as the peer.
     public func expecting(_ id: BrokerID) -> PeerSecurity {
