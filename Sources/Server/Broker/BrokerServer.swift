@@ -307,12 +307,12 @@ public final class BrokerServer: Sendable {
             host: endpoint.host, port: endpoint.port, options: options,
             loops: shards.map(\.loop)
         ) { connection in
-            guard let shard = shards.first(where: { $0.loop === connection.loop }) else {
+            guard let bound = shards.first(where: { $0.loop === connection.loop }) else {
                 preconditionFailure("A connection was accepted on a loop that has no shard.")
             }
             // Reject clients until the broker has caught up, because it would report an empty cluster.
             guard context.kind == .controller || node.isOpen else { return nil }
-            let shard = shard.take()
+            let shard = bound.take()
             return shard.connectionManager.admit(connection, to: context) {
                 RequestDispatcher(listener: context, shard: shard, table: table)
             }

@@ -144,7 +144,7 @@ extension MetricsServer.ResponseProviders {
             case .recovery: "catching up with the metadata, or fenced"
             case .pendingControlledShutdown, .shuttingDown: "shutting down"
             }
-        } fatalProblem: { now in
+        } livenessProblem: { now in
             storageFailure() ?? node.health.livenessProblem(at: now)
         } metrics: { now in
             let own = [
