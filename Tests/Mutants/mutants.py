@@ -49,7 +49,7 @@ class TimeLimitReached(Exception):
 class Mutant:
     def __init__(self, patch):
         self.patch = patch
-        self.name = patch.stem if patch else "the tree itself"
+        self.name = patch.stem if patch else "unmodified tree"
         self.binary = WORK / "binaries" / (patch.stem if patch else "tree")
         # A line such as "Seeds: --slow" selects another kind of seed than the default mix.
         self.kind = re.findall(r"^Seeds: (--\w+)$", patch.read_text(), re.MULTILINE) if patch else []
@@ -196,7 +196,7 @@ def run_seeds(mutant, last, prefix, notes, clock):
                 if seed is None or seed <= mutant.passed:
                     raise Failure(f"no result for seed {mutant.passed + 1}: {report[:300]}")
                 mutant.seed = seed
-                ends = "the seed does not end" if process.returncode == -signal.SIGALRM else None
+                ends = "the seed timed out" if process.returncode == -signal.SIGALRM else None
                 mutant.rule = violated_rule(lines) or ends or trap(report) or f"exit code {process.returncode}"
             notes.keep(mutant)
 
@@ -313,13 +313,13 @@ def options():
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("mutants", nargs="*", metavar="MUTANT")
-    parser.add_argument("--seeds", type=int, default=1000, help="the last seed that is tried (1000)")
-    parser.add_argument("--minutes", type=float, help="end after so long; the next run goes on from there")
-    parser.add_argument("--again", action="store_true", help="forget what earlier runs found")
-    parser.add_argument("--jobs", type=int, choices=(1, 2), default=2, help="1: play or build, not both at once")
-    parser.add_argument("--list", action="store_true", help="say what each mutant breaks")
-    parser.add_argument("--without-tree", action="store_true", help="do not play the tree itself")
-    parser.add_argument("--prefix", default="", help="put before what is run, as in 'nice -n 19'")
+    parser.add_argument("--seeds", type=int, default=1000, help="the last seed to run (default: 1000)")
+    parser.add_argument("--minutes", type=float, help="stop after this time; the next run resumes from there")
+    parser.add_argument("--again", action="store_true", help="ignore cached results")
+    parser.add_argument("--jobs", type=int, choices=(1, 2), default=2, help="1: do not build while seeds are running")
+    parser.add_argument("--list", action="store_true", help="describe each mutant and exit")
+    parser.add_argument("--without-tree", action="store_true", help="do not run the unmodified tree")
+    parser.add_argument("--prefix", default="", help="a prefix for every command, such as 'nice -n 19'")
     return parser.parse_args()
 
 
@@ -344,7 +344,7 @@ def main():
         notes.restore(mutant)
     missing = [mutant for mutant in mutants if not mutant.is_done(order.seeds)]
     if len(missing) < len(mutants):
-        log(f"{len(mutants) - len(missing)} of {len(mutants)} are known from earlier runs")
+        log(f"{len(mutants) - len(missing)} of {len(mutants)} results are cached from earlier runs")
     clock = Clock(order.minutes, len(missing))
     run_all(missing, order.seeds, order, prefix, notes, clock)
     is_good = all(mutant.seed is not None for mutant in mutants)
