@@ -272,8 +272,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             let kept = directory.directories.filter {
                 directory.durableDirectories.contains($0) || random.below(2) == 0
             }
-            for gone in directory.directories.subtracting(kept) {
-                let lost = path == "/" ? "/" + gone : path + "/" + gone
+            for removed in directory.directories.subtracting(kept) {
+                let lost = path == "/" ? "/" + removed : path + "/" + removed
                 for known in directories.keys where known == lost || known.hasPrefix(lost + "/") {
                     directories[known] = nil
                 }

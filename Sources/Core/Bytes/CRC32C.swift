@@ -9,7 +9,7 @@ public enum CRC32C {
     }
 
     /// The implementations that this CPU supports. 0 is the table implementation, which tests use as the reference.
-    public static var implementations: Range<Int> { 0..<Int(martlet_crc32c_ways()) }
+    public static var implementations: Range<Int> { 0..<Int(martlet_crc32c_implementation_count()) }
 
     /// Returns the checksum computed with the implementation `implementation`, which must be in `implementations`.
     public static func checksum(
@@ -19,7 +19,7 @@ public enum CRC32C {
             implementations.contains(implementation), "the CPU does not support this implementation"
         )
         guard let base = bytes.baseAddress else { return from }
-        return unsafe martlet_crc32c_by(Int32(implementation), from, base, bytes.count)
+        return unsafe martlet_crc32c_using(Int32(implementation), from, base, bytes.count)
     }
 
     /// The checksum of an array's bytes.

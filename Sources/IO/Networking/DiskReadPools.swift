@@ -18,7 +18,7 @@ final class DiskReadPools: Sendable {
     ) {
         let pool = pools.withLock { pools in
             if let pool = pools[device] { return pool }
-            let pool = WorkerPool(name: "cold-reads", threadsMax: Self.threadsPerDevice)
+            let pool = WorkerPool(name: "disk-reads", threadsMax: Self.threadsPerDevice)
             pools[device] = pool
             return pool
         }

@@ -78,7 +78,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         if let keys { try loadKeyStore(keys) }
         try loadTrustStore(trusted)
         try configureProtocolsAndCiphers()
-        if settings.verifiesOwnCertificate, unsafe ctls_believes_itself(context) == 0 {
+        if settings.verifiesOwnCertificate, unsafe ctls_verify_own_certificate(context) == 0 {
             throw TLSError(
                 "ssl.truststore: the trust store does not trust this node's own certificate, so "
                     + "nodes with these settings would reject each other. Add the CA that signed "
@@ -122,7 +122,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
 
     private func configureProtocolsAndCiphers() throws(TLSError) {
         let versions = settings.versions
-        _ = unsafe ctls_speak(
+        _ = unsafe ctls_set_protocol_versions(
             context, versions.contains(.tls12) ? 1 : 0, versions.contains(.tls13) ? 1 : 0)
         guard !settings.cipherSuites.isEmpty else { return }
         // Java lists signaling values (RFC 5746) among the suites. OpenSSL sends them by itself.
@@ -141,13 +141,13 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         )
     }
 
-    /// Returns the result of `ctls_offer`.
+    /// Returns the result of `ctls_set_cipher_suites`.
     private func setCipherSuites(_ suites: [String]) -> Int {
         // SAFETY: the name copies are freed only after the call returns.
         let names = unsafe suites.map { unsafe strdup($0) }
         defer { unsafe names.forEach { unsafe free($0) } }
         return unsafe names.map { unsafe UnsafePointer($0) }.withUnsafeBufferPointer {
-            Int(unsafe ctls_offer(context, $0.baseAddress, Int32($0.count)))
+            Int(unsafe ctls_set_cipher_suites(context, $0.baseAddress, Int32($0.count)))
         }
     }
 
@@ -168,14 +168,15 @@ final class TLSConfigSnapshot: @unchecked Sendable {
                     + "\(previous.subject ?? "(none)") to \(subject ?? "(none)"). "
                     + "Set ssl.allow.dn.changes=true to allow this.")
         }
-        if !settings.allowsSANChanges, unsafe ctls_keeps_names(context, previous.context) == 0 {
+        if !settings.allowsSANChanges, unsafe ctls_retains_alt_names(context, previous.context) == 0
+        {
             throw TLSError(
                 "ssl.keystore: the new certificate lacks subject alternative names (SANs) of the "
                     + "current one. Set ssl.allow.san.changes=true to allow this.")
         }
     }
 
-    var subject: String? { unsafe TLSStream.text(ctls_own_subject(context)) }
+    var subject: String? { unsafe TLSStream.text(ctls_local_subject(context)) }
 }
 
 /// The contents of a key store or trust store, read from a file or from an inline setting.
@@ -233,7 +234,7 @@ private struct StoreSource {
         var errorText = [CChar](repeating: 0, count: 256)
         // SAFETY: OpenSSL null-terminates the text within the buffer.
         let reason = unsafe errorText.withUnsafeMutableBufferPointer { buffer in
-            unsafe ctls_reason(buffer.baseAddress, buffer.count)
+            unsafe ctls_last_error(buffer.baseAddress, buffer.count)
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""
         }
         let place = path.map { "\(setting).location \($0)" } ?? setting

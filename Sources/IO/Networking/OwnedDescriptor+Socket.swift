@@ -13,7 +13,7 @@ extension OwnedDescriptor {
         try Errno.check(martlet_set_no_delay(raw))
         try Errno.check(martlet_set_keep_alive(raw))
         if let limit = options.keepaliveTimeout {
-            try Errno.check(martlet_set_silence_limit(raw, Int32(clamping: limit.inMilliseconds)))
+            try Errno.check(martlet_set_user_timeout(raw, Int32(clamping: limit.inMilliseconds)))
         }
         if options.sendBufferBytes > 0 {
             try set(SOL_SOCKET, SO_SNDBUF, options.sendBufferBytes)

@@ -108,7 +108,7 @@ extension TCPConnection {
     /// work, so the step is limited to the free buffer space once the socket has been full.
     private func fileStep(of most: Int) -> Int {
         guard hasBeenFull, most > Self.fileStepMin, let raw = socket?.raw else { return most }
-        let freeSpace = Int(martlet_send_room(raw))
+        let freeSpace = Int(martlet_send_buffer_space(raw))
         return freeSpace < 0 ? most : min(most, max(freeSpace, Self.fileStepMin))
     }
 

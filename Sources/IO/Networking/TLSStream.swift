@@ -35,15 +35,16 @@ final class TLSStream: @unchecked Sendable {
         case .server:
             let clientAuthMode =
                 switch loaded.settings.clientCertificate {
-                case .none: CTLS_ASKS_NOT
-                case .requested: CTLS_ASKS
-                case .required: CTLS_INSISTS
+                case .none: CTLS_CLIENT_AUTH_NONE
+                case .requested: CTLS_CLIENT_AUTH_REQUESTED
+                case .required: CTLS_CLIENT_AUTH_REQUIRED
                 }
-            unsafe handle = unsafe ctls_serve(loaded.context, socket, Int32(clientAuthMode))
+            unsafe handle = unsafe ctls_make_server_stream(
+                loaded.context, socket, Int32(clientAuthMode))
             isServer = true
         case .client(let host):
             let isAddress = InternetAddress.isNumericAddress(host)
-            unsafe handle = unsafe ctls_call(
+            unsafe handle = unsafe ctls_make_client_stream(
                 loaded.context, socket, host, isAddress ? 1 : 0,
                 loaded.settings.checksHostNames ? 1 : 0)
             isServer = false
@@ -64,7 +65,7 @@ final class TLSStream: @unchecked Sendable {
     }
 
     func continueHandshake(with peer: String) -> Status {
-        let next = next(after: unsafe ctls_shake_hands(stream), "TLS handshake with", peer)
+        let next = next(after: unsafe ctls_handshake(stream), "TLS handshake with", peer)
         if next == .proceed { peerSubject = unsafe Self.text(ctls_peer_subject(stream)) }
         return next
     }
@@ -90,7 +91,7 @@ final class TLSStream: @unchecked Sendable {
         return (Int(step.count), next(after: step, "send", peer))
     }
 
-    func sendCloseNotify() { unsafe ctls_say_goodbye(stream) }
+    func sendCloseNotify() { unsafe ctls_shutdown(stream) }
 
     /// Converts a C string allocated by the TLS wrapper to a `String`, and frees it.
     @unsafe
@@ -102,13 +103,13 @@ final class TLSStream: @unchecked Sendable {
 
     // MARK: Errors
 
-    private func next(after step: ctls_step, _ operation: String, _ peer: String) -> Status {
+    private func next(after step: ctls_result, _ operation: String, _ peer: String) -> Status {
         switch UInt32(step.state) {
-        case CTLS_GOES_ON.rawValue: return .proceed
+        case CTLS_OK.rawValue: return .proceed
         case CTLS_WANTS_READ.rawValue: return .waitToRead
         case CTLS_WANTS_WRITE.rawValue: return .waitToWrite
-        case CTLS_ENDED.rawValue: return .ended
-        case CTLS_BROKEN.rawValue:
+        case CTLS_CLOSED.rawValue: return .ended
+        case CTLS_SOCKET_ERROR.rawValue:
             return .failed(NetworkError(Errno(step.error), operation: operation, address: peer))
         default:
             return .failed(
@@ -124,7 +125,7 @@ final class TLSStream: @unchecked Sendable {
         // SAFETY: OpenSSL null-terminates the text within the buffer.
         let text = unsafe errorText.withUnsafeMutableBufferPointer { buffer in
             cause = ctls_cause(
-                UInt32(unsafe ctls_refusal(stream, buffer.baseAddress, buffer.count)))
+                UInt32(unsafe ctls_failure_cause(stream, buffer.baseAddress, buffer.count)))
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""
         }
         switch cause {

@@ -307,7 +307,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     ) throws(Errno) -> EventRegistration {
         preconditionOnLoop()
         let events =
-            UInt32(MARTLET_READABLE | MARTLET_WRITABLE | MARTLET_PEER_ENDED)
+            UInt32(MARTLET_READABLE | MARTLET_WRITABLE | MARTLET_PEER_CLOSED)
             | MARTLET_EDGE_TRIGGERED
         return try poller.watch(descriptor, events, source)
     }

@@ -14,7 +14,7 @@ public struct Readiness: OptionSet, Sendable {
     /// Both directions of the connection are closed.
     public static let hungUp = Readiness(rawValue: UInt32(MARTLET_HUNG_UP))
     /// The peer has shut down its sending side.
-    public static let peerEnded = Readiness(rawValue: UInt32(MARTLET_PEER_ENDED))
+    public static let peerEnded = Readiness(rawValue: UInt32(MARTLET_PEER_CLOSED))
     /// The connection is no longer usable.
     public static let broken = Readiness(rawValue: hungUp.rawValue | failed.rawValue)
     /// Further reads eventually return end of stream or an error.

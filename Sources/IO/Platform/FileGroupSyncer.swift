@@ -67,7 +67,7 @@ final class FileGroupSyncer: Sendable {
     ) -> (files: [FileError?], paths: [FileError?]) {
         guard let root,
             Self.shouldUseSyncfs(
-                count: files.count + paths.count, dirtyBytes: martlet_unwritten_bytes)
+                count: files.count + paths.count, dirtyBytes: martlet_dirty_bytes)
         else { return syncEach(files, paths) }
         let result = Int64(martlet_syncfs(root.descriptor))
         let ofFiles = files.map { file in

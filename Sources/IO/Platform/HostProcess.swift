@@ -44,12 +44,12 @@ public enum HostProcess {
     /// Configures the allocator to retain freed memory. By default it returns the buffers of large requests to the
     /// kernel immediately, so the next request causes a page fault for every 4 KiB.
     public static func keepFreedMemory() {
-        martlet_keep_freed_memory(freedMemoryKept, largeBlock)
+        martlet_set_malloc_thresholds(freedMemoryKept, largeBlock)
     }
 
     /// Makes the allocator reserve 256 MiB of address space, using huge pages if available. This suits long-running,
     /// single-threaded computations. Only pages that are used consume memory.
-    public static func reserveHeap() { martlet_grow_heap_at_once(256 << 20) }
+    public static func reserveHeap() { martlet_set_heap_growth(256 << 20) }
 
     /// The ID of this process.
     public static var id: Int32 { getpid() }
@@ -115,7 +115,7 @@ public enum HostProcess {
         var argv: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
         unsafe argv.append(nil)
         defer { unsafe argv.forEach { unsafe free($0) } }
-        try Errno.check(unsafe martlet_become(path, argv))
+        try Errno.check(unsafe martlet_exec(path, argv))
         preconditionFailure("exec returned without an error")
     }
 

@@ -11,7 +11,7 @@ internal import Synchronization
 /// queued sends have completed. The class does no buffering of its own and relies on the page cache.
 public final class LinuxFile: File {
     /// The maximum number of buffers in one vectored system call.
-    static let partsMax = Int(MARTLET_PARTS_MAX)
+    static let partsMax = Int(MARTLET_IOV_MAX)
     /// Reads longer than this many bytes are clamped to the file size before the buffer is allocated.
     private static let trustedReadLength = 1 << 16
     private static let pageSize = Int64(sysconf(Int32(_SC_PAGESIZE)))
@@ -79,7 +79,7 @@ public final class LinuxFile: File {
     /// from the page cache.
     private func closeDescriptor() {
         for range in unchecked.withLock({ $0.ranges }) {
-            martlet_forget_pages(raw, range.lowerBound, Int64(range.count))
+            martlet_evict_pages(raw, range.lowerBound, Int64(range.count))
         }
         FileDescriptorCounter.close(raw)
     }
@@ -152,8 +152,8 @@ public final class LinuxFile: File {
 
     public func trackUnverifiedReads() {
         isWatched.store(true, ordering: .relaxed)
-        martlet_read_only_what_is_asked(raw)
-        martlet_leave_access_time(raw)
+        martlet_disable_readahead(raw)
+        martlet_disable_atime(raw)
     }
 
     /// Marks a range as unverified. Call this method before the disk read, because the kernel reports pages as cached
@@ -280,7 +280,7 @@ public final class LinuxFile: File {
     /// Starts asynchronous writeback, so that the I/O of several files overlaps even if they are synced one by one.
     func startWriteback() {
         do throws(FileError) {
-            try using("sync_file_range") { raw throws(FileError) in martlet_begin_writing_back(raw)
+            try using("sync_file_range") { raw throws(FileError) in martlet_start_writeback(raw)
             }
         } catch {
             // The file is closed. The subsequent sync reports the error.

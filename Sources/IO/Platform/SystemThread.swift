@@ -18,7 +18,7 @@ public final class SystemThread: Sendable {
                     preconditionFailure("the thread started without its argument")
                 }
                 let start = unsafe Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
-                unsafe martlet_name_thread(start.name)
+                unsafe martlet_set_thread_name(start.name)
                 start.body()
                 return nil
             }, start.toOpaque())

@@ -81,7 +81,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
 
     // MARK: Transaction verification
 
-    package func enlist(
+    package func addOrVerifyPartition(
         _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
         transactions.addPartitionsToTransaction(request, verifyOnly: verifyOnly, done)

@@ -109,7 +109,7 @@ package final class GroupCoordinator: Coordinator {
             body(.notCoordinator)
             return
         }
-        let isHeld = coordinatorManager.replicaManager.enlistments.hold(
+        let isHeld = coordinatorManager.replicaManager.transactionVerifier.hold(
             verification, for: partition
         ) {
             [weak self] error in

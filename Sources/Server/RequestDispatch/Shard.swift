@@ -53,7 +53,7 @@ package final class Shard {
         replicaManager.partitionListener = self
         replicaManager.followerListener = fetcherManager
         replicaManager.corruptionListener = cleaningManager
-        replicaManager.transactionVerifier = coordinatorManager
+        replicaManager.transactionCoordinator = coordinatorManager
     }
 
     /// Gives each component the references to its counterparts on all shards.

@@ -18,16 +18,16 @@ public enum ShareSessionError: Error, Equatable {
     /// The session epoch is not the expected one, because a request was lost or duplicated.
     case invalidEpoch
     /// The broker has reached its limit of share sessions.
-    case tooMany
+    case limitReached
     /// The request that opens a session carries acknowledgements, which can only belong to another session.
-    case acknowledgesTooEarly
+    case acknowledgementsInInitialRequest
 
     public var code: ErrorCode {
         switch self {
         case .unknown: .shareSessionNotFound
         case .invalidEpoch: .invalidShareSessionEpoch
-        case .tooMany: .shareSessionLimitReached
-        case .acknowledgesTooEarly: .invalidRequest
+        case .limitReached: .shareSessionLimitReached
+        case .acknowledgementsInInitialRequest: .invalidRequest
         }
     }
 }
@@ -96,7 +96,7 @@ public struct ShareSessionCache: Sendable {
         exists: (PartitionKey) -> Bool = { _ in true }
     ) throws(ShareSessionError) -> [PartitionKey] {
         remove(member)
-        guard sessions.count < countMax else { throw .tooMany }
+        guard sessions.count < countMax else { throw .limitReached }
         var session = Session(connection: connection)
         session.add(partitions, exists)
         sessions[member] = session

@@ -30,7 +30,7 @@ static uint32_t long_shift[4][256];
 static uint32_t short_shift[4][256];
 // Constants that fold the low and high word of 16 bytes across all lanes: x^(8n + 31) and x^(8n - 33) for n bytes.
 static uint64_t fold_low, fold_high, wide_low, wide_high;
-static int ways;
+static int implementation_count;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 
 // Linear operators on the register are 32x32 bit matrices, stored as the image of each bit.
@@ -120,7 +120,7 @@ static uint32_t crc32c_table(uint32_t crc, const unsigned char *next, size_t cou
 #define HARDWARE __attribute__((target("sse4.2")))
 #define CRC8(state, byte) _mm_crc32_u8((uint32_t)(state), byte)
 #define CRC64(state, word) _mm_crc32_u64(state, word)
-static int count_ways(void) {
+static int count_implementations(void) {
     if (!__builtin_cpu_supports("sse4.2")) return TABLE + 1;
     if (!__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("vpclmulqdq")) return THREE_STREAMS + 1;
     return (__builtin_cpu_supports("avx512f") ? WIDE_FOLDING : FOUR_STREAMS) + 1;
@@ -132,9 +132,9 @@ static int count_ways(void) {
 #define HARDWARE __attribute__((target("+crc")))
 #define CRC8(state, byte) __crc32cb((uint32_t)(state), byte)
 #define CRC64(state, word) __crc32cd((uint32_t)(state), word)
-static int count_ways(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32 ? THREE_STREAMS : TABLE) + 1; }
+static int count_implementations(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32 ? THREE_STREAMS : TABLE) + 1; }
 #else
-static int count_ways(void) { return TABLE + 1; }
+static int count_implementations(void) { return TABLE + 1; }
 #endif
 
 #ifdef HARDWARE
@@ -175,7 +175,7 @@ HARDWARE static uint64_t three_streams(
 #define WIDE __attribute__((target("sse4.2,avx512f,vpclmulqdq")))
 
 // The bytes left in the lanes have the same checksum as all the folded input.
-HARDWARE static inline uint64_t empty_lanes(const void *lanes, size_t size) {
+HARDWARE static inline uint64_t reduce_lanes(const void *lanes, size_t size) {
     uint64_t state = 0;
     for (size_t byte = 0; byte < size; byte += 8) state = CRC64(state, load((const unsigned char *)lanes + byte));
     return state;
@@ -203,7 +203,7 @@ FOLDING static uint64_t four_streams(uint64_t state, const unsigned char **next,
                 lanes[lane] = fold(lanes[lane], folded);
             }
         }
-        uint64_t fourth = empty_lanes(lanes, sizeof lanes);
+        uint64_t fourth = reduce_lanes(lanes, sizeof lanes);
         state = apply_shift(long_shift, (uint32_t)state) ^ second;
         state = apply_shift(long_shift, (uint32_t)state) ^ third;
         for (int lane = 0; lane < LANES; lane++) state = apply_shift(long_shift, (uint32_t)state);
@@ -230,19 +230,19 @@ WIDE static uint64_t wide_folding(uint64_t state, const unsigned char **next, si
     }
     *next = at;
     *count = (size_t)(end - at);
-    return empty_lanes(lanes, sizeof lanes);
+    return reduce_lanes(lanes, sizeof lanes);
 }
 #endif
 
-HARDWARE static uint32_t crc32c_hardware(int way, uint32_t crc, const unsigned char *next, size_t count) {
+HARDWARE static uint32_t crc32c_hardware(int implementation, uint32_t crc, const unsigned char *next, size_t count) {
     uint64_t state = crc ^ 0xffffffffu;
     while (count && ((uintptr_t)next & 7)) {
         state = CRC8(state, *next++);
         count--;
     }
 #ifdef FOLDING
-    if (way == WIDE_FOLDING) state = wide_folding(state, &next, &count);
-    if (way == FOUR_STREAMS) state = four_streams(state, &next, &count);
+    if (implementation == WIDE_FOLDING) state = wide_folding(state, &next, &count);
+    if (implementation == FOUR_STREAMS) state = four_streams(state, &next, &count);
 #endif
     state = three_streams(state, &next, &count, LONG_STREAM, long_shift);
     state = three_streams(state, &next, &count, SHORT_STREAM, short_shift);
@@ -259,26 +259,26 @@ HARDWARE static uint32_t crc32c_hardware(int way, uint32_t crc, const unsigned c
 
 static void prepare(void) {
     build_tables();
-    ways = count_ways();
+    implementation_count = count_implementations();
 }
 
-int martlet_crc32c_ways(void) {
+int martlet_crc32c_implementation_count(void) {
     pthread_once(&once, prepare);
-    return ways;
+    return implementation_count;
 }
 
-static uint32_t crc32c(int way, uint32_t crc, const void *bytes, size_t count) {
+static uint32_t crc32c(int implementation, uint32_t crc, const void *bytes, size_t count) {
 #ifdef HARDWARE
-    if (way != TABLE) return crc32c_hardware(way, crc, bytes, count);
+    if (implementation != TABLE) return crc32c_hardware(implementation, crc, bytes, count);
 #endif
     return crc32c_table(crc, bytes, count);
 }
 
-uint32_t martlet_crc32c_by(int way, uint32_t crc, const void *bytes, size_t count) {
+uint32_t martlet_crc32c_using(int implementation, uint32_t crc, const void *bytes, size_t count) {
     pthread_once(&once, prepare);
-    return crc32c(way, crc, bytes, count);
+    return crc32c(implementation, crc, bytes, count);
 }
 
 uint32_t martlet_crc32c(uint32_t crc, const void *bytes, size_t count) {
-    return crc32c(martlet_crc32c_ways() - 1, crc, bytes, count);
+    return crc32c(martlet_crc32c_implementation_count() - 1, crc, bytes, count);
 }

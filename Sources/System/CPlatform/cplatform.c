@@ -30,21 +30,21 @@
 #include <time.h>
 #include <unistd.h>
 
-_Static_assert(MARTLET_PARTS_MAX <= IOV_MAX, "the kernel's limit");
+_Static_assert(MARTLET_IOV_MAX <= IOV_MAX, "the kernel's limit");
 _Static_assert(MARTLET_READABLE == EPOLLIN, "epoll's bit");
 _Static_assert(MARTLET_WRITABLE == EPOLLOUT, "epoll's bit");
 _Static_assert(MARTLET_FAILED == EPOLLERR, "epoll's bit");
 _Static_assert(MARTLET_HUNG_UP == EPOLLHUP, "epoll's bit");
-_Static_assert(MARTLET_PEER_ENDED == EPOLLRDHUP, "epoll's bit");
+_Static_assert(MARTLET_PEER_CLOSED == EPOLLRDHUP, "epoll's bit");
 _Static_assert(MARTLET_EDGE_TRIGGERED == (uint32_t)EPOLLET, "epoll's bit");
 
 // Retries an interrupted call, and returns a failure as negative errno.
 #define RETRYING(call)                                        \
     ({                                                        \
-        __typeof__(call) answer_;                             \
-        do answer_ = (call);                                  \
-        while (answer_ < 0 && errno == EINTR);                \
-        answer_ < 0 ? (__typeof__(call))(-errno) : answer_;   \
+        __typeof__(call) result_;                             \
+        do result_ = (call);                                  \
+        while (result_ < 0 && errno == EINTR);                \
+        result_ < 0 ? (__typeof__(call))(-errno) : result_;   \
     })
 
 // MARK: epoll
@@ -103,8 +103,8 @@ int martlet_epoll_wait(
 }
 
 _Bool martlet_has_events(int epoll) {
-    struct pollfd question = {.fd = epoll, .events = POLLIN};
-    return poll(&question, 1, 0) > 0;
+    struct pollfd entry = {.fd = epoll, .events = POLLIN};
+    return poll(&entry, 1, 0) > 0;
 }
 
 int martlet_eventfd(void) { return RETRYING(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)); }
@@ -180,7 +180,7 @@ int martlet_is_only_opener(int descriptor) {
 
 int martlet_syncfs(int descriptor) { return RETRYING(syncfs(descriptor)); }
 
-void martlet_begin_writing_back(int descriptor) {
+void martlet_start_writeback(int descriptor) {
     (void)sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WRITE);
 }
 
@@ -224,16 +224,16 @@ int martlet_is_cached(int descriptor, int64_t offset, int64_t count) {
     return found.cached >= (uint64_t)pages;
 }
 
-void martlet_leave_access_time(int descriptor) {
+void martlet_disable_atime(int descriptor) {
     int flags = fcntl(descriptor, F_GETFL);
     if (flags >= 0) (void)fcntl(descriptor, F_SETFL, flags | O_NOATIME);
 }
 
-void martlet_read_only_what_is_asked(int descriptor) {
+void martlet_disable_readahead(int descriptor) {
     (void)posix_fadvise(descriptor, 0, 0, POSIX_FADV_RANDOM);
 }
 
-void martlet_forget_pages(int descriptor, int64_t offset, int64_t count) {
+void martlet_evict_pages(int descriptor, int64_t offset, int64_t count) {
     (void)posix_fadvise(descriptor, offset, count, POSIX_FADV_DONTNEED);
 }
 
@@ -243,17 +243,17 @@ int martlet_lock_file(int descriptor) {
 }
 
 int64_t martlet_free_bytes(const char *path) {
-    struct statvfs facts;
-    int answer = RETRYING(statvfs(path, &facts));
-    if (answer < 0) return answer;
-    return (int64_t)facts.f_bavail * (int64_t)facts.f_frsize;
+    struct statvfs info;
+    int result = RETRYING(statvfs(path, &info));
+    if (result < 0) return result;
+    return (int64_t)info.f_bavail * (int64_t)info.f_frsize;
 }
 
 int64_t martlet_total_bytes(const char *path) {
-    struct statvfs facts;
-    int answer = RETRYING(statvfs(path, &facts));
-    if (answer < 0) return answer;
-    return (int64_t)facts.f_blocks * (int64_t)facts.f_frsize;
+    struct statvfs info;
+    int result = RETRYING(statvfs(path, &info));
+    if (result < 0) return result;
+    return (int64_t)info.f_blocks * (int64_t)info.f_frsize;
 }
 
 // MARK: sockets
@@ -284,32 +284,32 @@ int64_t martlet_send_file(int socket, int file, int64_t offset, size_t count) {
     return RETRYING(sendfile(socket, file, &from, count));
 }
 
-int martlet_open_pipe(int *outlet, int *intake, int size) {
+int martlet_open_pipe(int *read_end, int *write_end, int size) {
     int ends[2];
-    int answer = RETRYING(pipe2(ends, O_CLOEXEC | O_NONBLOCK));
-    if (answer < 0) return answer;
-    answer = RETRYING(fcntl(ends[1], F_SETPIPE_SZ, size));
-    if (answer < 0) {
+    int result = RETRYING(pipe2(ends, O_CLOEXEC | O_NONBLOCK));
+    if (result < 0) return result;
+    result = RETRYING(fcntl(ends[1], F_SETPIPE_SZ, size));
+    if (result < 0) {
         (void)close(ends[0]);
         (void)close(ends[1]);
-        return answer;
+        return result;
     }
-    *outlet = ends[0];
-    *intake = ends[1];
+    *read_end = ends[0];
+    *write_end = ends[1];
     return 0;
 }
 
 int64_t martlet_send_pages(
-    int socket, int file, int64_t offset, size_t count, int outlet, int intake, int64_t *left) {
+    int socket, int file, int64_t offset, size_t count, int read_end, int write_end, int64_t *left) {
     loff_t from = offset;
-    *left = RETRYING(splice(file, &from, intake, NULL, count, 0));
+    *left = RETRYING(splice(file, &from, write_end, NULL, count, 0));
     if (*left <= 0) return *left;
     int64_t sent = 0;
     while (*left > 0) {
-        int64_t taken = RETRYING(splice(outlet, NULL, socket, NULL, (size_t)*left, 0));
-        if (taken <= 0) return sent > 0 ? sent : taken;
-        sent += taken;
-        *left -= taken;
+        int64_t spliced = RETRYING(splice(read_end, NULL, socket, NULL, (size_t)*left, 0));
+        if (spliced <= 0) return sent > 0 ? sent : spliced;
+        sent += spliced;
+        *left -= spliced;
     }
     return sent;
 }
@@ -327,12 +327,12 @@ int martlet_set_congestion_control(int descriptor, const char *name) {
         setsockopt(descriptor, IPPROTO_TCP, TCP_CONGESTION, name, (socklen_t)strlen(name)));
 }
 
-int64_t martlet_send_room(int descriptor) {
+int64_t martlet_send_buffer_space(int descriptor) {
     uint32_t memory[SK_MEMINFO_VARS];
     socklen_t length = sizeof memory;
     if (getsockopt(descriptor, SOL_SOCKET, SO_MEMINFO, memory, &length) < 0) return -errno;
-    int64_t room = (int64_t)memory[SK_MEMINFO_SNDBUF] - memory[SK_MEMINFO_WMEM_QUEUED];
-    return room > 0 ? room : 0;
+    int64_t space = (int64_t)memory[SK_MEMINFO_SNDBUF] - memory[SK_MEMINFO_WMEM_QUEUED];
+    return space > 0 ? space : 0;
 }
 
 int martlet_socket_error(int descriptor) {
@@ -350,7 +350,7 @@ int martlet_set_keep_alive(int descriptor) {
     return martlet_set_option(descriptor, SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
-int martlet_set_silence_limit(int descriptor, int milliseconds) {
+int martlet_set_user_timeout(int descriptor, int milliseconds) {
     if (martlet_set_option(descriptor, IPPROTO_TCP, TCP_KEEPIDLE, 1) < 0) return -1;
     if (martlet_set_option(descriptor, IPPROTO_TCP, TCP_KEEPINTVL, 1) < 0) return -1;
     // TCP_USER_TIMEOUT overrides both the keep-alive probe count and the retransmission timeout.
@@ -414,17 +414,17 @@ int martlet_is_same_address(const struct sockaddr_storage *a, const struct socka
 
 int64_t martlet_random(void *buffer, size_t count) { return RETRYING(getrandom(buffer, count, 0)); }
 
-void martlet_name_thread(const char *name) {
+void martlet_set_thread_name(const char *name) {
     // The kernel limits thread names to fifteen characters and rejects longer ones.
-    char kept[16];
-    strncpy(kept, name, sizeof kept - 1);
-    kept[sizeof kept - 1] = 0;
-    pthread_setname_np(pthread_self(), kept);
+    char truncated[16];
+    strncpy(truncated, name, sizeof truncated - 1);
+    truncated[sizeof truncated - 1] = 0;
+    pthread_setname_np(pthread_self(), truncated);
 }
 
 const char *martlet_error_description(int code) {
-    const char *words = strerrordesc_np(code);
-    return words ? words : "Unknown error";
+    const char *description = strerrordesc_np(code);
+    return description ? description : "Unknown error";
 }
 
 int64_t martlet_descriptor_limit(void) {
@@ -448,12 +448,12 @@ int64_t martlet_raise_descriptor_limit(void) {
     return (int64_t)limit.rlim_cur;
 }
 
-void martlet_keep_freed_memory(int kept, int large) {
-    mallopt(M_TRIM_THRESHOLD, kept);
-    mallopt(M_MMAP_THRESHOLD, large);
+void martlet_set_malloc_thresholds(int trim_threshold, int mmap_threshold) {
+    mallopt(M_TRIM_THRESHOLD, trim_threshold);
+    mallopt(M_MMAP_THRESHOLD, mmap_threshold);
 }
 
-void martlet_grow_heap_at_once(int size) {
+void martlet_set_heap_growth(int size) {
     mallopt(M_TOP_PAD, size);
     mallopt(M_TRIM_THRESHOLD, INT_MAX);
     uintptr_t page = 2 << 20;
@@ -473,27 +473,27 @@ int64_t martlet_cpu_nanoseconds(void) {
 }
 
 int64_t martlet_resident_bytes(void) {
-    FILE *facts = fopen("/proc/self/statm", "re");
-    if (!facts) return -errno;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (!file) return -errno;
     long total = 0, resident = 0;
-    int found = fscanf(facts, "%ld %ld", &total, &resident);
-    fclose(facts);
+    int found = fscanf(file, "%ld %ld", &total, &resident);
+    fclose(file);
     return found == 2 ? (int64_t)resident * sysconf(_SC_PAGESIZE) : -EIO;
 }
 
-int64_t martlet_unwritten_bytes(void) {
-    FILE *facts = fopen("/proc/meminfo", "re");
-    if (!facts) return -errno;
+int64_t martlet_dirty_bytes(void) {
+    FILE *file = fopen("/proc/meminfo", "re");
+    if (!file) return -errno;
     char line[128];
     long long sum = 0, part = 0;
     int found = 0;
-    while (found < 2 && fgets(line, sizeof line, facts)) {
+    while (found < 2 && fgets(line, sizeof line, file)) {
         if (sscanf(line, "Dirty: %lld kB", &part) == 1 || sscanf(line, "Writeback: %lld kB", &part) == 1) {
             sum += part;
             found++;
         }
     }
-    fclose(facts);
+    fclose(file);
     return found == 2 ? (int64_t)sum * 1024 : -EIO;
 }
 
@@ -514,18 +514,18 @@ void martlet_ignore_broken_pipes(void) { signal(SIGPIPE, SIG_IGN); }
 static int signal_pipe[2] = {-1, -1};
 
 // A signal handler: it may only call `write`, and must preserve errno.
-static void note_signal(int number) {
-    int kept = errno;
+static void forward_signal(int number) {
+    int saved_errno = errno;
     unsigned char byte = (unsigned char)number;
     ssize_t written = write(signal_pipe[1], &byte, 1);
     (void)written;  // If the pipe is full, enough signals are already pending.
-    errno = kept;
+    errno = saved_errno;
 }
 
 int martlet_watch_signals(const int *signals, int count) {
     if (pipe2(signal_pipe, O_CLOEXEC) < 0) return -errno;
     fcntl(signal_pipe[1], F_SETFL, O_NONBLOCK);
-    struct sigaction action = {.sa_handler = note_signal, .sa_flags = SA_RESTART};
+    struct sigaction action = {.sa_handler = forward_signal, .sa_flags = SA_RESTART};
     sigemptyset(&action.sa_mask);
     for (int i = 0; i < count; i++) {
         // A process that was started with nohup must keep ignoring SIGHUP.
@@ -538,8 +538,8 @@ int martlet_watch_signals(const int *signals, int count) {
 
 int martlet_next_signal(void) {
     unsigned char byte = 0;
-    int answer = (int)RETRYING(read(signal_pipe[0], &byte, 1));
-    return answer < 0 ? answer : byte;
+    int result = (int)RETRYING(read(signal_pipe[0], &byte, 1));
+    return result < 0 ? result : byte;
 }
 
 extern char **environ;
@@ -566,7 +566,7 @@ int martlet_spawn(const char *path, char *const *arguments) {
     return code == 0 ? child : -code;
 }
 
-int martlet_become(const char *path, char *const *arguments) {
+int martlet_exec(const char *path, char *const *arguments) {
     sigset_t none;
     sigemptyset(&none);
     pthread_sigmask(SIG_SETMASK, &none, NULL);
@@ -579,8 +579,8 @@ char *const *martlet_environment(void) { return environ; }
 
 int martlet_wait_for_child(int child) {
     int status = 0;
-    int answer = RETRYING(waitpid(child, &status, 0));
-    if (answer < 0) return answer;
+    int result = RETRYING(waitpid(child, &status, 0));
+    if (result < 0) return result;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
@@ -594,7 +594,7 @@ int64_t martlet_executable_path(char *buffer, size_t count) {
 
 static _Atomic int64_t pending_log_lines;
 static int crash_wait_milliseconds;
-static struct sigaction actions_before[NSIG];
+static struct sigaction previous_actions[NSIG];
 
 void martlet_add_pending_log_lines(int64_t change) { atomic_fetch_add(&pending_log_lines, change); }
 
@@ -609,7 +609,7 @@ static void await_log_lines_and_crash(int number, siginfo_t *info, void *context
     (void)context;
     struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
     if (martlet_await_log_lines(crash_wait_milliseconds) && poll(&output, 1, 0) > 0) {
-        sigaction(number, &actions_before[number], NULL);
+        sigaction(number, &previous_actions[number], NULL);
     } else {
         // The runtime's handler would block while it prints a backtrace.
         signal(number, SIG_DFL);
@@ -624,6 +624,6 @@ void martlet_await_log_lines_on_crash(int milliseconds) {
     struct sigaction action = {.sa_sigaction = await_log_lines_and_crash, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     sigemptyset(&action.sa_mask);
     for (size_t index = 0; index < sizeof fatal / sizeof *fatal; index++) {
-        sigaction(fatal[index], &action, &actions_before[fatal[index]]);
+        sigaction(fatal[index], &action, &previous_actions[fatal[index]]);
     }
 }

@@ -40,9 +40,9 @@ int32_t cre2_groups(
     re2::StringPiece whole(text, length);
     if (!pattern->regex.Match(whole, 0, length, RE2::ANCHOR_BOTH, found.data(), count)) return 0;
     for (int32_t i = 0; i < count; i++) {
-        bool took_part = found[i].data() != nullptr;
-        bounds[2 * i] = took_part ? found[i].data() - text : -1;
-        bounds[2 * i + 1] = took_part ? bounds[2 * i] + found[i].size() : -1;
+        bool participated = found[i].data() != nullptr;
+        bounds[2 * i] = participated ? found[i].data() - text : -1;
+        bounds[2 * i + 1] = participated ? bounds[2 * i] + found[i].size() : -1;
     }
     return 1;
 }

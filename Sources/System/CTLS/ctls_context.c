@@ -9,11 +9,11 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
-void ctls_reason(char *text, size_t size) {
+void ctls_last_error(char *text, size_t size) {
     unsigned long error = ERR_peek_error();
-    const char *words = error ? ERR_reason_error_string(error) : NULL;
-    if (words) {
-        OPENSSL_strlcpy(text, words, size);
+    const char *reason = error ? ERR_reason_error_string(error) : NULL;
+    if (reason) {
+        OPENSSL_strlcpy(text, reason, size);
     } else {
         ERR_error_string_n(error, text, size);
     }
@@ -47,7 +47,7 @@ void ctls_free_context(ctls_context *context) { SSL_CTX_free(context); }
 // MARK: Keys
 
 /// Fails if there is no password. OpenSSL's default callback would prompt on the terminal.
-static int give_password(char *buffer, int size, int is_writing, void *password) {
+static int password_callback(char *buffer, int size, int is_writing, void *password) {
     (void)is_writing;
     if (!password) return -1;
     size_t length = strlen(password);
@@ -58,22 +58,22 @@ static int give_password(char *buffer, int size, int is_writing, void *password)
 
 /// Installs a private key and its certificate chain from `certificates`. Takes ownership of neither.
 static int use_keys(SSL_CTX *context, EVP_PKEY *key, STACK_OF(X509) *certificates) {
-    X509 *own = NULL;
-    for (int i = 0; i < sk_X509_num(certificates) && !own; i++) {
+    X509 *leaf = NULL;
+    for (int i = 0; i < sk_X509_num(certificates) && !leaf; i++) {
         X509 *each = sk_X509_value(certificates, i);
-        if (X509_check_private_key(each, key) == 1) own = each;
+        if (X509_check_private_key(each, key) == 1) leaf = each;
     }
     // Certificates that did not match the key have left errors in the queue.
     ERR_clear_error();
-    if (!own) {
+    if (!leaf) {
         ERR_raise(ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH);
         return 0;
     }
-    if (SSL_CTX_use_certificate(context, own) != 1) return 0;
+    if (SSL_CTX_use_certificate(context, leaf) != 1) return 0;
     if (SSL_CTX_use_PrivateKey(context, key) != 1) return 0;
     for (int i = 0; i < sk_X509_num(certificates); i++) {
         X509 *each = sk_X509_value(certificates, i);
-        if (each != own && SSL_CTX_add1_chain_cert(context, each) != 1) return 0;
+        if (each != leaf && SSL_CTX_add1_chain_cert(context, each) != 1) return 0;
     }
     // Sorts the chain. An incomplete chain is left unchanged.
     SSL_CTX_build_cert_chain(
@@ -88,7 +88,7 @@ static STACK_OF(X509) *read_certificates(const void *text, size_t size) {
     STACK_OF(X509) *found = sk_X509_new_null();
     BIO *input = BIO_new_mem_buf(text, (int)size);
     X509 *each = NULL;
-    while (found && input && (each = PEM_read_bio_X509(input, NULL, give_password, NULL))) {
+    while (found && input && (each = PEM_read_bio_X509(input, NULL, password_callback, NULL))) {
         if (!sk_X509_push(found, each)) {
             X509_free(each);
             break;
@@ -109,14 +109,14 @@ int ctls_use_pem(ctls_context *context, const void *text, size_t size, const cha
     ERR_clear_error();
     BIO *input = BIO_new_mem_buf(text, (int)size);
     EVP_PKEY *key =
-        input ? PEM_read_bio_PrivateKey(input, NULL, give_password, (void *)password) : NULL;
+        input ? PEM_read_bio_PrivateKey(input, NULL, password_callback, (void *)password) : NULL;
     BIO_free(input);
     if (!key) return 0;
     STACK_OF(X509) *certificates = read_certificates(text, size);
-    int is_used = certificates && use_keys(context, key, certificates);
+    int is_installed = certificates && use_keys(context, key, certificates);
     sk_X509_pop_free(certificates, X509_free);
     EVP_PKEY_free(key);
-    return is_used;
+    return is_installed;
 }
 
 /// Opens a PKCS#12 file: its first key, if it has one, and all certificates.
@@ -126,19 +126,19 @@ static int open_pkcs12(
     const unsigned char *at = bytes;
     PKCS12 *store = d2i_PKCS12(NULL, &at, (long)size);
     if (!store) return 0;
-    X509 *own = NULL;
-    int is_open = PKCS12_parse(store, password, key, &own, certificates);
+    X509 *leaf = NULL;
+    int is_open = PKCS12_parse(store, password, key, &leaf, certificates);
     if (!is_open && ERR_GET_REASON(ERR_peek_error()) != PKCS12_R_MAC_VERIFY_FAILURE &&
         OSSL_PROVIDER_try_load(NULL, "legacy", 1)) {
         // Older tools encrypt these files with RC2, which is in OpenSSL's legacy provider.
         ERR_clear_error();
-        is_open = PKCS12_parse(store, password, key, &own, certificates);
+        is_open = PKCS12_parse(store, password, key, &leaf, certificates);
     }
     PKCS12_free(store);
     if (!is_open) return 0;
     if (!*certificates) *certificates = sk_X509_new_null();
-    if (own && (!*certificates || !sk_X509_unshift(*certificates, own))) {
-        X509_free(own);
+    if (leaf && (!*certificates || !sk_X509_unshift(*certificates, leaf))) {
+        X509_free(leaf);
         return 0;
     }
     return *certificates != NULL;
@@ -149,15 +149,15 @@ int ctls_use_pkcs12(
     ERR_clear_error();
     EVP_PKEY *key = NULL;
     STACK_OF(X509) *certificates = NULL;
-    int is_used = open_pkcs12(bytes, size, password, &key, &certificates);
-    if (is_used && !key) {
+    int is_installed = open_pkcs12(bytes, size, password, &key, &certificates);
+    if (is_installed && !key) {
         ERR_raise(ERR_LIB_SSL, SSL_R_NO_PRIVATE_KEY_ASSIGNED);
-        is_used = 0;
+        is_installed = 0;
     }
-    is_used = is_used && use_keys(context, key, certificates);
+    is_installed = is_installed && use_keys(context, key, certificates);
     sk_X509_pop_free(certificates, X509_free);
     EVP_PKEY_free(key);
-    return is_used;
+    return is_installed;
 }
 
 // MARK: Trust
@@ -165,13 +165,13 @@ int ctls_use_pkcs12(
 static int trust(SSL_CTX *context, STACK_OF(X509) *certificates) {
     int count = sk_X509_num(certificates);
     X509_STORE *store = SSL_CTX_get_cert_store(context);
-    int is_taken = count > 0;
-    if (!is_taken) ERR_raise(ERR_LIB_SSL, SSL_R_NO_CERTIFICATES_RETURNED);
-    for (int i = 0; i < count && is_taken; i++) {
-        is_taken = X509_STORE_add_cert(store, sk_X509_value(certificates, i)) == 1;
+    int is_added = count > 0;
+    if (!is_added) ERR_raise(ERR_LIB_SSL, SSL_R_NO_CERTIFICATES_RETURNED);
+    for (int i = 0; i < count && is_added; i++) {
+        is_added = X509_STORE_add_cert(store, sk_X509_value(certificates, i)) == 1;
     }
     sk_X509_pop_free(certificates, X509_free);
-    return is_taken;
+    return is_added;
 }
 
 int ctls_trust_pem(ctls_context *context, const void *text, size_t size) {
@@ -199,12 +199,12 @@ int ctls_trust_system(ctls_context *context) {
 
 // MARK: Protocol versions and cipher suites
 
-int ctls_speak(ctls_context *context, int with_1_2, int with_1_3) {
+int ctls_set_protocol_versions(ctls_context *context, int with_1_2, int with_1_3) {
     return SSL_CTX_set_min_proto_version(context, with_1_2 ? TLS1_2_VERSION : TLS1_3_VERSION) &&
            SSL_CTX_set_max_proto_version(context, with_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION);
 }
 
-int ctls_offer(ctls_context *context, const char *const *names, int count) {
+int ctls_set_cipher_suites(ctls_context *context, const char *const *names, int count) {
     ERR_clear_error();
     char old[4096] = "", new[512] = "";
     for (int i = 0; i < count; i++) {
@@ -216,35 +216,35 @@ int ctls_offer(ctls_context *context, const char *const *names, int count) {
         if (list[0]) OPENSSL_strlcat(list, ":", size);
         if (OPENSSL_strlcat(list, name, size) >= size) return i;
     }
-    int least = SSL_CTX_get_min_proto_version(context);
-    int most = SSL_CTX_get_max_proto_version(context);
+    int min_version = SSL_CTX_get_min_proto_version(context);
+    int max_version = SSL_CTX_get_max_proto_version(context);
     // OpenSSL knows the names of suites that it is built without. A version with no usable suite is disabled.
-    if (!old[0] || SSL_CTX_set_cipher_list(context, old) != 1) least = TLS1_3_VERSION;
-    if (!new[0] || SSL_CTX_set_ciphersuites(context, new) != 1) most = TLS1_2_VERSION;
+    if (!old[0] || SSL_CTX_set_cipher_list(context, old) != 1) min_version = TLS1_3_VERSION;
+    if (!new[0] || SSL_CTX_set_ciphersuites(context, new) != 1) max_version = TLS1_2_VERSION;
     ERR_clear_error();
-    if (least > most) return count;
-    SSL_CTX_set_min_proto_version(context, least);
-    SSL_CTX_set_max_proto_version(context, most);
+    if (min_version > max_version) return count;
+    SSL_CTX_set_min_proto_version(context, min_version);
+    SSL_CTX_set_max_proto_version(context, max_version);
     return -1;
 }
 
 // MARK: The local certificate
 
-int ctls_believes_itself(ctls_context *context) {
+int ctls_verify_own_certificate(ctls_context *context) {
     ERR_clear_error();
-    X509 *own = SSL_CTX_get0_certificate(context);
+    X509 *leaf = SSL_CTX_get0_certificate(context);
     STACK_OF(X509) *chain = NULL;
     SSL_CTX_get0_chain_certs(context, &chain);
     X509_STORE_CTX *check = X509_STORE_CTX_new();
-    int is_believed = own && check &&
-                      X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), own, chain) &&
+    int is_trusted = leaf && check &&
+                      X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), leaf, chain) &&
                       X509_verify_cert(check) == 1;
-    if (!is_believed && check) {
+    if (!is_trusted && check) {
         ERR_clear_error();
         ERR_raise_data(ERR_LIB_SSL, SSL_R_CERTIFICATE_VERIFY_FAILED, NULL);
     }
     X509_STORE_CTX_free(check);
-    return is_believed;
+    return is_trusted;
 }
 
 int ctls_has_same_subject(const ctls_context *one, const ctls_context *other) {
@@ -253,26 +253,26 @@ int ctls_has_same_subject(const ctls_context *one, const ctls_context *other) {
 }
 
 static GENERAL_NAMES *alternative_names(const ctls_context *context) {
-    const X509 *own = SSL_CTX_get0_certificate(context);
-    return own ? X509_get_ext_d2i(own, NID_subject_alt_name, NULL, NULL) : NULL;
+    const X509 *leaf = SSL_CTX_get0_certificate(context);
+    return leaf ? X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL) : NULL;
 }
 
-int ctls_keeps_names(const ctls_context *next, const ctls_context *previous) {
-    GENERAL_NAMES *kept = alternative_names(next), *wanted = alternative_names(previous);
+int ctls_retains_alt_names(const ctls_context *next, const ctls_context *previous) {
+    GENERAL_NAMES *next_names = alternative_names(next), *previous_names = alternative_names(previous);
     int has_all = 1;
-    for (int i = 0; i < sk_GENERAL_NAME_num(wanted) && has_all; i++) {
+    for (int i = 0; i < sk_GENERAL_NAME_num(previous_names) && has_all; i++) {
         has_all = 0;
-        for (int j = 0; j < sk_GENERAL_NAME_num(kept) && !has_all; j++) {
+        for (int j = 0; j < sk_GENERAL_NAME_num(next_names) && !has_all; j++) {
             has_all =
-                GENERAL_NAME_cmp(sk_GENERAL_NAME_value(kept, j), sk_GENERAL_NAME_value(wanted, i)) == 0;
+                GENERAL_NAME_cmp(sk_GENERAL_NAME_value(next_names, j), sk_GENERAL_NAME_value(previous_names, i)) == 0;
         }
     }
-    GENERAL_NAMES_free(kept);
-    GENERAL_NAMES_free(wanted);
+    GENERAL_NAMES_free(next_names);
+    GENERAL_NAMES_free(previous_names);
     return has_all;
 }
 
-char *ctls_own_subject(const ctls_context *context) {
-    const X509 *own = SSL_CTX_get0_certificate(context);
-    return own ? ctls_name_text(X509_get_subject_name(own)) : NULL;
+char *ctls_local_subject(const ctls_context *context) {
+    const X509 *leaf = SSL_CTX_get0_certificate(context);
+    return leaf ? ctls_name_text(X509_get_subject_name(leaf)) : NULL;
 }

@@ -15,25 +15,25 @@ static SSL *attach(SSL_CTX *context, int socket) {
     return NULL;
 }
 
-ctls_stream *ctls_serve(ctls_context *context, int socket, int asks) {
+ctls_stream *ctls_make_server_stream(ctls_context *context, int socket, int client_auth) {
     SSL *stream = attach(context, socket);
     if (!stream) return NULL;
     int mode = SSL_VERIFY_NONE;
-    if (asks >= CTLS_ASKS) mode |= SSL_VERIFY_PEER;
-    if (asks >= CTLS_INSISTS) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+    if (client_auth >= CTLS_CLIENT_AUTH_REQUESTED) mode |= SSL_VERIFY_PEER;
+    if (client_auth >= CTLS_CLIENT_AUTH_REQUIRED) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_set_verify(stream, mode, NULL);
     SSL_set_accept_state(stream);
     return stream;
 }
 
-ctls_stream *ctls_call(
-    ctls_context *context, int socket, const char *host, int is_address, int is_checked) {
+ctls_stream *ctls_make_client_stream(
+    ctls_context *context, int socket, const char *host, int is_address, int verifies_host) {
     SSL *stream = attach(context, socket);
     if (!stream) return NULL;
     SSL_set_verify(stream, SSL_VERIFY_PEER, NULL);
     SSL_set_connect_state(stream);
     int is_ready = 1;
-    if (is_checked) {
+    if (verifies_host) {
         SSL_set_hostflags(stream, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
         is_ready = is_address ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(stream), host)
                               : SSL_set1_host(stream, host);
@@ -47,46 +47,46 @@ ctls_stream *ctls_call(
 void ctls_free_stream(ctls_stream *stream) { SSL_free(stream); }
 
 /// Classifies the result of a failed call. `errno` must still be the value from that call.
-static struct ctls_step stopped(SSL *stream, int answer, int64_t count) {
+static struct ctls_result classify_failure(SSL *stream, int status, int64_t count) {
     int code = errno;
-    struct ctls_step step = {.count = count, .state = CTLS_REFUSED, .error = 0};
-    switch (SSL_get_error(stream, answer)) {
-    case SSL_ERROR_WANT_READ: step.state = CTLS_WANTS_READ; break;
-    case SSL_ERROR_WANT_WRITE: step.state = CTLS_WANTS_WRITE; break;
-    case SSL_ERROR_ZERO_RETURN: step.state = CTLS_ENDED; break;
+    struct ctls_result result = {.count = count, .state = CTLS_PROTOCOL_ERROR, .error = 0};
+    switch (SSL_get_error(stream, status)) {
+    case SSL_ERROR_WANT_READ: result.state = CTLS_WANTS_READ; break;
+    case SSL_ERROR_WANT_WRITE: result.state = CTLS_WANTS_WRITE; break;
+    case SSL_ERROR_ZERO_RETURN: result.state = CTLS_CLOSED; break;
     case SSL_ERROR_SYSCALL:
-        step.state = code ? CTLS_BROKEN : CTLS_ENDED;
-        step.error = code;
+        result.state = code ? CTLS_SOCKET_ERROR : CTLS_CLOSED;
+        result.error = code;
         break;
     default: break;
     }
-    return step;
+    return result;
 }
 
-struct ctls_step ctls_shake_hands(ctls_stream *stream) {
+struct ctls_result ctls_handshake(ctls_stream *stream) {
     ERR_clear_error();
     errno = 0;
-    int answer = SSL_do_handshake(stream);
-    if (answer == 1) return (struct ctls_step){0, CTLS_GOES_ON, 0};
-    return stopped(stream, answer, 0);
+    int status = SSL_do_handshake(stream);
+    if (status == 1) return (struct ctls_result){0, CTLS_OK, 0};
+    return classify_failure(stream, status, 0);
 }
 
-struct ctls_step ctls_read(ctls_stream *stream, const struct iovec *parts, int count) {
+struct ctls_result ctls_read(ctls_stream *stream, const struct iovec *parts, int count) {
     int64_t total = 0;
     for (int i = 0; i < count; i++) {
         size_t filled = 0;
         while (filled < parts[i].iov_len) {
-            size_t got = 0;
+            size_t received = 0;
             ERR_clear_error();
             errno = 0;
-            int answer = SSL_read_ex(
-                stream, (char *)parts[i].iov_base + filled, parts[i].iov_len - filled, &got);
-            if (answer != 1) return stopped(stream, answer, total);
-            filled += got;
-            total += (int64_t)got;
+            int status = SSL_read_ex(
+                stream, (char *)parts[i].iov_base + filled, parts[i].iov_len - filled, &received);
+            if (status != 1) return classify_failure(stream, status, total);
+            filled += received;
+            total += (int64_t)received;
         }
     }
-    return (struct ctls_step){total, CTLS_GOES_ON, 0};
+    return (struct ctls_result){total, CTLS_OK, 0};
 }
 
 /// Copies up to one TLS record of data from the buffers to `scratch`.
@@ -101,7 +101,7 @@ static size_t gather(const struct iovec *parts, int count, size_t skipped, char 
     return size;
 }
 
-struct ctls_step ctls_write(
+struct ctls_result ctls_write(
     ctls_stream *stream, const struct iovec *parts, int count, size_t limit, void *scratch) {
     int64_t total = 0;
     size_t at = 0;
@@ -117,19 +117,19 @@ struct ctls_step ctls_write(
             size = gather(parts + part, count - part, at, scratch);
             record = scratch;
         }
-        size_t taken = 0;
+        size_t written = 0;
         ERR_clear_error();
         errno = 0;
-        int answer = SSL_write_ex(stream, record, size, &taken);
-        if (answer != 1) return stopped(stream, answer, total);
-        total += (int64_t)taken;
-        at += taken;
+        int status = SSL_write_ex(stream, record, size, &written);
+        if (status != 1) return classify_failure(stream, status, total);
+        total += (int64_t)written;
+        at += written;
         while (part < count && at >= parts[part].iov_len) at -= parts[part++].iov_len;
     }
-    return (struct ctls_step){total, CTLS_GOES_ON, 0};
+    return (struct ctls_result){total, CTLS_OK, 0};
 }
 
-void ctls_say_goodbye(ctls_stream *stream) {
+void ctls_shutdown(ctls_stream *stream) {
     ERR_clear_error();
     if (SSL_is_init_finished(stream)) SSL_shutdown(stream);
     ERR_clear_error();
@@ -150,14 +150,14 @@ static int is_plaintext(int reason) {
     }
 }
 
-int ctls_refusal(const ctls_stream *stream, char *text, size_t size) {
+int ctls_failure_cause(const ctls_stream *stream, char *text, size_t size) {
     unsigned long error = ERR_peek_error();
     int reason = ERR_GET_REASON(error);
-    ctls_reason(text, size);
+    ctls_last_error(text, size);
     if (ERR_GET_LIB(error) != ERR_LIB_SSL) return CTLS_CAUSE_OTHER;
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
-        long verdict = SSL_get_verify_result(stream);
-        OPENSSL_strlcpy(text, X509_verify_cert_error_string(verdict), size);
+        long verify_result = SSL_get_verify_result(stream);
+        OPENSSL_strlcpy(text, X509_verify_cert_error_string(verify_result), size);
         return CTLS_CAUSE_UNTRUSTED;
     }
     if (reason >= SSL_AD_REASON_OFFSET) return CTLS_CAUSE_ALERT;

@@ -388,14 +388,15 @@ struct ProducerTests {
         #expect(harness.deliveries.isEmpty, "the metadata may come from a lagging broker")
         #expect(harness.metadataCount < 10)
         try harness.advanceTime(by: .seconds(1))
-        let gone = ClientError.unknownPartition(TopicPartition("t", 3), partitionCount: 2)
-        #expect(harness.deliveries.map(\.outcome) == [.failed(gone)])
+        let unknownPartition = ClientError.unknownPartition(
+            TopicPartition("t", 3), partitionCount: 2)
+        #expect(harness.deliveries.map(\.outcome) == [.failed(unknownPartition)])
         for key in 0..<20 { _ = try harness.send("t", nil, key: "\(key)") }
         for _ in 0..<20 { _ = try harness.send("t", nil) }
         try harness.advanceTime(by: .milliseconds(5))
         #expect(
             try harness.batches(harness.pendingRequests[0]).map(\.partition).sorted() == [0, 1])
-        #expect(throws: gone) { try harness.send("t", 3) }
+        #expect(throws: unknownPartition) { try harness.send("t", 3) }
     }
 
     @Test func `the producer requests metadata again for a topic that was unauthorized`() throws {

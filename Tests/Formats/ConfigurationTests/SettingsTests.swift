@@ -56,8 +56,10 @@ struct SettingsTests {
         ("log.retention.hour", "log.retention.hours"), ("num.partition", "num.partitions"),
         ("listener", "listeners"), ("advertised.listener", "advertised.listeners"),
     ])
-    func `a misspelled setting name suggests the closest known name`(typed: String, meant: String) {
-        #expect(Settings.nearest(to: typed, in: Settings.broker) == meant)
+    func `a misspelled setting name suggests the closest known name`(
+        misspelled: String, expected: String
+    ) {
+        #expect(Settings.nearest(to: misspelled, in: Settings.broker) == expected)
     }
 
     @Test func `no suggestion is made for a name that resembles no setting`() {

@@ -10,13 +10,13 @@ struct MidLogCorruptionTests {
 
     /// Builds a log of ten batches that are `apart` milliseconds apart. With `isRolled`, the last five are in a second
     /// segment.
-    private func makeTest(isRolled: Bool = false, apart: Int64 = 1000) throws -> TestLog {
+    private func makeTest(isRolled: Bool = false, timestampStep: Int64 = 1000) throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.isOnlyCopy = true
         var test = try TestLog(configuration)
         for value in 0..<10 {
             if value == 5, isRolled { try test.log.roll(now: 0) }
-            try test.append([value], size: 200, time: Int64(value) * apart)
+            try test.append([value], size: 200, time: Int64(value) * timestampStep)
         }
         return test
     }
@@ -57,7 +57,7 @@ struct MidLogCorruptionTests {
     }
 
     @Test func `a log with no other copy fails to open if a sealed segment is too short`() throws {
-        let test = try makeTest(isRolled: true, apart: 3_600_000)
+        let test = try makeTest(isRolled: true, timestampStep: 3_600_000)
         let bytes = test.system.contents(log)!
         test.system.write(Array(bytes[..<(bytes.count / 5 * 4)]), to: log)
         #expect(midLogCorruption(in: test)?.position == bytes.count / 5 * 4)
@@ -66,14 +66,14 @@ struct MidLogCorruptionTests {
     /// Zeros can be a lost write, but only if all the following batches were written within a short time.
     @Test(arguments: [1000, 3_600_000] as [Int64])
     func `zeroed sectors are truncated as a torn write only if the later batches are recent`(
-        apart: Int64
+        timestampStep: Int64
     ) throws {
-        var test = try makeTest(apart: apart)
+        var test = try makeTest(timestampStep: timestampStep)
         var bytes = test.system.contents(log)!
         let size = bytes.count / 10
         for place in (size * 3)..<(size * 6) { bytes[place] = 0 }
         test.system.write(bytes, to: log)
-        guard apart == 1000 else {
+        guard timestampStep == 1000 else {
             #expect(midLogCorruption(in: test)?.position == size * 3)
             return
         }

@@ -256,8 +256,8 @@ struct PartitionLogFilesTests {
     @Test func `a deleted segment is renamed before a new segment with the same name is created`()
         throws
     {
-        let (made, removal) = try removeFirst()
-        var test = made
+        let (initial, removal) = try removeFirst()
+        var test = initial
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".deleted") })
         // Restart the log at the base offset of the deleted segment.
         try test.log.truncateFully(andStartAt: 0, now: 0)

@@ -209,23 +209,23 @@ struct EpollLoopTests {
 
     @Test func `stopping the event loop releases the closures of pending timers`() throws {
         final class DeinitProbe: Sendable {
-            let gone: BlockingTestQueue<Int>
+            let released: BlockingTestQueue<Int>
             let number: Int
-            init(_ gone: BlockingTestQueue<Int>, _ number: Int) {
-                (self.gone, self.number) = (gone, number)
+            init(_ released: BlockingTestQueue<Int>, _ number: Int) {
+                (self.released, self.number) = (released, number)
             }
-            deinit { gone.put(number) }
+            deinit { released.put(number) }
         }
-        let gone = BlockingTestQueue<Int>()
+        let released = BlockingTestQueue<Int>()
         let loop = try EpollLoop(name: "short")
         try loop.start()
         loop.post {
-            let timed = DeinitProbe(gone, 1)
+            let timed = DeinitProbe(released, 1)
             loop.scheduleTimer(at: .distantFuture) { _ = timed.number }
         }
         loop.stop()
         loop.join()
-        #expect(try gone.take() == 1)
+        #expect(try released.take() == 1)
     }
 
     @Test func `scheduling a timer from outside the event loop traps`() async {

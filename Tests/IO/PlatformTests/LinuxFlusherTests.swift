@@ -89,14 +89,14 @@ struct LinuxFlusherTests {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         var files: [any File] = []
-        var made: [String] = []
+        var directories: [String] = []
         for index in 0..<count {
-            made.append(directory.path("d\(index)"))
-            try directory.files.createDirectory(made[index], withParents: true)
-            files.append(try directory.files.open(made[index] + "/f", .create))
+            directories.append(directory.path("d\(index)"))
+            try directory.files.createDirectory(directories[index], withParents: true)
+            files.append(try directory.files.open(directories[index] + "/f", .create))
         }
         let done = BlockingTestQueue<FileError?>()
-        let paths = made.flatMap { [SyncPath.file($0 + "/f"), .directory($0)] }
+        let paths = directories.flatMap { [SyncPath.file($0 + "/f"), .directory($0)] }
         flusher.sync(files, paths: paths, on: loop.loop) { done.put($0) }
         #expect(try done.take() == nil)
     }

@@ -22,8 +22,8 @@ struct TimerHeapTests {
             case 2:
                 guard !model.isEmpty else { continue }
                 let index = random.below(model.count)
-                let gone = model.remove(at: index)
-                if let id = ids[gone.order] {
+                let removed = model.remove(at: index)
+                if let id = ids[removed.order] {
                     heap.disarm(id)
                     heap.disarm(id)
                 }

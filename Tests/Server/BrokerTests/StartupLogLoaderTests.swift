@@ -196,9 +196,10 @@ struct LogLoadingTests {
     }
 
     @Test(arguments: 0...1)
-    func `metadata selects one of two duplicate logs and the other becomes stray`(named: Int) throws
+    func `metadata selects one of two duplicate logs and the other becomes stray`(selected: Int)
+        throws
     {
-        let (chosen, other) = (directories[named].handle, directories[1 - named].handle)
+        let (chosen, other) = (directories[selected].handle, directories[1 - selected].handle)
         #expect(try startWithDuplicateLogs(isr: [1], in: chosen.id)?.directory === chosen)
         #expect(try disk.list(other.path).contains { $0.name.hasSuffix("-stray") })
         #expect(!disk.exists("\(other.path)/events-0"))

@@ -61,11 +61,11 @@ struct ACLScenarioTests {
         creation.topics = [topic]
         let broker = try #require(cluster.nodes.first { $0.role.isBroker })
         let caller = TestClient(cluster.makeClient(), to: broker, port: 9092)
-        var made: UUID?
-        caller.send(creation, 7) { made = $0.topics.first?.topicID }
-        #expect(cluster.time.advance(atMost: .seconds(5)) { made != nil })
+        var createdID: UUID?
+        caller.send(creation, 7) { createdID = $0.topics.first?.topicID }
+        #expect(cluster.time.advance(atMost: .seconds(5)) { createdID != nil })
         try add(.deny, .delete, for: AclBinding.wildcardPrincipal, of: name, in: cluster)
-        return try #require(made)
+        return try #require(createdID)
     }
 
     /// Creates an ACL for a topic.
@@ -139,16 +139,17 @@ struct ACLScenarioTests {
 
     /// The topic's ACL does not name the brokers, so the repair must succeed with their inter-broker permissions.
     @Test(arguments: [false, true])
-    func `a topic ACL does not prevent a broker from repairing a corrupt batch`(leads: Bool) throws
+    func `a topic ACL does not prevent a broker from repairing a corrupt batch`(isLeader: Bool)
+        throws
     {
         var plan = ClusterSpec.combined(3)
         plan.settings =
             Self.settings + [
                 "log.scrub.interval.ms=1000", "log.flush.offset.checkpoint.interval.ms=1000",
             ]
-        let fixture = ScenarioFixture(leads ? 711 : 710, plan, segmentBytes: 2_048)
+        let fixture = ScenarioFixture(isLeader ? 711 : 710, plan, segmentBytes: 2_048)
         let (cluster, checker) = (fixture.cluster, fixture.cluster.checker)
-        let node = leads ? try fixture.leader() : try fixture.followerBroker()
+        let node = isLeader ? try fixture.leader() : try fixture.followerBroker()
         let batches = fixture.closedSegmentBatches(of: node, atLeast: 4)
         #expect(fixture.workload.stop())
         try add(.allow, .read, for: "User:ann", of: fixture.topicPartition.topic, in: cluster)

@@ -110,7 +110,7 @@ struct DiskCorruptionTests {
 
     /// The bit flips while the node is running and serving the partition.
     @Test(arguments: [false, true])
-    func `a running leader or follower repairs a flipped bit in a closed segment`(leads: Bool)
+    func `a running leader or follower repairs a flipped bit in a closed segment`(isLeader: Bool)
         throws
     {
         var plan = ClusterSpec.combined(3)
@@ -119,9 +119,9 @@ struct DiskCorruptionTests {
             // Checkpoint often, because the corrupt batch must be below the recovery point.
             "log.flush.offset.checkpoint.interval.ms=1000",
         ]
-        let fixture = ScenarioFixture(leads ? 471 : 470, plan, segmentBytes: 2_048)
+        let fixture = ScenarioFixture(isLeader ? 471 : 470, plan, segmentBytes: 2_048)
         let (time, checker) = (fixture.cluster.time, fixture.cluster.checker)
-        let node = leads ? try fixture.leader() : try fixture.followerBroker()
+        let node = isLeader ? try fixture.leader() : try fixture.followerBroker()
         let batches = fixture.closedSegmentBatches(of: node, atLeast: 4)
         let batch = try #require(batches.dropFirst(2).first)
         #expect(node.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))

@@ -61,7 +61,7 @@ struct SharePersisterScenarioTests {
         let fixture = ScenarioFixture(seed, plan, segmentBytes: segmentBytes)
         let brokers = fixture.cluster.nodes.filter(\.role.isBroker)
         let topic = try #require(fixture.newest?.topicID(named: fixture.workload.topic)).uuid
-        let made = try awaitResults(
+        let initialized = try awaitResults(
             fixture, brokers[0],
             Initialize(
                 groupID: "g",
@@ -70,7 +70,7 @@ struct SharePersisterScenarioTests {
                         topicID: topic,
                         partitions: (0..<3).map { .init(partition: $0, startOffset: start) })
                 ]))
-        #expect(made.allSatisfy { $0.errorCode == .none })
+        #expect(initialized.allSatisfy { $0.errorCode == .none })
         return (fixture, brokers, topic)
     }
 

@@ -39,7 +39,7 @@ struct ShareSeedTests {
 struct ShareGroupHistoryTests {
     private let key = PartitionKey(TopicID(UUID(high: 1, low: 2)), 0)
     private let topicPartition = TopicPartition("t", 0)
-    private let reign = ShareGroupHistory.LeaderTenure(node: 1, epoch: 3)
+    private let tenure = ShareGroupHistory.LeaderTenure(node: 1, epoch: 3)
 
     private final class ReportedViolations {
         var rules: [Invariant] = []
@@ -65,16 +65,16 @@ struct ShareGroupHistoryTests {
     private func acquire(
         _ history: ShareGroupHistory, to member: Identifier, at milliseconds: Int64,
         deliveries: Int16,
-        by reign: ShareGroupHistory.LeaderTenure?
+        by tenure: ShareGroupHistory.LeaderTenure?
     ) {
         history.recordAcquisition(
-            5...6, of: key, deliveries: deliveries, by: reign, for: request(member, milliseconds),
+            5...6, of: key, deliveries: deliveries, by: tenure, for: request(member, milliseconds),
             now: at(milliseconds + 10))
     }
 
     @Test func `the share checker reports the redelivery of an accepted record`() {
         let (history, violated) = begin()
-        acquire(history, to: "a", at: 0, deliveries: 1, by: reign)
+        acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         history.recordAcknowledgement(.accept, of: 5...5, key, by: "a")
         history.recordAcknowledgement(.release, of: 6...6, key, by: "a")
         history.confirmAcknowledgement(.accept, of: 5...5, key, now: at(30))
@@ -86,7 +86,7 @@ struct ShareGroupHistoryTests {
     @Test
     func `the share checker reports a record acquired twice under one lock and one leader`() {
         let (history, violated) = begin()
-        acquire(history, to: "a", at: 0, deliveries: 1, by: reign)
+        acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         acquire(history, to: "b", at: 20, deliveries: 1, by: .init(node: 2, epoch: 4))
         acquire(history, to: "c", at: 3_020, deliveries: 2, by: .init(node: 2, epoch: 4))
         #expect(violated.rules.isEmpty)
@@ -97,21 +97,21 @@ struct ShareGroupHistoryTests {
     @Test
     func `the share checker allows redelivery after a release, a disconnect or a closed session`() {
         let (history, violated) = begin()
-        acquire(history, to: "a", at: 0, deliveries: 1, by: reign)
+        acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         history.recordAcknowledgement(.release, of: 5...6, key, by: "a")
-        acquire(history, to: "b", at: 20, deliveries: 2, by: reign)
+        acquire(history, to: "b", at: 20, deliveries: 2, by: tenure)
         history.connectionEnded(1)
-        acquire(history, to: "c", at: 40, deliveries: 3, by: reign)
+        acquire(history, to: "c", at: 40, deliveries: 3, by: tenure)
         history.sessionEnded(of: "c")
-        acquire(history, to: "d", at: 60, deliveries: 4, by: reign)
+        acquire(history, to: "d", at: 60, deliveries: 4, by: tenure)
         #expect(violated.rules.isEmpty)
     }
 
     @Test func `the share checker reports a delivery count that repeats or exceeds the limit`() {
         let (history, violated) = begin()
-        acquire(history, to: "a", at: 0, deliveries: 1, by: reign)
+        acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         history.connectionEnded(1)
-        acquire(history, to: "b", at: 20, deliveries: 1, by: reign)
+        acquire(history, to: "b", at: 20, deliveries: 1, by: tenure)
         #expect(Set(violated.rules) == [.deliveriesAreCounted])
         violated.rules = []
         acquire(history, to: "c", at: 40, deliveries: 6, by: nil)
@@ -120,7 +120,7 @@ struct ShareGroupHistoryTests {
 
     @Test func `the share checker reports a start offset that decreases or skips records`() {
         let (history, violated) = begin()
-        acquire(history, to: "a", at: 0, deliveries: 1, by: reign)
+        acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         history.recordAcknowledgement(.reject, of: 6...6, key, by: "a")
         history.recordStartOffset(6, of: topicPartition)
         history.verify([5, 6], of: topicPartition, key)

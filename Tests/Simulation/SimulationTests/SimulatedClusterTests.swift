@@ -247,17 +247,17 @@ struct SimulatedClusterTests {
         var plan = ClusterSpec.combined(3)
         plan.settings = ["auto.create.topics.enable=false"]
         let fixture = ScenarioFixture(seed, plan)
-        let doomed = Workload(
+        let shortLived = Workload(
             on: fixture.cluster, topic: "doomed", partitionCount: 6,
             settings: [("internal.segment.bytes", "1024")])
-        #expect(doomed.createTopic())
-        doomed.start(2)
+        #expect(shortLived.createTopic())
+        shortLived.start(2)
         let admin = SimulatedAdmin(
             on: fixture.cluster.makeClient(), timeline: fixture.cluster.timeline)
         fixture.cluster.time.advance(.milliseconds(700))
         admin.deleteTopic("doomed")
         fixture.cluster.time.advance(.seconds(2))
-        doomed.stopSending()
+        shortLived.stopSending()
         #expect(fixture.cluster.timeline.last(.max) { $0.contains("logDirectoryFailed") }.isEmpty)
         fixture.finish()
     }

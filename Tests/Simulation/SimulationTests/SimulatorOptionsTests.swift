@@ -31,14 +31,14 @@ struct SimulatorOptionsTests {
 
     @Test(arguments: [["--nodes"], ["--nodes", "2"], ["--nodes", "x"], ["--seconds", "0"]])
     func `the simulator rejects a missing or invalid value for --nodes or --seconds`(
-        words: [String]
+        arguments: [String]
     ) {
-        #expect(SimulatorOptions(words) == nil)
+        #expect(SimulatorOptions(arguments) == nil)
     }
 
     @Test(arguments: ["x", "9-3", "1-", "-1", "1-2-3", "--later", ""])
-    func `the simulator rejects a malformed seed range or an unknown option`(word: String) {
-        #expect(SimulatorOptions([word]) == nil)
+    func `the simulator rejects a malformed seed range or an unknown option`(argument: String) {
+        #expect(SimulatorOptions([argument]) == nil)
     }
 
     @Test func `the simulator rejects more than one seed argument`() {
@@ -46,18 +46,18 @@ struct SimulatorOptionsTests {
     }
 
     @Test func `the regressions argument selects every seed that failed in the past`() {
-        let plays = SimulatorOptions(["regressions"])?.configs ?? []
-        #expect(plays == RegressionSeeds.found.map(\.play))
-        #expect(plays.contains(SimulationConfig(20, .faults)))
-        #expect(plays.contains(SimulationConfig(1_798_287_672, .groups)))
-        #expect(plays.contains { $0.seed == 1_798_153_944 && $0.size.nodeCount == 5 })
+        let configs = SimulatorOptions(["regressions"])?.configs ?? []
+        #expect(configs == RegressionSeeds.found.map(\.config))
+        #expect(configs.contains(SimulationConfig(20, .faults)))
+        #expect(configs.contains(SimulationConfig(1_798_287_672, .groups)))
+        #expect(configs.contains { $0.seed == 1_798_153_944 && $0.size.nodeCount == 5 })
         #expect(SimulatorOptions(["regressions", "--groups"]) == nil)
     }
 
     @Test func `the arguments printed for a failed seed reproduce the same run`() {
         #expect(SimulationConfig(17).arguments == ["17"])
-        for (play, _) in RegressionSeeds.found {
-            #expect(SimulatorOptions(play.arguments)?.configs == [play])
+        for (config, _) in RegressionSeeds.found {
+            #expect(SimulatorOptions(config.arguments)?.configs == [config])
         }
     }
 }

@@ -17,11 +17,11 @@ struct DeadlineQueueTests {
     }
 
     @Test func `the deadline queue pops random entries in the same order as a sorted list`() {
-        var chance = PRNG(seed: 7)
+        var random = PRNG(seed: 7)
         var queue = DeadlineQueue<Int>()
         var list: [(due: Int64, number: Int)] = []
         for number in 0..<500 {
-            let due = Int64(chance.below(100))
+            let due = Int64(random.below(100))
             queue.add(number, at: Instant(nanoseconds: due))
             list.append((due, number))
         }

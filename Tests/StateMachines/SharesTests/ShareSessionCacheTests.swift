@@ -67,7 +67,7 @@ struct ShareSessionCacheTests {
     {
         let sessions = SessionCacheBox(countMax: 1)
         _ = try sessions.all.begin(ann, with: orders, on: 7)
-        #expect(throws: ShareSessionError.tooMany) {
+        #expect(throws: ShareSessionError.limitReached) {
             try sessions.all.begin(bob, with: orders, on: 8)
         }
         _ = try sessions.all.begin(ann, with: orders, on: 9)

@@ -143,11 +143,11 @@ struct DoctorTests {
                 }
             ).map(\.problem)
         }
-        let gone = causes {
+        let unregistered = causes {
             $0.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1, nodes: [Self.node(1), Self.node(2)])
         }
-        #expect(gone.count == 1 && gone[0].contains("not in the cluster"))
+        #expect(unregistered.count == 1 && unregistered[0].contains("not in the cluster"))
         let fenced = causes {
             $0.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1,

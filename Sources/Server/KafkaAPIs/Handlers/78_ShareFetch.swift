@@ -36,14 +36,14 @@ enum ShareFetchHandler {
         do throws(ShareSessionError) {
             partitions = try session(
                 of: member, request, hasAcknowledgements: !acknowledgements.isEmpty, scope)
-        } catch .tooMany {
+        } catch .limitReached {
             // The share session cache is full. Delay the error, because the client retries immediately.
             let wait = Duration.milliseconds(max(Int64(request.maxWaitMs), 0))
             let context = scope.context
             shard.context.loop.scheduleTimer(
                 at: shard.context.loop.now + min(wait, rejectionDelayMax)
             ) {
-                reject(context, ShareSessionError.tooMany.code)
+                reject(context, ShareSessionError.limitReached.code)
             }
             return
         } catch {
@@ -76,7 +76,7 @@ enum ShareFetchHandler {
             guard isKnown else { throw .unknown }
             return []
         case ShareSessionCache.firstEpoch:
-            guard !hasAcknowledgements else { throw .acknowledgesTooEarly }
+            guard !hasAcknowledgements else { throw .acknowledgementsInInitialRequest }
             let connection =
                 scope.connection?.shareConnectionID ?? sessions.nextConnectionID()
             scope.connection?.shareConnectionID = connection

@@ -113,7 +113,7 @@ extension Partition {
         } catch {
             preconditionFailure("a newly built marker must be valid: \(error)")
         }
-        replicaManager.enlistments.invalidate(end.producerID, in: key)
+        replicaManager.transactionVerifier.invalidate(end.producerID, in: key)
         let appended = append(batch, epoch: epoch, origin: .coordinator, mustStartAtZero: false)
         if case .appended(_, let required) = appended {
             coordinator?.transactionEnded(end, requiredOffset: required)

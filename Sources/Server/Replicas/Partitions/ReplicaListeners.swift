@@ -36,7 +36,7 @@ package protocol CorruptionListener: AnyObject {
 /// Checks with the transaction coordinator that a partition is part of a producer's transaction (KIP-890).
 package protocol TransactionCoordinatorClient: AnyObject {
     /// Adds the partition to the transaction, or only verifies it if `verifyOnly` is true. `done` runs on this loop.
-    func enlist(
+    func addOrVerifyPartition(
         _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void)
     /// Called when the leader rejects batches because their verification has failed.
     func verificationFailed()

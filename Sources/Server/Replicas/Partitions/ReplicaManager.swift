@@ -31,14 +31,14 @@ package final class ReplicaManager {
     package private(set) lazy var placement = ReplicaPlacement(self)
     package private(set) lazy var maintenance = LogMaintenance(self)
     /// The transactional batches that are waiting for their coordinator.
-    package private(set) lazy var enlistments = TransactionVerifier(self)
+    package private(set) lazy var transactionVerifier = TransactionVerifier(self)
     /// The replica managers of all shards by index, this one included. Set before the loops serve.
     package var peers: [LoopBound<ReplicaManager>] = []
 
     package unowned var partitionListener: (any PartitionListener)?
     package unowned var followerListener: (any FollowerListener)?
     package unowned var corruptionListener: (any CorruptionListener)?
-    package unowned var transactionVerifier: (any TransactionCoordinatorClient)?
+    package unowned var transactionCoordinator: (any TransactionCoordinatorClient)?
 
     package init(context: ShardContext, storage: BrokerStorage) {
         self.context = context

@@ -75,10 +75,10 @@ package final class TransactionVerifier {
         let request = AddPartitionsParams(
             pending.verification.transactionalID, pending.verification.producer,
             [pending.partition], clientVersion: 2)
-        guard let verifier = replicaManager.transactionVerifier else {
+        guard let coordinator = replicaManager.transactionCoordinator else {
             return handleResponse(key, .coordinatorNotAvailable)
         }
-        verifier.enlist(request, verifyOnly: !pending.verification.addsPartition) {
+        coordinator.addOrVerifyPartition(request, verifyOnly: !pending.verification.addsPartition) {
             [weak self] code in
             self?.handleResponse(key, code)
         }
@@ -110,7 +110,7 @@ package final class TransactionVerifier {
 
     private func release(_ key: Key, _ code: ErrorCode) {
         guard let pending = held.removeValue(forKey: key) else { return }
-        if code != .none { replicaManager.transactionVerifier?.verificationFailed() }
+        if code != .none { replicaManager.transactionCoordinator?.verificationFailed() }
         for (verification, body) in pending.waiting {
             guard verification != pending.verification else {
                 body(code)

@@ -13,7 +13,7 @@ extension RecordAppender {
         _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
     ) -> Bool {
         guard let verification = part.verification else { return false }
-        return replicaManager.enlistments.hold(verification, for: partition) {
+        return replicaManager.transactionVerifier.hold(verification, for: partition) {
             [unowned self] code in
             guard code == .none else {
                 let rejection = ProducePartitionResult.failure(

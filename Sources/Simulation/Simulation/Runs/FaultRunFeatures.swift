@@ -73,7 +73,7 @@ struct FaultRunFeatures {
 
     /// The enabled traits as text, for a seed's report.
     var description: String {
-        let words: [(Bool, String)] = [
+        let labels: [(Bool, String)] = [
             (flipsBits, "bits flip"), (compacts, "compaction"),
             (hasTwoDirectories, "two directories"), (reassigns, "reassignment"),
             (changesVoters, "voters change"),
@@ -84,6 +84,6 @@ struct FaultRunFeatures {
             (targetsISRChanges, "ISR faults"), (paddingBytes > 0, "large records"),
             (lacksDescriptors, "few descriptors"),
         ]
-        return words.filter(\.0).map { ", \($0.1)" }.joined()
+        return labels.filter(\.0).map { ", \($0.1)" }.joined()
     }
 }

@@ -4,7 +4,7 @@
 /// can be reproduced in a single state machine also has a unit test there.
 public enum RegressionSeeds {
     /// The regression seeds, each with the kind and size in which it failed.
-    public static let found: [(play: SimulationConfig, bug: String)] =
+    public static let found: [(config: SimulationConfig, bug: String)] =
         ofFaults.map { (SimulationConfig($0.seed, .faults), $0.bug) }
         + ofGroups.map { (SimulationConfig($0.seed, .groups), $0.bug) }
         + ofLongFaults.map { (SimulationConfig($0.seed, .faults, long), $0.bug) }

@@ -29,7 +29,7 @@ final class ShortLivedTopics {
 
     /// Returns a new topic to create, or nil if `countMax` topics exist.
     func make() -> Topic? {
-        let names: [Identifier] = (0..<Self.countMax).map { "chore-\($0)" }
+        let names: [Identifier] = (0..<Self.countMax).map { "churn-\($0)" }
         guard let name = names.first(where: { name in !topics.contains { $0.name == name } })
         else { return nil }
         let topic = Topic(name: name, partitionCount: Int32(cluster.randomInt(1...4)))

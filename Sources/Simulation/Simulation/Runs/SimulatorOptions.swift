@@ -67,7 +67,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         if wantsRegressions {
             // Regression seeds always run with the kind and size in which they failed.
             guard seeds == nil, kind == nil else { return nil }
-            configs = RegressionSeeds.found.map(\.play)
+            configs = RegressionSeeds.found.map(\.config)
         } else {
             configs = (seeds ?? Array(1...200)).map { SimulationConfig($0, kind, size) }
         }

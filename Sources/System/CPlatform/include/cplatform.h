@@ -16,7 +16,7 @@ enum {
     MARTLET_WRITABLE = 0x004,
     MARTLET_FAILED = 0x008,
     MARTLET_HUNG_UP = 0x010,
-    MARTLET_PEER_ENDED = 0x2000,
+    MARTLET_PEER_CLOSED = 0x2000,
 };
 #define MARTLET_EDGE_TRIGGERED 0x80000000u
 
@@ -26,7 +26,7 @@ struct martlet_event {
 };
 
 /// The maximum number of buffers in one vectored call (IOV_MAX).
-enum { MARTLET_PARTS_MAX = 1024 };
+enum { MARTLET_IOV_MAX = 1024 };
 /// The maximum number of events that one wait returns.
 enum { MARTLET_EVENTS_MAX = 256 };
 
@@ -68,18 +68,18 @@ unsigned martlet_device_minor(uint64_t device);
 /// The file must already be unlinked, because a concurrent open would send this process a signal.
 int martlet_is_only_opener(int descriptor);
 /// Starts asynchronous writeback of the file's dirty pages. Errors are reported by the next sync.
-void martlet_begin_writing_back(int descriptor);
+void martlet_start_writeback(int descriptor);
 /// Returns 1 if the whole range is in the page cache or being read into it, 0 if not, and -1 if unknown. The range must
 /// lie within the file. Neither this function nor `martlet_is_mapped` causes disk reads.
 int martlet_is_cached(int descriptor, int64_t offset, int64_t count);
 /// The same check through a memory mapping, for kernels before 6.5. It is forty times slower.
 int martlet_is_mapped(int descriptor, int64_t offset, int64_t count);
 /// Disables access time updates for reads, if permitted.
-void martlet_leave_access_time(int descriptor);
+void martlet_disable_atime(int descriptor);
 /// Disables readahead for the file.
-void martlet_read_only_what_is_asked(int descriptor);
+void martlet_disable_readahead(int descriptor);
 /// Evicts the range's whole pages from the page cache, except dirty ones.
-void martlet_forget_pages(int descriptor, int64_t offset, int64_t count);
+void martlet_evict_pages(int descriptor, int64_t offset, int64_t count);
 /// Locks a whole file for this open file description. Returns -EAGAIN if the lock is already held. Conflicts with the
 /// locks that Java's FileChannel takes.
 int martlet_lock_file(int descriptor);
@@ -93,10 +93,10 @@ int64_t martlet_read_into(int descriptor, const struct iovec *parts, int count);
 int64_t martlet_send(int descriptor, const struct iovec *parts, int count, int more);
 int64_t martlet_send_file(int socket, int file, int64_t offset, size_t count);
 /// Opens a non-blocking pipe with a capacity of `size` bytes.
-int martlet_open_pipe(int *outlet, int *intake, int size);
+int martlet_open_pipe(int *read_end, int *write_end, int size);
 /// Like `martlet_send_file`, but through an empty pipe. `left` receives the number of unsent bytes in the pipe.
 int64_t martlet_send_pages(
-    int socket, int file, int64_t offset, size_t count, int outlet, int intake, int64_t *left);
+    int socket, int file, int64_t offset, size_t count, int read_end, int write_end, int64_t *left);
 int martlet_set_option(int descriptor, int level, int option, int value);
 /// A corked socket sends only full segments, and uncorking flushes the rest. Returns 0, or -1 with `errno`.
 int martlet_set_corked(int descriptor, int is_corked);
@@ -104,13 +104,13 @@ int martlet_set_congestion_control(int descriptor, const char *name);
 /// The pending error of a socket, as a positive number, 0 if there is none.
 int martlet_socket_error(int descriptor);
 /// Returns the approximate free space in the socket's send buffer, in bytes.
-int64_t martlet_send_room(int descriptor);
+int64_t martlet_send_buffer_space(int descriptor);
 /// TCP options, wrapped here because their macros are defined in several modules.
 int martlet_set_no_delay(int descriptor);
 int martlet_set_keep_alive(int descriptor);
 /// Sends a keep-alive probe every second once the connection is idle for a second. The kernel closes the connection if
 /// the peer is unresponsive for `milliseconds`, whether or not data is in flight.
-int martlet_set_silence_limit(int descriptor, int milliseconds);
+int martlet_set_user_timeout(int descriptor, int milliseconds);
 
 // Addresses, IPv4 and IPv6 alike.
 void martlet_any_address(
@@ -125,7 +125,7 @@ int martlet_is_loopback(const struct sockaddr_storage *address);
 int martlet_is_same_address(const struct sockaddr_storage *a, const struct sockaddr_storage *b);
 
 int64_t martlet_random(void *buffer, size_t count);
-void martlet_name_thread(const char *name);
+void martlet_set_thread_name(const char *name);
 /// Returns the C library's English description of an error number. Never null.
 const char *martlet_error_description(int code);
 /// Raises the soft limit of open descriptors to the hard limit, and returns the effective limit.
@@ -133,16 +133,17 @@ int64_t martlet_raise_descriptor_limit(void);
 int64_t martlet_descriptor_limit(void);
 /// The number of CPUs in the calling thread's affinity mask.
 int martlet_affinity_count(void);
-/// Makes malloc retain up to `kept` free bytes at the top of each heap, and serve blocks below `large` from heaps.
-void martlet_keep_freed_memory(int kept, int large);
+/// Makes malloc retain up to `trim_threshold` free bytes at the top of each heap, and serve blocks smaller than
+/// `mmap_threshold` from heaps.
+void martlet_set_malloc_thresholds(int trim_threshold, int mmap_threshold);
 /// Makes malloc's main heap grow in steps of `size` bytes and never shrink. The first step uses 2 MiB pages.
-void martlet_grow_heap_at_once(int size);
+void martlet_set_heap_growth(int size);
 /// CPU time this process has used, in nanoseconds.
 int64_t martlet_cpu_nanoseconds(void);
 /// The resident set size of this process, in bytes.
 int64_t martlet_resident_bytes(void);
 /// The size of the whole machine's page cache that is not yet written to disk, in bytes.
-int64_t martlet_unwritten_bytes(void);
+int64_t martlet_dirty_bytes(void);
 /// The number of descriptors that this process has open.
 int64_t martlet_open_descriptor_count(void);
 
@@ -162,7 +163,7 @@ int martlet_next_signal(void);
 /// ignored. `arguments` is null-terminated. Returns the process ID.
 int martlet_spawn(const char *path, char *const *arguments);
 /// Replaces this process with another program, with default signal handling. Returns only on failure.
-int martlet_become(const char *path, char *const *arguments);
+int martlet_exec(const char *path, char *const *arguments);
 /// Returns the process environment as a null-terminated list.
 char *const *martlet_environment(void);
 /// Waits for a child to exit. Returns its exit code, or 128 plus the number of the signal that terminated it.

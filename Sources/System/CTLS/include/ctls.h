@@ -7,7 +7,7 @@
 
 /* A wrapper around OpenSSL 3 for Swift, which cannot import its macros. No function blocks, prints or prompts.
  *
- * Functions that return `int` return 1 on success and 0 on failure. `ctls_reason` returns the cause, on the same
+ * Functions that return `int` return 1 on success and 0 on failure. `ctls_last_error` returns the cause, on the same
  * thread, until the next call. Release returned strings with `free`. */
 
 /// The configuration that streams share: keys, trusted certificates and protocol versions (SSL_CTX).
@@ -16,7 +16,7 @@ typedef struct ssl_ctx_st ctls_context;
 typedef struct ssl_st ctls_stream;
 
 /// Writes OpenSSL's first reason for the last failure to `text`, null-terminated.
-void ctls_reason(char *text, size_t size);
+void ctls_last_error(char *text, size_t size);
 
 // Contexts. A context is configured before its first stream is created, and is immutable afterwards.
 
@@ -32,37 +32,37 @@ int ctls_trust_pkcs12(ctls_context *context, const void *bytes, size_t size, con
 /// Trusts the system's certificate authorities.
 int ctls_trust_system(ctls_context *context);
 /// Enables TLS 1.2, TLS 1.3 or both.
-int ctls_speak(ctls_context *context, int with_1_2, int with_1_3);
+int ctls_set_protocol_versions(ctls_context *context, int with_1_2, int with_1_3);
 /// Enables only these cipher suites, given by standard name in order of preference. Returns -1 on success, the index of
 /// an unknown name, or `count` if no protocol version has a usable suite.
-int ctls_offer(ctls_context *context, const char *const *names, int count);
+int ctls_set_cipher_suites(ctls_context *context, const char *const *names, int count);
 /// Returns whether the context trusts its own certificate, as peers with the same configuration must.
-int ctls_believes_itself(ctls_context *context);
+int ctls_verify_own_certificate(ctls_context *context);
 /// Whether both certificates have the same subject.
 int ctls_has_same_subject(const ctls_context *one, const ctls_context *other);
 /// Returns whether the certificate of `next` has all subject alternative names of that of `previous`.
-int ctls_keeps_names(const ctls_context *next, const ctls_context *previous);
+int ctls_retains_alt_names(const ctls_context *next, const ctls_context *previous);
 /// Returns the subject of the local certificate in the format of `ctls_peer_subject`, or null if there is none.
-char *ctls_own_subject(const ctls_context *context);
+char *ctls_local_subject(const ctls_context *context);
 
 // Streams.
 
 enum ctls_state {
     /// The operation succeeded. The caller may continue immediately.
-    CTLS_GOES_ON = 0,
+    CTLS_OK = 0,
     /// Retry when the socket is readable.
     CTLS_WANTS_READ = 1,
     /// Retry when the socket is writable.
     CTLS_WANTS_WRITE = 2,
     /// The peer closed the stream, cleanly or not.
-    CTLS_ENDED = 3,
+    CTLS_CLOSED = 3,
     /// The socket failed with `error`.
-    CTLS_BROKEN = 4,
-    /// One side rejected the other. See `ctls_refusal`.
-    CTLS_REFUSED = 5,
+    CTLS_SOCKET_ERROR = 4,
+    /// The TLS protocol failed, for example in certificate verification. See `ctls_failure_cause`.
+    CTLS_PROTOCOL_ERROR = 5,
 };
 
-struct ctls_step {
+struct ctls_result {
     /// The number of bytes read or written.
     int64_t count;
     int state;
@@ -70,27 +70,28 @@ struct ctls_step {
 };
 
 /// A server's client authentication mode: none, requested or required.
-enum { CTLS_ASKS_NOT = 0, CTLS_ASKS = 1, CTLS_INSISTS = 2 };
+enum { CTLS_CLIENT_AUTH_NONE = 0, CTLS_CLIENT_AUTH_REQUESTED = 1, CTLS_CLIENT_AUTH_REQUIRED = 2 };
 
 /// Creates a server-side stream, which uses the socket but does not own it. Returns null if allocation fails.
-ctls_stream *ctls_serve(ctls_context *context, int socket, int asks);
-/// Creates a client-side stream. If `is_checked`, the server's certificate must match `host`, a name or IP address.
-ctls_stream *ctls_call(
-    ctls_context *context, int socket, const char *host, int is_address, int is_checked);
+ctls_stream *ctls_make_server_stream(ctls_context *context, int socket, int client_auth);
+/// Creates a client-side stream. If `verifies_host` is set, the server's certificate must match `host`, which is a
+/// name or an IP address.
+ctls_stream *ctls_make_client_stream(
+    ctls_context *context, int socket, const char *host, int is_address, int verifies_host);
 void ctls_free_stream(ctls_stream *stream);
 
-/// Continues the handshake. Returns CTLS_GOES_ON when it is complete.
-struct ctls_step ctls_shake_hands(ctls_stream *stream);
+/// Continues the handshake. Returns CTLS_OK when it is complete.
+struct ctls_result ctls_handshake(ctls_stream *stream);
 /// Reads decrypted data into `parts`, in order.
-struct ctls_step ctls_read(ctls_stream *stream, const struct iovec *parts, int count);
+struct ctls_result ctls_read(ctls_stream *stream, const struct iovec *parts, int count);
 /// The maximum size of a TLS record, and the size of the `scratch` buffer that coalesces small writes.
 enum { CTLS_RECORD_MAX = 16384 };
 /// Encrypts and sends `parts` in order until `limit` bytes are sent or the socket would block. The next call must pass
 /// the unsent bytes again, before any new data.
-struct ctls_step ctls_write(
+struct ctls_result ctls_write(
     ctls_stream *stream, const struct iovec *parts, int count, size_t limit, void *scratch);
 /// Sends close_notify if the socket accepts it without blocking.
-void ctls_say_goodbye(ctls_stream *stream);
+void ctls_shutdown(ctls_stream *stream);
 
 enum ctls_cause {
     CTLS_CAUSE_OTHER = 0,
@@ -102,8 +103,8 @@ enum ctls_cause {
     CTLS_CAUSE_ALERT = 3,
 };
 
-/// Returns the `ctls_cause` of the last CTLS_REFUSED, and writes OpenSSL's description to `text`.
-int ctls_refusal(const ctls_stream *stream, char *text, size_t size);
+/// Returns the `ctls_cause` of the last CTLS_PROTOCOL_ERROR, and writes OpenSSL's description to `text`.
+int ctls_failure_cause(const ctls_stream *stream, char *text, size_t size);
 /// Returns the subject of the peer's verified certificate as Java's X500Principal prints it (RFC 2253), or null if
 /// there is none.
 char *ctls_peer_subject(const ctls_stream *stream);

@@ -32,7 +32,7 @@ package enum ServerStopCommand: Tool {
         let id = try arguments.number("node-id", in: 0...Int64(Int32.max))
         var stopped = 0
         for process in processes(on: host) {
-            guard let file = configurationPath(process.words) else { continue }
+            guard let file = configurationPath(process.commandLine) else { continue }
             if role != nil || id != nil {
                 guard matches(process, file, role: role, id: id, host) else { continue }
             }
@@ -51,14 +51,14 @@ package enum ServerStopCommand: Tool {
     /// Returns the IDs of the node processes whose command line names one of these configuration files.
     static func processIDs(configurations: [String], on host: ToolContext) -> [Int32] {
         processes(on: host).compactMap { process -> Int32? in
-            guard let path = configurationPath(process.words) else { return nil }
+            guard let path = configurationPath(process.commandLine) else { return nil }
             return configurations.contains(path) ? process.id : nil
         }
     }
 
     private struct RunningProcess {
         let id: Int32
-        let words: [String]
+        let commandLine: [String]
     }
 
     /// Lists the processes whose command line is readable. This tool does not stop any others.
@@ -72,7 +72,8 @@ package enum ServerStopCommand: Tool {
                 defer { file.close() }
                 let bytes = try file.read(at: 0, count: commandBytesMax)
                 guard let text = bytes.utf8 else { return nil }
-                return RunningProcess(id: id, words: text.split(separator: "\0").map(String.init))
+                return RunningProcess(
+                    id: id, commandLine: text.split(separator: "\0").map(String.init))
             } catch {
                 // The process has exited or belongs to another user.
                 return nil
@@ -81,9 +82,9 @@ package enum ServerStopCommand: Tool {
     }
 
     /// Returns the `server.properties` path in a process's command line, or nil if the process is not a node.
-    static func configurationPath(_ words: [String]) -> String? {
-        guard let (name, rest) = ToolInvocation.parse(words), name == "server-start",
-            let program = words.first?.split(separator: "/").last,
+    static func configurationPath(_ commandLine: [String]) -> String? {
+        guard let (name, rest) = ToolInvocation.parse(commandLine), name == "server-start",
+            let program = commandLine.first?.split(separator: "/").last,
             program == "martlet" || program.hasPrefix("kafka-server-start")
         else { return nil }
         return rest.first { !$0.hasPrefix("-") }

@@ -103,26 +103,30 @@ struct MetadataPublisherTests {
 
     /// The cases are: the topic was deleted while the node was down (0), the topic is deleted now (1), and the replica
     /// is reassigned (2).
-    @Test(arguments: 0..<3) func `an unreadable log is removed with its replica`(way: Int) throws {
+    @Test(arguments: 0..<3) func `an unreadable log is removed with its replica`(scenario: Int)
+        throws
+    {
         let old = PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
         let name = TopicPartition("old", 0)
         try disk.createDirectory("/data/old-0", withParents: false)
         shard.replicaManager.placement.unplaceable.insert(old)
         shard.replicaManager.placement.unreadable[old] = (name, directory)
-        if way > 0 { publisher.committed(topic(name.topic, old), endingAt: position(2)) }
+        if scenario > 0 { publisher.committed(topic(name.topic, old), endingAt: position(2)) }
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))
-        #expect(disk.exists("/data/old-0") == (way > 0))
+        #expect(disk.exists("/data/old-0") == (scenario > 0))
         var (removal, move) = (RemoveTopicRecord(), PartitionChangeRecord())
         removal.topicID = old.topicID.uuid
         move.topicID = old.topicID.uuid
         move.partitionID = 0
         (move.replicas, move.isr, move.leader) = ([2], [2], 2)
-        if way == 1 { publisher.committed([.removeTopic(removal)], endingAt: position(4)) }
-        if way == 2 { publisher.committed([.partitionChange(move)], endingAt: position(4)) }
+        if scenario == 1 { publisher.committed([.removeTopic(removal)], endingAt: position(4)) }
+        if scenario == 2 { publisher.committed([.partitionChange(move)], endingAt: position(4)) }
         #expect(!disk.exists("/data/old-0"))
         let left = try disk.list("/data").map(\.name).filter { $0.hasPrefix("old-0.") }
-        #expect(left.count == 1 && left.allSatisfy { $0.hasSuffix(way > 0 ? "-delete" : "-stray") })
+        #expect(
+            left.count == 1 && left.allSatisfy { $0.hasSuffix(scenario > 0 ? "-delete" : "-stray") }
+        )
         #expect(
             shard.replicaManager.placement.unplaceable.isEmpty
                 && shard.replicaManager.placement.unreadable.isEmpty)
