@@ -57,7 +57,7 @@ packages:
 	  DEBIAN_FRONTEND=noninteractive $$sudo apt-get install -y -qq --no-install-recommends \
 	    "$${missing[@]}"; \
 	fi
-	@command -v swift >/dev/null || { echo "Swift 6.3 is needed: https://swift.org/install" >&2; exit 1; }
+	@command -v swift >/dev/null || { echo "Swift 6.3 is required. Install it from https://swift.org/install" >&2; exit 1; }
 
 python: .venv/.installed
 
@@ -146,7 +146,7 @@ simulate-soak: packages ## simulate new seeds for MINUTES=n, each twice to check
 	  [ "$$once $$again" = "0 0" ] || exit 1; \
 	  next=$$((next + 3)); \
 	done; \
-	echo "$$((next - first)) seeds, each played twice"
+	echo "$$((next - first)) seeds, each run twice"
 
 simulate-mutants: packages ## check that seeds 1 to 1,000 detect every injected bug; MUTANTS=a,b and MINUTES=n limit the run
 	Tests/Mutants/mutants.py $(subst $(COMMA), ,$(MUTANTS)) $(if $(MINUTES),--minutes $(MINUTES))
@@ -183,9 +183,9 @@ librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
 upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=commit to this build and back, under load
-	@test -n "$(FROM)" || { echo "Say from which commit or tag: make upgrade-drill FROM=…" >&2; exit 1; }
+	@test -n "$(FROM)" || { echo "FROM is required. Usage: make upgrade-drill FROM=COMMIT" >&2; exit 1; }
 	commit=$$(git rev-parse --verify --quiet '$(FROM)^{commit}') \
-	  || { echo "There is no commit $(FROM)." >&2; exit 1; }; \
+	  || { echo "Commit $(FROM) was not found." >&2; exit 1; }; \
 	tree=$(abspath $(BUILD))/upgrade/$$commit; \
 	if [ ! -x $$tree/.build/release/martlet ]; then \
 	  mkdir -p $$tree; git archive $$commit | tar -x -C $$tree; \

@@ -12,7 +12,7 @@ compose() {
     docker-compose -p martlet-demo -f compose.yaml "$@"
   fi
 }
-say() { printf '\n== %s\n' "$*"; }
+step() { printf '\n== %s\n' "$*"; }
 fail() { printf 'FAILED: %s\n' "$*" >&2; compose logs --tail 20 >&2 || true; exit 1; }
 finish() { [ -n "${KEEP:-}" ] || compose down -v --timeout 30 >/dev/null 2>&1 || true; }
 trap finish EXIT
@@ -36,41 +36,41 @@ in_sync() { [ "$(describe "$1" | sed -n 's/^Isr: //p' | tr ',' '\n' | sort -n | 
 lines() { seq -f 'record %g' "$1" "$2"; }
 write() { tool "$1" console-producer --bootstrap-server "$all" --topic demo --command-property acks=all; }
 
-say "three nodes start"
+step "Starting three nodes"
 compose up -d
 for node in 1 2 3; do until_true 60 "node $node is not ready" is_healthy "$node"; done
 
-say "a topic with three replicas, and 500 records"
+step "Creating a topic with three replicas and producing 500 records"
 tool 1 topics --bootstrap-server "$all" --create --topic demo --partitions 1 --replication-factor 3
 lines 1 500 | write 1
 first=$(leader 1)
 other=$((first % 3 + 1))
 echo "leader: $first"
 
-say "node $first is killed while 500 more are written through node $other"
+step "Killing node $first while producing 500 more records from node $other"
 (lines 501 1000 | while read -r line; do echo "$line"; sleep 0.005; done | write "$other") &
 writing=$!
 compose kill -s SIGKILL "kafka-$first" >/dev/null
-wait "$writing" || fail "the writer was refused"
+wait "$writing" || fail "the producer failed"
 second=$(leader "$other")
 echo "leader: $second"
-[ "$second" != "$first" ] || fail "the dead node still leads"
+[ "$second" != "$first" ] || fail "the killed node is still the leader"
 
-say "all records are read"
+step "Consuming all records"
 read=$(tool "$other" console-consumer --bootstrap-server "$all" --topic demo --from-beginning \
   --max-messages 1000 --timeout-ms 30000 2>/dev/null | sort -u | wc -l)
 echo "$read of 1000"
 [ "$read" -eq 1000 ] || fail "records are missing"
 
-say "node $first returns to the in-sync replicas"
+step "Restarting node $first and waiting for it to rejoin the ISR"
 compose start "kafka-$first" >/dev/null
 until_true 60 "node $first is not ready" is_healthy "$first"
 until_true 60 "node $first is not in sync" in_sync "$other"
 describe "$other" | sed -n '/^Isr/p'
 
-say "a controlled shutdown ends with 0, in time"
+step "Checking that a controlled shutdown exits with status 0 before the timeout"
 compose stop --timeout 30 "kafka-$second" >/dev/null
 code=$(docker inspect -f '{{.State.ExitCode}}' "$(compose ps -a -q "kafka-$second" 2>/dev/null || compose ps -q "kafka-$second")")
-[ "$code" -eq 0 ] || fail "node $second ended with $code"
+[ "$code" -eq 0 ] || fail "node $second exited with status $code"
 
-say "nothing was lost"
+step "No records were lost"

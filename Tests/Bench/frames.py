@@ -5,9 +5,7 @@ import struct
 import time
 from typing import NamedTuple
 
-from cluster import batch
-
-decode_binary_at = struct.unpack_from
+from cluster import batch, decode_binary_at
 
 CLIENT = b"\0\5bench"
 

@@ -5,8 +5,8 @@ import mmap
 import os
 import shutil
 import signal
-import struct
 import subprocess
+import sys
 import time
 
 
@@ -69,7 +69,7 @@ def value(node, name):
 def allocations(path):
     """Returns the allocation count that counted.c has written to `path`."""
     with open(path, "rb") as file:
-        return struct.unpack("Q", file.read(8))[0]
+        return int.from_bytes(file.read(8), sys.byteorder)
 
 
 @contextlib.contextmanager

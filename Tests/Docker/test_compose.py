@@ -51,7 +51,7 @@ class Walkthrough(ComposeTest):
         self.execute("kafka-1", "cub kafka-ready -b localhost:9092 3 30")
 
     def test_failover_demo_script_loses_no_records(self):
-        self.assertIn("nothing was lost", run(os.path.join(ROOT, "docker", "failover-demo.sh"), timeout=400).stdout)
+        self.assertIn("No records were lost", run(os.path.join(ROOT, "docker", "failover-demo.sh"), timeout=400).stdout)
 
 
 class Failover(ComposeTest):

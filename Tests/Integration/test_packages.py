@@ -65,9 +65,9 @@ class PackageTests(Page):
 
     def test_tarball_has_kafka_layout_and_runs_the_quickstart(self):
         (block,) = blocks("docs/install.md")["Tarball"]
-        unpack, start = block.split("\n", 1)
+        extract, start = block.split("\n", 1)
         os.symlink(self.tarball, os.path.join(self.directory, os.path.basename(self.tarball)))
-        self.shell(unpack)
+        self.shell(extract)
         home = os.path.join(self.directory, f"martlet-{self.version}")
         self.assertEqual(sorted(os.listdir(home)), ["LICENSE", "NOTICE", "bin", "config", "share"])
         for name in run("reference", "names").stdout.split():

@@ -10,7 +10,7 @@ import unittest
 
 from certificates import Certificates, encrypt
 from checker import Load, check
-from cluster import BINARY, Cluster, many_descriptors, run
+from cluster import BINARY, Cluster, decode_binary, many_descriptors, run
 
 WAIT_LIMIT = 20
 
@@ -181,7 +181,7 @@ class Nodes(TlsCase):
             # An ApiVersions v0 request without a client ID.
             stream.sendall(struct.pack(">ihhih", 10, 18, 0, correlation_id, -1))
             with stream.makefile("rb") as response:
-                self.assertEqual(struct.unpack(">4xih", response.read(10)), (correlation_id, 0))
+                self.assertEqual(decode_binary(">4xih", response.read(10)), (correlation_id, 0))
 
 
 class Principals(TlsCase):

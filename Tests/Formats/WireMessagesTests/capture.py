@@ -18,9 +18,7 @@ import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Integration"))
 
-from cluster import Cluster  # noqa: E402
-
-decode_binary = struct.unpack
+from cluster import Cluster, decode_binary  # noqa: E402
 
 FRAME_MAX = 400
 
