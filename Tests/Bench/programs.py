@@ -7,7 +7,7 @@ import subprocess
 from usage import prefault_memory
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CHECKSUMS = os.path.join(HERE, "..", "..", "Sources", "CCRC")
+CHECKSUMS = os.path.join(HERE, "..", "..", "Sources", "System", "CCRC")
 
 
 def build(directory, name, source, *more):
