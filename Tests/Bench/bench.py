@@ -89,7 +89,7 @@ class Loads:
             figures = self._run(cell, load, side, f"{turn}-{attempt}")
             if load.way != "fetch" or load.cold or figures.get("from disk", 0) <= FROM_DISK_MAX:
                 break
-            then = "once more" if attempt + 1 < ATTEMPTS else "it counts all the same"
+            then = "retrying" if attempt + 1 < ATTEMPTS else "keeping the result"
             print(f"{cell.name}: {figures['from disk']:.1%} of a run came from the disk; {then}", flush=True)
         return figures
 
@@ -113,7 +113,7 @@ class Loads:
                 model = "polled" if way == "fetch" else "batched"
                 figures["model"] = figures["s/GB"] / self.programs.floor(model, 500)
         elif load.durable:
-            self.report.known["sync"] = self.programs.floor("sync", 500)
+            figures["sync p99"] = self.programs.floor("sync", 500)
         elif load.replication > 1 and "us/record" in figures:
             figures["floor"] = figures["us/record"] / self.programs.floor("record", 4000)
         return figures
@@ -152,12 +152,12 @@ def perform(tasks, report):
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: loads, {', '.join(PARTS)}")
-    parser.add_argument("--cell", default="", help="only loads whose name has this in it")
-    parser.add_argument("--runs", type=int, help="of each cell; 3, or 1 if quick")
-    parser.add_argument("--quick", action="store_true", help="one run of the loads and of what is short")
-    parser.add_argument("--against", help="HOST:PORT,…: all brokers of another cluster, measured in turn with ours")
+    parser.add_argument("--cell", default="", help="run only the workloads whose name contains this text")
+    parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
+    parser.add_argument("--quick", action="store_true", help="run the workloads and the short benchmarks once")
+    parser.add_argument("--against", help="HOST:PORT,…: all brokers of a cluster to compare with")
     parser.add_argument("--against-pids", type=lambda text: [int(pid) for pid in text.split(",")], default=[],
-                        help="its processes, if they are on this machine")
+                        help="the process IDs of those brokers, if they run on this machine")
     parser.add_argument("--output", help="directory for results.json and results.svg")
     options = parser.parse_args()
     options.runs = options.runs or (1 if options.quick else 3)

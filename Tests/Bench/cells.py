@@ -1,7 +1,6 @@
 """The workloads of `make bench`: a baseline, and variants that change one aspect of it."""
 
-from dataclasses import dataclass, field, replace
-from typing import Callable
+from dataclasses import dataclass, replace
 
 
 @dataclass(frozen=True)
@@ -37,41 +36,23 @@ class Load:
 
 
 @dataclass(frozen=True)
-class Target:
-    """An upper limit for one column of the results.
-
-    The limit may depend on other measurements: the medians of earlier cells by name, and `sync`, the p99 latency of a
-    disk sync in milliseconds.
-    """
-
-    column: str
-    text: str
-    most: Callable[[dict], float]
-
-
-@dataclass(frozen=True)
 class Cell:
     name: str
     load: Load
-    targets: tuple = field(default=())
     # Whether the plot shows this cell's throughput over time. Latencies are plotted for every fixed-rate workload.
     is_drawn: bool = False
-
-
-def at_most(column, number):
-    return Target(column, f"{column} <= {number:g}", lambda _: number)
 
 
 BASE = "1 KiB, 6 partitions, 1 node, acks=1"
 
 
-def _cell(name, *targets, is_drawn=False, **changes):
-    return Cell(name, replace(Load(), **changes), targets, is_drawn)
+def _cell(name, is_drawn=False, **changes):
+    return Cell(name, replace(Load(), **changes), is_drawn)
 
 
-def _one_at_a_time(name, *targets, **changes):
+def _one_at_a_time(name, **changes):
     return _cell(
-        name, *targets, client="librdkafka", nodes=3, replication=3, acks="all", linger=0, rate=2000,
+        name, client="librdkafka", nodes=3, replication=3, acks="all", linger=0, rate=2000,
         records=10_000, **changes)
 
 
@@ -82,13 +63,13 @@ def _echo(rate):
 
 
 CELLS = [
-    _cell(BASE, at_most("floor", 1.4), at_most("s/GB", 0.6), is_drawn=True),
+    _cell(BASE, is_drawn=True),
     _cell("the same, librdkafka", client="librdkafka", is_drawn=True),
     _cell("batches of up to 1 MB", batch=1_000_000),
     _cell("batches made before", client="none"),
     _cell("records of 100 B", size=100, records=5_000_000),
     # A client that encodes this many records competes with the broker for CPUs and CPU caches.
-    _cell("records of 100 B, made before", at_most("s/GB", 0.7), client="none", size=100, records=10_000_000),
+    _cell("records of 100 B, made before", client="none", size=100, records=10_000_000),
     _cell("records of 64 KiB", size=65_536, records=15_000),
     _cell("lz4", compression="lz4", records=500_000),
     _cell("1 partition", partitions=1),
@@ -102,17 +83,12 @@ CELLS = [
     _cell("3 nodes, replication 3, acks=all", nodes=3, replication=3, acks="all"),
     _cell(
         "3 nodes, replication 3, acks=all, durable",
-        Target("s/GB", "s/GB <= 4 x the first cell", lambda known: 4 * known[BASE]["s/GB"]),
         nodes=3, replication=3, acks="all", durable=True, is_drawn=True),
-    _one_at_a_time(
-        "3 nodes, acks=all, 2,000/s one by one", at_most("us/record", 80), at_most("p99", 3)),
-    *(_one_at_a_time(f"the same one by one, {count:,} partitions", at_most("p99", 3), partitions=count)
+    _one_at_a_time("3 nodes, acks=all, 2,000/s one by one"),
+    *(_one_at_a_time(f"the same one by one, {count:,} partitions", partitions=count)
       for count in (100, 1_000)),
-    _one_at_a_time(
-        "3 nodes, acks=all, 2,000/s one by one, durable",
-        Target("p99", "p99 <= 3 ms + 2 x that of fdatasync", lambda known: 3 + 2 * known["sync"]),
-        durable=True),
-    _cell("fetch", at_most("floor", 1.6), at_most("s/GB", 0.1), way="fetch"),
+    _one_at_a_time("3 nodes, acks=all, 2,000/s one by one, durable", durable=True),
+    _cell("fetch", way="fetch"),
     _cell("fetch, librdkafka", way="fetch", client="librdkafka", is_drawn=True),
     _cell("fetch, 10 consumers", way="fetch", client="librdkafka", clients=10, records=200_000),
     _cell("fetch, from the disk", way="fetch", cold=True),

@@ -22,7 +22,7 @@ def _partitions(table, runs):
     with Cluster(1) as cluster:
         cluster.start()
         connections = [frames.Connection(cluster.nodes[1].port)]
-        _create(cluster, connections[0], "asked", IN_FLIGHT)
+        _create(cluster, connections[0], "active", IN_FLIGHT)
         have = IN_FLIGHT
         for step in STEPS:
             while have < step:
@@ -37,7 +37,7 @@ def _connections(table, runs):
     with Cluster(1) as cluster:
         cluster.start()
         connections = [frames.Connection(cluster.nodes[1].port)]
-        _create(cluster, connections[0], "asked", IN_FLIGHT)
+        _create(cluster, connections[0], "active", IN_FLIGHT)
         for step in STEPS:
             connections += [frames.Connection(cluster.nodes[1].port) for _ in range(step - len(connections))]
             _measure(table, cluster.nodes[1], connections, step, "connections", runs)
@@ -53,8 +53,8 @@ def _create(cluster, connection, topic, count):
 def _measure(table, node, connections, held, of, runs):
     data = frames.records(1, 100)
     for what, requests in (
-            ("write", [frames.produce("asked", data, p) for p in range(IN_FLIGHT)]),
-            ("read", [frames.fetch("asked", 0, 1, p) for p in range(IN_FLIGHT)])):
+            ("write", [frames.produce("active", data, p) for p in range(IN_FLIGHT)]),
+            ("read", [frames.fetch("active", 0, 1, p) for p in range(IN_FLIGHT)])):
         # Warm up each connection and partition before measuring.
         _drive(connections, requests, len(connections))
         figures = []

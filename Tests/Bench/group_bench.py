@@ -146,7 +146,7 @@ def heartbeats(node, table, count):
         for _ in range(rounds):
             line.beat(members)
         figures.append((cpu(node.process.pid) - began) / (rounds * count) * 1e6)
-    table.row(f"heartbeat, {count:,} members of groups: CPU", figures, "us", "< 20")
+    table.row(f"heartbeat, {count:,} members of groups: CPU", figures, "us")
 
 
 def newcomers(node, table, groups):

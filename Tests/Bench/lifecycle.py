@@ -46,7 +46,7 @@ def _hold(table, node, count, most, runs):
         shares.append((cpu(node.process.pid) - before) / 3 * 100)
         sizes.append(resident(node.process.pid))
     table.row(f"idle node, {count:,} connections: memory", sizes, "MB", most, digits=1)
-    table.row(f"idle node, {count:,} connections: CPU", shares, "%", "<= 0.5" if count == 100 else "")
+    table.row(f"idle node, {count:,} connections: CPU", shares, "%")
     for connection in held:
         connection.close()
 

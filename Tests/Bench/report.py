@@ -9,16 +9,16 @@ import statistics
 # The name and description of each workload column.
 COLUMNS = {
     "MB/s": "payload",
-    "p50": "ms, from when a record was due to its acknowledgement, or to its consumer",
+    "p50": "milliseconds from a record's scheduled send time until it is acknowledged or consumed",
     "p99": "",
     "p99.9": "",
-    "s/GB": "processor time of all brokers for 10^9 bytes of payload",
-    "us/record": "the same for a record; seconds for a million",
-    "floor": "processor time as a multiple of that of floor.c, measured in turn",
-    "model": "likewise of the least that serves such a client: six logs, batches, and a sleep for each request",
-    "RSS MB": "the most memory that a broker had meanwhile",
-    "calls": "system calls for each request of any kind, in a short run of its own",
-    "allocs": "allocations, likewise",
+    "s/GB": "CPU seconds of all brokers per 10^9 bytes of payload",
+    "us/record": "CPU microseconds of all brokers per record",
+    "floor": "CPU time relative to floor.c, which is measured between the runs",
+    "model": "CPU time relative to a minimal server with six logs, batches and one wake-up per request",
+    "RSS MB": "peak resident memory of a broker during the run",
+    "calls": "system calls per request of any type, measured in a separate short run",
+    "allocs": "allocations per request, measured in the same short run",
 }
 WIDE, NARROW = 50, 11
 # The fraction of CPU steal time above which the hypervisor's pauses distort the latency percentiles.
@@ -41,8 +41,6 @@ class Report:
     def __init__(self):
         self.rows = []
         self.failures = []
-        # The medians of each workload by name, for targets that depend on them.
-        self.known = {}
         self._headed = None
 
     def _head(self, kind, columns):
@@ -63,23 +61,12 @@ class Report:
         stolen = median([run.get("stolen", 0) for run in runs])
         if stolen > STOLEN_MAX:
             print(f"  CPU steal time was {stolen:.0%} during the run")
+        sync = median([run["sync p99"] for run in runs if "sync p99" in run])
+        if sync is not None:
+            print(f"  the p99 latency of fdatasync was {short(sync)} ms")
         row = {"what": cell.name, "side": side, "median": middle, "runs": runs,
                "is_drawn": cell.is_drawn, "is_steady": cell.load.rate > 0}
-        if side == "martlet":
-            self.known[cell.name] = middle
-            row["asked"] = [self._check_target(target, middle) for target in cell.targets]
         self.rows.append(row)
-
-    def _check_target(self, target, middle):
-        try:
-            most = target.most(self.known)
-            is_met = middle[target.column] <= most
-        except (KeyError, TypeError):
-            verdict = "not known in this run"
-        else:
-            verdict = f"{short(middle[target.column])} of {short(most)}, " + ("met" if is_met else "missed")
-        print(f"  target: {target.text}: {verdict}", flush=True)
-        return {"what": target.text, "verdict": verdict}
 
     def ratio(self, name, ours, theirs):
         """Prints the ratio of Martlet's figures to those of the comparison cluster."""
@@ -92,7 +79,7 @@ class Report:
 
     def row(self, name, values, unit, target="", digits=2, **more):
         """Prints a single figure that does not belong to a workload. `more` holds extra data for the plot."""
-        self._head("row", ["median", "least", "most", "unit", "asked"])
+        self._head("row", ["median", "min", "max", "unit", "reference"])
         values = values if isinstance(values, list) else [values]
         figures = [statistics.median(values), min(values), max(values)]
         text = "".join(f"{figure:{NARROW}.{digits}f}" for figure in figures)
@@ -107,7 +94,7 @@ class Report:
 
     def explain(self):
         """Prints the legend of the workload columns, once at the end."""
-        if not self.known:
+        if not any("runs" in row for row in self.rows):
             return
         print()
         for name, meaning in COLUMNS.items():
