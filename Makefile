@@ -57,7 +57,7 @@ packages:
 	  DEBIAN_FRONTEND=noninteractive $$sudo apt-get install -y -qq --no-install-recommends \
 	    "$${missing[@]}"; \
 	fi
-	@command -v swift >/dev/null || { echo "Swift 6.3 is required. Install it from https://swift.org/install" >&2; exit 1; }
+	@command -v swift >/dev/null || { echo "Swift 6.3 is required: https://swift.org/install" >&2; exit 1; }
 
 python: .venv/.installed
 
