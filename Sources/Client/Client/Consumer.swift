@@ -202,7 +202,7 @@ extension Consumer {
     /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` has returned or
     /// `records` has yielded.
     ///
-    /// - Throws: `refused` if the group has rebalanced without this member, `timedOut`.
+    /// - Throws: `rejected` if the group has rebalanced without this member, `timedOut`.
     public func commit(
         _ offsets: [TopicPartition: CommittedOffset]? = nil,
         within limit: Duration = defaultOperationTimeout

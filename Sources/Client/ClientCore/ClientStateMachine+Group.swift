@@ -90,7 +90,7 @@ extension ClientStateMachine {
     public mutating func pollEnded(now: Instant) { group?.pollEnded(now: now) }
 
     /// Commits `offsets`. If `offsets` is nil, commits the current positions, excluding the records from `unread`
-    /// onward. The result is a `committed` effect with the operation ID `operationID`. If `operationID` is nil, only a failure is
+    /// onward. The result is a `committed` effect with `operationID`. If `operationID` is nil, only a failure is
     /// reported.
     public mutating func commit(
         _ offsets: [TopicPartition: CommittedOffset]?,
@@ -109,7 +109,7 @@ extension ClientStateMachine {
         }
     }
 
-    /// Fetches committed offsets. The result is a `committedOffsets` effect with the operation ID `operationID`.
+    /// Fetches committed offsets. The result is a `committedOffsets` effect with `operationID`.
     public mutating func committed(
         _ partitions: [TopicPartition], operationID: UInt64, within limit: Duration, now: Instant
     ) {

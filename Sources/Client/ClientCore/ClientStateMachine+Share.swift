@@ -92,7 +92,7 @@ extension ClientStateMachine {
         try share?.acknowledge(partition, offset, type)
     }
 
-    /// Sends the pending acknowledgements. The result is a `shareCommitted` effect with the operation ID `operationID`.
+    /// Sends the pending acknowledgements. The result is a `shareCommitted` effect with `operationID`.
     public mutating func commitAcknowledgements(
         operationID: UInt64, within limit: Duration, now: Instant
     ) {

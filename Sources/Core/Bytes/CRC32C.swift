@@ -11,7 +11,7 @@ public enum CRC32C {
     /// The implementations that this CPU supports. 0 is the table implementation, which tests use as the reference.
     public static var implementations: Range<Int> { 0..<Int(martlet_crc32c_ways()) }
 
-    /// Returns the checksum computed with the implementation `implementation`, which must be in `implementations`.
+    /// Returns the checksum computed with `implementation`, which must be in `implementations`.
     public static func checksum(
         _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, implementation: Int
     ) -> UInt32 {

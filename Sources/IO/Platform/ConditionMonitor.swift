@@ -2,7 +2,7 @@ internal import Glibc
 
 /// A monitor: state protected by a pthread mutex, with a condition variable on which threads wait for changes.
 ///
-/// Only threads that may block (flushers and workers) use it. Event loops use a `EventLoopTaskQueue` instead.
+/// Only threads that may block (flushers and workers) use it. Event loops use an `EventLoopTaskQueue` instead.
 @safe
 final class ConditionMonitor<State>: @unchecked Sendable {
     // SAFETY: `state` is touched only while `mutex` is held. Both pthread objects have stable

@@ -7,7 +7,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The HTTP server for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
-/// `World.httpLoop`.
+/// `NodeEnvironment.httpLoop`.
 ///
 /// It implements only the subset of HTTP/1.1 that scrapers and probes need: a request line and headers of up to
 /// `requestMax` bytes, no request body, and one request per connection.

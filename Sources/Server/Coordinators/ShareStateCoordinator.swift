@@ -81,7 +81,7 @@ final class ShareStateCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `answer` callback.
+    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
     func handle(
         _ key: ShareStateKey, _ respond: @escaping (ShareStateReply) -> Void,
         _ operation: (inout ShareCoordinatorShard, RequestTicket, Timestamp) -> [ShareStateEffect]

@@ -88,9 +88,9 @@ package final class TransactionCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `answer` callback.
+    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
     ///
-    /// - Parameter isPatient: Whether the request waits for a completing transaction to finish.
+    /// - Parameter waitsForCompletion: Whether the request waits for a completing transaction to finish.
     func handle(
         _ id: Identifier, waitsForCompletion: Bool = true,
         _ respond: @escaping (TransactionReply) -> Void,

@@ -200,7 +200,7 @@ package final class ClientConnection: ConnectionHandler {
         startRequests(frames, isScheduled: true)
     }
 
-    /// Moves the connection to the event loop of `shard` and restarts the request in `frame` there. Returns false if
+    /// Moves the connection to `loop` and restarts the request in `frame` there. Returns false if
     /// the connection has other pending requests.
     package func move(
         to loop: any EventLoop, with frame: SharedBytes,

@@ -64,7 +64,7 @@ public struct Raft: Sendable {
     ///   - log: The log and the latest snapshot, which must be durable.
     ///   - hasLostLogData: Whether the log was truncated because of corruption. Commits may have relied on the lost
     ///     records, so the replica neither votes nor campaigns until it has all committed records again.
-    ///     `Effect.remembers` signals that point.
+    ///     `Effect.lostLogDataRecovered` signals that point.
     public init(
         configuration: Configuration, stored: ElectionState, log: RaftLogState,
         hasLostLogData: Bool = false, now: Instant, seed: UInt64

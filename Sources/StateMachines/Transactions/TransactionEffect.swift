@@ -11,7 +11,7 @@ public enum TransactionEffect: Equatable, Sendable {
     /// `TransactionCoordinatorShard.appended` before it handles another event. If a change is a commit or abort decision, the
     /// driver must also call `committed` when it commits, however long that takes.
     case write([TransactionChange], response: PendingTransactionReply?)
-    /// Writes a transaction's markers. The driver reports each completed partition to `TransactionCoordinatorShard.marked`.
+    /// Writes a transaction's markers. The driver reports each completed partition to `TransactionCoordinatorShard.markersWritten`.
     case writeMarkers(TransactionMarkerRequest)
 }
 

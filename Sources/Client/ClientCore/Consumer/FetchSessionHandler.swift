@@ -58,7 +58,7 @@ struct FetchSessionHandler: Sendable {
         return Request(sessionID: id, epoch: epoch, changed: changed, forgotten: forgotten)
     }
 
-    /// Advances the epoch after a response. `answered` is the response's session ID, or 0 if the broker created no
+    /// Advances the epoch after a response. `sessionID` is the ID in the response, or 0 if the broker created no
     /// session.
     mutating func handleResponse(_ sessionID: Int32) {
         guard sessionID != 0 else {

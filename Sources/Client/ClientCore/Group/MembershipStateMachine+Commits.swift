@@ -59,7 +59,7 @@ extension MembershipStateMachine {
         return offsets
     }
 
-    /// Queues a commit for the application. The result is reported under the operation ID `operationID`.
+    /// Queues a commit for the application. The result is reported under `operationID`.
     mutating func commit(
         _ offsets: [TopicPartition: CommittedOffset], operationID: UInt64?, within limit: Duration,
         now: Instant
@@ -260,7 +260,7 @@ extension MembershipStateMachine {
 // MARK: - Fetching committed offsets
 
 extension MembershipStateMachine {
-    /// Queues an offset fetch for the application. The result is reported under the operation ID `operationID`.
+    /// Queues an offset fetch for the application. The result is reported under `operationID`.
     mutating func fetchCommittedOffsets(
         _ partitions: [TopicPartition], operationID: UInt64, within limit: Duration, now: Instant
     ) {

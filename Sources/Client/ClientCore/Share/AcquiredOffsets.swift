@@ -29,7 +29,7 @@ struct AcquiredOffsets: Hashable, Sendable {
 /// The leader, share session and partition from which offsets were acquired. The locks end with that session.
 struct AcquisitionSource: Hashable, Sendable {
     let node: BrokerID
-    /// The value of `Leader.sessionCount` when the offsets were acquired.
+    /// The value of `LeaderState.sessionCount` when the offsets were acquired.
     let session: Int
     let partition: TopicPartition
     let topicID: TopicID

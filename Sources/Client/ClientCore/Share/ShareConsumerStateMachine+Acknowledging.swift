@@ -44,7 +44,7 @@ extension ShareConsumerStateMachine {
         throw .recordNotAcquired(partition, offset: offset)
     }
 
-    /// Queues the pending acknowledgements. Emits `shareCommitted` with the operation ID `operationID` once all of them have
+    /// Queues the pending acknowledgements. Emits `shareCommitted` with `operationID` once all of them have
     /// completed or have timed out after `limit`.
     mutating func commit(operationID: UInt64, within limit: Duration, now: Instant) {
         if configuration.acknowledgementMode == .implicit { acceptAll() }

@@ -7,7 +7,7 @@ internal import Ports
 ///         ▲                       │
 ///         └────── abortSwap ──────┘
 ///
-/// On restart, `PartitionLog.sweep` discards a group that has any `.cleaned` file, and completes the swap of a group
+/// On restart, `PartitionLog.removeLeftoverFiles` discards a group that has any `.cleaned` file, and completes the swap of a group
 /// whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the next step:
 ///
 /// - `prepareSwap` makes all `.cleaned` names durable before the first rename to `.swap`, and all `.swap` names before the

@@ -154,7 +154,7 @@ extension RaftDriver {
 
     // MARK: Inbound requests
 
-    /// Passes another node's request to the Raft state machine. `answer` is called once with the response and, for
+    /// Passes another node's request to the Raft state machine. `respond` is called once with the response and, for
     /// Fetch and FetchSnapshot, the record or snapshot bytes.
     package func received(
         _ request: Raft.Request, clusterID: String?,

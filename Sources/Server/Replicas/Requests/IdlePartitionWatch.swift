@@ -43,7 +43,7 @@ struct CaughtUpState: Sendable {
     let changeCount: Int
 }
 
-/// The holder of the fetch sessions that a `IdlePartitionWatch` notifies.
+/// The holder of the fetch sessions that an `IdlePartitionWatch` notifies.
 protocol SessionWatchListener: AnyObject, SendableMetatype {
     /// Called on the session's loop after the watched partition has changed.
     func watchFired(_ watch: IdlePartitionWatch, in sessionID: Int32)

@@ -291,13 +291,13 @@ final class LogScrubber {
         SegmentKey(key: run.partition.key, baseOffset: run.scan.baseOffset)
     }
 
-    /// Removes a segment from `damaged` because it is intact again.
+    /// Removes a segment from `corruptSegments` because it is intact again.
     func clearCorruption(_ run: SegmentScrub) {
         guard corruptSegments.remove(segmentKey(of: run)) != nil else { return }
         metrics.setCorruptSegments(corruptSegments.count)
     }
 
-    /// Removes all of a partition's segments from `damaged` because its log was replaced.
+    /// Removes all of a partition's segments from `corruptSegments` because its log was replaced.
     func clearCorruption(_ key: PartitionKey) {
         corruptSegments = corruptSegments.filter { $0.key != key }
         metrics.setCorruptSegments(corruptSegments.count)

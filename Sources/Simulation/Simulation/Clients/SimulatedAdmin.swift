@@ -190,7 +190,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     // MARK: Sending and retrying
 
-    /// Sends `request` and retries until `judge` returns `.none` or `attemptsMax` attempts have been made.
+    /// Sends `request` and retries until `handler` returns `.none` or `attemptsMax` attempts have been made.
     func perform<Request: RequestMessage>(
         _ operation: String, _ request: Request, to destination: RequestDestination = .any,
         attemptsMax: Int = .max, handler: @escaping (Request.Response) -> ErrorCode

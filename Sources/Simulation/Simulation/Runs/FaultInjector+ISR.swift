@@ -10,7 +10,7 @@ extension FaultInjector {
     /// The minimum interval between two of these faults, which lets the ISRs recover.
     private static let isrFaultInterval = Duration.milliseconds(1_500)
 
-    /// Called when a client or node sends `bytes` on the connection `connection`. May inject a fault if they expand an ISR.
+    /// Called when a client or node sends `bytes` on `connection`. May inject a fault if they expand an ISR.
     func requestSent(_ bytes: SharedBytes, by connection: SimulatedConnection) {
         guard connection.port == NodeLayout.controllerPort, !isOver,
             cluster.time.now >= nextISRFaultTime,

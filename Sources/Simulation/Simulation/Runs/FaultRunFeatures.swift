@@ -27,7 +27,7 @@ struct FaultRunFeatures {
     let targetsISRChanges: Bool
     /// Nodes occasionally run low on file descriptors.
     let lacksDescriptors: Bool
-    /// The run starts with a `IsolatedLeaderCheck`.
+    /// The run starts with an `IsolatedLeaderCheck`.
     let isolatesLeader: Bool
 
     /// The padding of each record in the durable topics. A record that spans several sectors can be torn in the middle.

@@ -1,7 +1,7 @@
 internal import Model
 internal import SimulatedIO
 
-/// Checks `Rule.clientsLeaveIsolatedLeaders` on a healthy cluster under load.
+/// Checks `Invariant.clientsLeaveIsolatedLeaders` on a healthy cluster under load.
 ///
 /// The check cuts the links between one leader and all other nodes, while clients still reach that leader. Each of
 /// its partitions must then accept a write and deliver it to the consumer within `limit`.

@@ -16,7 +16,7 @@ public enum GroupEffect: Equatable, Sendable {
     /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
     /// driver gets the task from `beginTargetTask` and passes its result to `targetComputed`.
     case computeTarget(group: Identifier)
-    /// Sends the task to the share coordinators. The driver reports the result to `GroupCoordinatorShard.statesChanged`.
+    /// Sends the task to the share coordinators. The driver reports the result to `GroupCoordinatorShard.shareStateChanged`.
     case changeShareState(ShareStateTask)
     /// Reports a completed rebalance.
     case rebalanced(group: Identifier, RebalanceSummary)

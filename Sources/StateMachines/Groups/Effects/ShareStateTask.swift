@@ -2,7 +2,7 @@ internal import Coordination
 public import Model
 
 /// A request to the share coordinators to initialize or delete a group's share state. The driver sends it and reports
-/// the result to `GroupCoordinatorShard.statesChanged`.
+/// the result to `GroupCoordinatorShard.shareStateChanged`.
 public struct ShareStateTask: Equatable, Sendable {
     public enum Change: Equatable, Sendable {
         /// Initializes share state. For a partition without a start offset, the group's `share.auto.offset.reset`
