@@ -54,8 +54,8 @@ public final class ShareConsumer: Sendable {
         try await acknowledge([(record, type)])
     }
 
-    /// Acknowledges several records in order. Stops and throws `recordNotAcquired` at the first record that the consumer does not
-    /// hold.
+    /// Acknowledges several records in order. Stops and throws `recordNotAcquired` at the first record that the
+    /// consumer does not hold.
     public func acknowledge(
         _ records: [(record: ShareRecord, type: AcknowledgeType)]
     ) async throws(ClientError) {

@@ -6,8 +6,8 @@ internal import WireMessages
 extension Admin {
     private static var leaderRoundsMax: Int { 4 }
 
-    /// Groups the partitions by leader and calls `query` once per leader. `query` returns the results for the partitions
-    /// passed to it. A partition without a leader fails.
+    /// Groups the partitions by leader and calls `query` once per leader. `query` returns the results for the
+    /// partitions passed to it. A partition without a leader fails.
     ///
     /// Retriable errors are retried for up to `leaderRoundsMax` rounds, because leadership may be changing. Errors that
     /// remain after that are returned.

@@ -124,7 +124,8 @@ extension ClientStateMachine {
         }
     }
 
-    /// Sets whether a listener handles `rebalanced` effects. If so, partition revocation waits for `rebalanceListenerFinished`.
+    /// Sets whether a listener handles `rebalanced` effects. If so, partition revocation waits for
+    /// `rebalanceListenerFinished`.
     public mutating func setListening(_ isListening: Bool) { group?.isListening = isListening }
 
     /// Records that the rebalance listener has handled the last event.

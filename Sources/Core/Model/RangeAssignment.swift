@@ -1,7 +1,7 @@
 /// The range assignment of the partitions of topics that are consumed together.
 public enum RangeAssignment {
-    /// Returns the sorted partition numbers for each of `memberCount` members. Each member gets a contiguous range, and the
-    /// first members get one extra partition each. With rack awareness (KIP-881), partitions in a member's rack are
+    /// Returns the sorted partition numbers for each of `memberCount` members. Each member gets a contiguous range, and
+    /// the first members get one extra partition each. With rack awareness (KIP-881), partitions in a member's rack are
     /// assigned first.
     ///
     /// - Parameter isInRack: returns true if the partition has a replica in the member's rack.

@@ -190,8 +190,9 @@ public struct SocketOptions: Sendable {
     /// The file descriptor pressure at which a listener closes new connections immediately. Nil means that it never
     /// does.
     public var rejectionThreshold: FileDescriptorPressure?
-    /// While this closure returns true, a listener accepts connections until `FileDescriptorPressure.rejectingAllConnections`,
-    /// regardless of `rejectionThreshold`. Runs on the listener's first loop.
+    /// While this closure returns true, a listener accepts connections until
+    /// `FileDescriptorPressure.rejectingAllConnections`, regardless of `rejectionThreshold`. Runs on the listener's
+    /// first loop.
     public var usesDescriptorReserve: (@Sendable () -> Bool)?
     /// Called on the listener's first loop for each connection that is closed for lack of descriptors.
     public var connectionRejected: (@Sendable () -> Void)?

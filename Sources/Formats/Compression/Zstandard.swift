@@ -34,8 +34,8 @@ enum Zstandard {
             while unsafe source.pos < source.size || hint != 0 {
                 let writableBytes = try output.writableBytes()
                 let before = unsafe source.pos
-                // SAFETY: `writableBytes` bytes are writable at `cursor`. The library's window is at most 128 MiB, its default,
-                // and only the filled part is touched.
+                // SAFETY: `writableBytes` bytes are writable at `cursor`. The library's window is at most 128 MiB, its
+                // default, and only the filled part is touched.
                 var target = unsafe ZSTD_outBuffer(dst: output.cursor, size: writableBytes, pos: 0)
                 hint = unsafe ZSTD_decompressStream(context, &target, &source)
                 guard ZSTD_isError(hint) == 0 else { throw .corrupt(.zstd) }

@@ -67,7 +67,8 @@ extension PatternError: CustomStringConvertible {
         }
     }
 
-    /// Returns the matching names in their original order. Throws `tooExpensive` if the estimated work exceeds the limit.
+    /// Returns the matching names in their original order. Throws `tooExpensive` if the estimated work exceeds the
+    /// limit.
     public borrowing func matching(_ names: [String]) throws(PatternError) -> [String] {
         // SAFETY: `self` is borrowed, so the pointer is valid.
         let size = Int(unsafe cre2_size(compiled))

@@ -95,7 +95,8 @@ extension RecordBatchError {
 }
 
 extension BatchRejection {
-    /// True if decompression exceeded `BatchValidationConfig.maxDecompressedBytes`. The batch may be valid under a higher limit.
+    /// True if decompression exceeded `BatchValidationConfig.maxDecompressedBytes`. The batch may be valid under a
+    /// higher limit.
     public var exceedsDecompressionLimit: Bool {
         if case .malformed(.compression(.limitExceeded)) = self { true } else { false }
     }

@@ -11,8 +11,8 @@ internal import WireMessages
 public struct SASLClientAuthenticator: Sendable {
     public enum Step: Hashable, Sendable {
         case send(SharedBytes)
-        /// The client is authenticated and must re-authenticate after `reauthenticateAfter`. Nil means that the session never
-        /// expires.
+        /// The client is authenticated and must re-authenticate after `reauthenticateAfter`. Nil means that the session
+        /// never expires.
         case authenticated(reauthenticateAfter: Duration?)
     }
 

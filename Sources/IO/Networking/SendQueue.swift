@@ -5,8 +5,8 @@ internal import Ports
 
 /// A connection's FIFO queue of unsent buffers and file regions.
 ///
-/// Each queued file region holds an `OpenFileReference`, so a segment that is closed in the meantime stays readable until the
-/// region is sent.
+/// Each queued file region holds an `OpenFileReference`, so a segment that is closed in the meantime stays readable
+/// until the region is sent.
 struct SendQueue {
     private enum Item {
         case bytes(SharedBytes)

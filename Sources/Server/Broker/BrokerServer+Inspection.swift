@@ -92,7 +92,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     }
 }
 
-/// A fingerprint of `LocalReplicaStatus` for cheap change detection. It holds only scalars and needs no reference counting.
+/// A fingerprint of `LocalReplicaStatus` for cheap change detection. It holds only scalars and needs no reference
+/// counting.
 public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let key: PartitionKey
     public let isLeader: Bool

@@ -56,8 +56,8 @@ package final class BrokerLifecycleManager {
     /// newly elected controller becomes active within milliseconds.
     static let retryBackoff = Duration.milliseconds(2)
     static let retryBackoffMax = Duration.milliseconds(50)
-    /// The initial backoff after a lost connection. It doubles up to `reconnectBackoffMax`, so that four attempts fit in
-    /// the controller's grace period. The discovery of a new controller does not depend on these attempts.
+    /// The initial backoff after a lost connection. It doubles up to `reconnectBackoffMax`, so that four attempts fit
+    /// in the controller's grace period. The discovery of a new controller does not depend on these attempts.
     static let reconnectBackoff = Duration.milliseconds(20)
     static let reconnectBackoffMax = Duration.milliseconds(160)
     /// The least timeout of a heartbeat. A timeout closes the connection, which the controller takes as a sign of a
@@ -75,8 +75,8 @@ package final class BrokerLifecycleManager {
     var quorumFailureCause: () -> String? = { nil }
     /// The log directories that have failed since startup.
     var offlineDirectories: [DirectoryID] = []
-    /// Called with the new broker epoch. The callee must persist it and call `registrationPersisted` before the broker can
-    /// be unfenced.
+    /// Called with the new broker epoch. The callee must persist it and call `registrationPersisted` before the broker
+    /// can be unfenced.
     var registered: ((BrokerEpoch) -> Void)?
     /// Called when the controller unfences this broker for the first time.
     var unfenced: (() -> Void)?

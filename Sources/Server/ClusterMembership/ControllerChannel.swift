@@ -68,7 +68,8 @@ final class ControllerChannel {
     /// Sends `request` to the active controller, in the newest of `versions` that it offers; `completion` runs
     /// once, on this loop.
     ///
-    /// - Parameter discoveryTimeout: How long the request waits for a controller to become known. Defaults to `timeout`.
+    /// - Parameter discoveryTimeout: How long the request waits for a controller to become known. Defaults to
+    ///   `timeout`.
     func send<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16>, timeout: Duration,
         discoveryTimeout: Duration? = nil,

@@ -7,8 +7,8 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// Logs leader changes, and starts a `ClientMetadataRefresher` round when the previous leader is unresponsive. It runs on the
-/// metadata loop.
+/// Logs leader changes, and starts a `ClientMetadataRefresher` round when the previous leader is unresponsive. It runs
+/// on the metadata loop.
 ///
 /// The listener probes a leader that was fenced without a controlled shutdown. If the leader refuses the connection,
 /// its process has exited and its clients have noticed. If it responds, it redirects its clients itself. Only in the

@@ -158,8 +158,8 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
 
     // MARK: Routing
 
-    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `onRejection` instead, on any loop, if
-    /// this broker is not the coordinator or has not finished loading.
+    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `onRejection` instead, on any
+    /// loop, if this broker is not the coordinator or has not finished loading.
     package func withGroupCoordinator(
         _ group: Identifier, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void

@@ -9,8 +9,8 @@ internal import Telemetry
 
 /// Regular expression subscriptions, which are compiled and matched on a background thread.
 extension GroupCoordinator {
-    /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `onRejection` instead if the
-    /// coordinator has been unloaded in the meantime or the background queue is full.
+    /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `onRejection` instead if
+    /// the coordinator has been unloaded in the meantime or the background queue is full.
     package func check(
         _ pattern: Identifier, in group: Identifier,
         onRejection: @escaping @Sendable (ErrorCode) -> Void,

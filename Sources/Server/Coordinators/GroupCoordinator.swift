@@ -12,8 +12,8 @@ package import ServerCore
 internal import Telemetry
 internal import Wire
 
-/// The group coordinator for one partition of `__consumer_offsets` during one leader epoch. It drives the `GroupCoordinatorShard`
-/// state machine and executes its effects. Confined to the partition's loop.
+/// The group coordinator for one partition of `__consumer_offsets` during one leader epoch. It drives the
+/// `GroupCoordinatorShard` state machine and executes its effects. Confined to the partition's loop.
 package final class GroupCoordinator: Coordinator {
     let key: PartitionKey
     package unowned let coordinatorManager: CoordinatorManager

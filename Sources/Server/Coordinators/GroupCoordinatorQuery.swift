@@ -7,8 +7,8 @@ internal import ServerCore
 package enum GroupCoordinatorQuery<Output: Sendable> {
     package typealias Reply = @Sendable (Output) -> Void
 
-    /// Runs `query` on each group's coordinator. `query` must reply exactly once, possibly later. `onRejection` builds the
-    /// result for a group whose coordinator is not available on this broker.
+    /// Runs `query` on each group's coordinator. `query` must reply exactly once, possibly later. `onRejection` builds
+    /// the result for a group whose coordinator is not available on this broker.
     package static func run(
         on home: CoordinatorManager, _ groups: [Identifier],
         onRejection: @escaping @Sendable (Int, ErrorCode) -> Output,

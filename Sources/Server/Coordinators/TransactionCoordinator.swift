@@ -128,7 +128,8 @@ package final class TransactionCoordinator: Coordinator {
         runtime.commits.whenCommitted(id, body)
     }
 
-    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `operation` again with it.
+    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `operation` again with
+    /// it.
     package func handle(
         _ id: Identifier, fresh: ProducerID? = nil,
         _ respond: @escaping @Sendable (TransactionReply) -> Void,

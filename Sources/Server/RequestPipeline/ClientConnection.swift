@@ -5,7 +5,8 @@ internal import Security
 package import ServerCore
 internal import Wire
 
-/// The server side of a client connection. It turns frames into `RequestContext`s and sends the responses in request order.
+/// The server side of a client connection. It turns frames into `RequestContext`s and sends the responses in request
+/// order.
 ///
 /// Requests on one connection are processed concurrently. A response is held back until all earlier responses have been
 /// sent. Partitions receive the requests in order, because an event loop runs posted work in order.

@@ -135,7 +135,8 @@ package final class RequestDispatcher {
 enum InvalidFrameDiagnosis {
     /// Returns the likely cause of the invalid `length`.
     ///
-    /// - Parameter isUnauthenticated: True if the listener requires authentication and the client has not authenticated yet.
+    /// - Parameter isUnauthenticated: True if the listener requires authentication and the client has not authenticated
+    ///   yet.
     static func likelyCause(_ length: Int64, beforeAuthentication isUnauthenticated: Bool) -> String
     {
         let bytes = (0..<4).map { UInt8(truncatingIfNeeded: length >> (24 - 8 * $0)) }

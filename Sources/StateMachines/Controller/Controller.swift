@@ -15,8 +15,8 @@ public import Model
 /// Images are persistent data structures, and the two images are merged whenever nothing is pending, so keeping both is
 /// cheap.
 ///
-/// The active controller also has in-memory state that lasts for one term: broker heartbeats (`BrokerHeartbeatManager`) and
-/// timers. The driver passes the time as `now`, and `nextDeadline` gives the time of the next timer-driven task.
+/// The active controller also has in-memory state that lasts for one term: broker heartbeats (`BrokerHeartbeatManager`)
+/// and timers. The driver passes the time as `now`, and `nextDeadline` gives the time of the next timer-driven task.
 public struct Controller: Sendable {
     public let settings: ControllerSettings
     /// The latest metadata image. On the active controller it includes uncommitted records.

@@ -5,7 +5,8 @@ internal import Model
 extension MetadataImage {
     /// Applies one record of the metadata log.
     ///
-    /// The begin, end and abort records of metadata transactions have no effect here. `MetadataBatchLoader` handles them.
+    /// The begin, end and abort records of metadata transactions have no effect here. `MetadataBatchLoader` handles
+    /// them.
     ///
     /// - Returns: The change, for a `MetadataDelta`.
     @discardableResult

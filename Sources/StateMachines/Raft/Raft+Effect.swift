@@ -29,8 +29,8 @@ extension Raft {
         /// Append this voter set in the leader's term, then call `appended`, or `votersNotAppended` if the disk is
         /// full.
         case appendVoters(VotersRecord)
-        /// Validate and append fetched batches, then call `appended` or `fetchedRecordsRejected`. The batches must start
-        /// at the log end offset, and their epochs must not exceed the term.
+        /// Validate and append fetched batches, then call `appended` or `fetchedRecordsRejected`. The batches must
+        /// start at the log end offset, and their epochs must not exceed the term.
         case appendFetched(SharedBytes, at: Offset, term: Term)
         case truncate(to: Offset)
         /// Create the file for a snapshot that will arrive in chunks. Call `snapshotRejected` if the disk has no space

@@ -306,7 +306,8 @@ public struct LeaderReplica: Sendable {
             || (pendingChange?.members.contains { $0.id == replica } ?? false)
     }
 
-    /// The lowest acknowledged end among the maximal ISR and `pendingRemovals`, or nil while any of them has not fetched yet.
+    /// The lowest acknowledged end among the maximal ISR and `pendingRemovals`, or nil while any of them has not
+    /// fetched yet.
     private var lowestAcknowledgedEnd: Offset? {
         var lowest = ownAcknowledgedEnd
         for follower in followers

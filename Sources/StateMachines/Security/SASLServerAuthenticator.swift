@@ -146,7 +146,8 @@ public struct SASLServerAuthenticator: Sendable {
         case challenge(SharedBytes)
         /// The client is authenticated for `lifetime`. Zero means that the session never expires.
         case authenticated(serverMessage: SharedBytes, lifetime: Duration)
-        /// Authentication failed, and the connection must be closed. `clientMessage` is for the client, and `cause` for the log.
+        /// Authentication failed, and the connection must be closed. `clientMessage` is for the client, and `cause` for
+        /// the log.
         case rejected(clientMessage: String, cause: String)
     }
 

@@ -10,8 +10,8 @@ public import Model
 /// ```
 ///
 /// This is a pure state machine: the driver reports events and acts on the results. Members acquire records through a
-/// `ShareAcquisition`. An acknowledgement takes effect once it is persisted. `beginWrite` returns the state to persist. Only
-/// one write is in flight at a time, which keeps writes in order, and changes made meanwhile share the next write.
+/// `ShareAcquisition`. An acknowledgement takes effect once it is persisted. `beginWrite` returns the state to persist.
+/// Only one write is in flight at a time, which keeps writes in order, and changes made meanwhile share the next write.
 /// Acquisitions are not persisted, so a new leader delivers those records again.
 ///
 /// When a lock expires or its member leaves, the records become available immediately and the change is persisted
@@ -38,7 +38,8 @@ public struct SharePartition: Sendable {
     /// A search hint: no record below this offset is available.
     var searchFrom: Offset
 
-    /// The requests that wait for the next write (`nextWriteWaiters`) and for the write in flight (`inFlightWriteWaiters`).
+    /// The requests that wait for the next write (`nextWriteWaiters`) and for the write in flight
+    /// (`inFlightWriteWaiters`).
     var nextWriteWaiters: [RequestTicket] = []
     var inFlightWriteWaiters: [RequestTicket]?
     var needsWrite = false

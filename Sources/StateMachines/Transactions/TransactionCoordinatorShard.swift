@@ -125,8 +125,8 @@ public struct TransactionCoordinatorShard: Sendable {
         ]
     }
 
-    /// Records that `partitions` have the marker of `markerRequest` or no longer exist. Completes the transaction after the
-    /// last partition.
+    /// Records that `partitions` have the marker of `markerRequest` or no longer exist. Completes the transaction after
+    /// the last partition.
     public mutating func markersWritten(
         _ markerRequest: TransactionMarkerRequest, in partitions: [TopicPartition], time: Timestamp
     ) -> [TransactionEffect] {

@@ -8,10 +8,11 @@ public enum TransactionEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the transactional ID are committed.
     case reply(RequestTicket, TransactionReply)
     /// Appends the changes' records and sends the response once they commit. The driver must call
-    /// `TransactionCoordinatorShard.appended` before it handles another event. If a change is a commit or abort decision, the
-    /// driver must also call `committed` when it commits, however long that takes.
+    /// `TransactionCoordinatorShard.appended` before it handles another event. If a change is a commit or abort
+    /// decision, the driver must also call `committed` when it commits, however long that takes.
     case write([TransactionChange], response: PendingTransactionReply?)
-    /// Writes a transaction's markers. The driver reports each completed partition to `TransactionCoordinatorShard.markersWritten`.
+    /// Writes a transaction's markers. The driver reports each completed partition to
+    /// `TransactionCoordinatorShard.markersWritten`.
     case writeMarkers(TransactionMarkerRequest)
 }
 

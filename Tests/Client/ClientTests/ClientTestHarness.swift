@@ -8,8 +8,8 @@ import Wire
 import WireMessages
 
 /// A test harness that runs a `ClientStateMachine` against a scripted cluster. It completes connections and responds to
-/// ApiVersions, Metadata and InitProducerId according to `cluster`. All other requests wait in `pendingRequests` until the test
-/// responds to them.
+/// ApiVersions, Metadata and InitProducerId according to `cluster`. All other requests wait in `pendingRequests` until
+/// the test responds to them.
 struct ClientTestHarness {
     struct PendingRequest {
         let connection: ConnectionID

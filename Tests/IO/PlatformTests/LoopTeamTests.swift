@@ -25,7 +25,8 @@ struct LoopTeamTests {
         return try received.take()
     }
 
-    /// Repeats `runOnSecondLoop` until the first loop's thread runs `body`, which happens once the second loop is asleep.
+    /// Repeats `runOnSecondLoop` until the first loop's thread runs `body`, which happens once the second loop is
+    /// asleep.
     private func runOnSleepingLoop<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> R {
         for _ in 0..<10_000 {
             let (result, wasHelped) = try runOnSecondLoop(body)

@@ -6,7 +6,8 @@ import TestSupport
 
 @testable import Controller
 
-/// A test driver for a controller. It appends and commits records immediately, unless the test clears `commitsImmediately`.
+/// A test driver for a controller. It appends and commits records immediately, unless the test clears
+/// `commitsImmediately`.
 struct ControllerFixture {
     var controller: Controller
     var now = Instant.zero

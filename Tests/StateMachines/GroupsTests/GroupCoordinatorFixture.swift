@@ -16,8 +16,8 @@ extension GroupSettings {
     }
 }
 
-/// A test fixture that drives a `GroupCoordinatorShard` with an in-memory log. Writes are appended immediately, and committed
-/// immediately unless `holdsCommits` is set.
+/// A test fixture that drives a `GroupCoordinatorShard` with an in-memory log. Writes are appended immediately, and
+/// committed immediately unless `holdsCommits` is set.
 final class GroupCoordinatorFixture {
     var shard: GroupCoordinatorShard
     private(set) var now: Instant

@@ -4,8 +4,8 @@ import Model
 
 @testable import Transactions
 
-/// A test fixture that drives a `TransactionCoordinatorShard` with an in-memory log. By default, writes are appended and committed
-/// immediately.
+/// A test fixture that drives a `TransactionCoordinatorShard` with an in-memory log. By default, writes are appended
+/// and committed immediately.
 final class TransactionCoordinatorFixture {
     var shard: TransactionCoordinatorShard
     var now = Instant.zero

@@ -3,8 +3,8 @@ internal import ClientCore
 public import Model
 internal import Ports
 
-/// The I/O driver of a `ClientStateMachine`. It runs on one event loop, performs the core's effects and feeds socket and timer
-/// events back to the core.
+/// The I/O driver of a `ClientStateMachine`. It runs on one event loop, performs its effects and feeds socket
+/// and timer events back to it.
 ///
 /// The driver advances the core once per loop iteration, regardless of the number of events. Data sent in one iteration
 /// therefore goes out in one write, and individually appended records share a request.

@@ -7,9 +7,9 @@ internal import WireMessages
 /// ownership and offset commits. It corresponds to Kafka's `ConsumerCoordinator`.
 ///
 /// Two protocols share the same `phase`: the classic protocol in `MembershipStateMachine+Classic` and KIP-848 in
-/// `MembershipStateMachine+Heartbeats`. Both produce a target assignment, which `MembershipStateMachine+Ownership` reconciles. To revoke a
-/// partition, the member stops fetching it, waits for the application to process the returned records, commits the
-/// offset, notifies the listener and only then releases the partition.
+/// `MembershipStateMachine+Heartbeats`. Both produce a target assignment, which `MembershipStateMachine+Ownership`
+/// reconciles. To revoke a partition, the member stops fetching it, waits for the application to process the returned
+/// records, commits the offset, notifies the listener and only then releases the partition.
 ///
 /// Coordinator requests use a dedicated connection, because the coordinator may hold a JoinGroup request for minutes.
 /// Each request is tagged with the current `membership`, and responses for an earlier membership are ignored.

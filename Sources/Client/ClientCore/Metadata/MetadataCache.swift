@@ -73,7 +73,8 @@ struct MetadataCache: Sendable {
         /// The metadata is fresh until the given time.
         case idle(until: Instant)
         case due(notBefore: Instant)
-        /// A request has been in flight since the given time. After `slowResponseThreshold`, it is resent to another server.
+        /// A request has been in flight since the given time. After `slowResponseThreshold`, it is resent to another
+        /// server.
         case inFlight(isStale: Bool, since: Instant)
     }
     private var refresh: Refresh = .due(notBefore: .zero)

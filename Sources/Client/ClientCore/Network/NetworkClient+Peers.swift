@@ -182,8 +182,8 @@ extension NetworkClient {
         return nodes + bootstrap
     }
 
-    /// The earliest time at which a candidate's reconnect backoff ends, so that `leastLoadedPeer` may succeed again. Forgotten
-    /// nodes are excluded, because their long-expired backoffs would mask those of the other nodes.
+    /// The earliest time at which a candidate's reconnect backoff ends, so that `leastLoadedPeer` may succeed again.
+    /// Forgotten nodes are excluded, because their long-expired backoffs would mask those of the other nodes.
     var nextAttempt: Instant {
         candidates.reduce(.distantFuture) { next, index in
             guard case .idle(let notBefore) = links[index].state else { return next }

@@ -5,8 +5,9 @@ internal import Wire
 /// The state machine for all of a client's connections. It queues requests, negotiates their versions and matches
 /// responses to them. It corresponds to Kafka's `NetworkClient`.
 ///
-/// `NetworkClient` owns no sockets. It appends the I/O to perform to `effects` and the request results to `events`, and its
-/// owner drains both. Links are stored in creation order, so that no behaviour depends on dictionary iteration order.
+/// `NetworkClient` owns no sockets. It appends the I/O to perform to `effects` and the request results to `events`, and
+/// its owner drains both. Connections are stored in creation order, so that no behaviour depends on dictionary
+/// iteration order.
 struct NetworkClient: Sendable {
     let configuration: ClientConfiguration
     var links: [NodeConnection] = [] { didSet { knownDeadline = nil } }

@@ -11,8 +11,8 @@ public enum AppendOutcome: Hashable, Sendable {
 }
 
 extension ProducerStateMachine {
-    /// Appends a record to the buffer. Its `DeliveryReport` will contain `token`. Throws if the record is too large or names
-    /// a partition that does not exist.
+    /// Appends a record to the buffer. Its `DeliveryReport` will contain `token`. Throws if the record is too large or
+    /// names a partition that does not exist.
     mutating func append(
         _ record: ProducerRecord, token: UInt64, metadata: inout MetadataCache, now: Instant,
         wallTime: Timestamp

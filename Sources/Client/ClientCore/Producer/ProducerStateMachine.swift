@@ -9,8 +9,8 @@ internal import WireMessages
 ///
 /// A record goes directly into its partition's queue if the topic's metadata is known, and waits for metadata
 /// otherwise. `drain` sends the ready batches: each request carries one batch per partition that the broker leads, and
-/// at most `inFlightMax` requests are in flight per broker. Every record completes in exactly one `DeliveryReport`, at the
-/// latest when its delivery timeout expires.
+/// at most `inFlightMax` requests are in flight per broker. Every record completes in exactly one `DeliveryReport`, at
+/// the latest when its delivery timeout expires.
 ///
 /// Idempotence (KIP-98) follows the Java producer with one difference. Each partition bumps its own epoch, starting
 /// from the producer ID's epoch, so that a sequence error on one partition does not affect the others.

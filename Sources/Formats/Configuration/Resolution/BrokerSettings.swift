@@ -16,8 +16,8 @@ public struct BrokerSettings: Sendable {
         self.fromFile = fromFile
     }
 
-    /// Replaces both dynamic layers with the values from the cluster metadata. Invalid values and read-only settings are left
-    /// out and returned, so that they can be logged. Unknown keys are kept and have no effect.
+    /// Replaces both dynamic layers with the values from the cluster metadata. Invalid values and read-only settings
+    /// are left out and returned, so that they can be logged. Unknown keys are kept and have no effect.
     public mutating func replaceDynamic(
         clusterDefault: [String: String], perBroker: [String: String]
     ) -> [ConfigError] {

@@ -7,11 +7,12 @@ internal import Ports
 ///         ▲                       │
 ///         └────── abortSwap ──────┘
 ///
-/// On restart, `PartitionLog.removeLeftoverFiles` discards a group that has any `.cleaned` file, and completes the swap of a group
-/// whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the next step:
+/// On restart, `PartitionLog.removeLeftoverFiles` discards a group that has any `.cleaned` file, and completes the swap
+/// of a group whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the
+/// next step:
 ///
-/// - `prepareSwap` makes all `.cleaned` names durable before the first rename to `.swap`, and all `.swap` names before the
-///   log may modify the old files. A restart in between finds a `.cleaned` file, whichever renames were lost.
+/// - `prepareSwap` makes all `.cleaned` names durable before the first rename to `.swap`, and all `.swap` names before
+///   the log may modify the old files. A restart in between finds a `.cleaned` file, whichever renames were lost.
 /// - `abortSwap` durably renames the log file back to `.cleaned` before it removes any other file.
 /// - `completeSwap` renames the log file first, as Kafka does. `.swap` indexes next to a log file without that suffix
 ///   belong to that log file. This step relies on journaling file systems preserving the order of renames within a

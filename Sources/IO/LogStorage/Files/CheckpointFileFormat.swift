@@ -4,9 +4,9 @@ internal import Bytes
 /// per entry.
 ///
 /// The format has no checksum field, yet a flipped bit in a log start offset would hide records permanently. All
-/// readers, including Kafka, ignore trailing whitespace. The last line therefore ends with a checksum: the CRC-32C of all
-/// preceding bytes, encoded as 32 tabs (1) and spaces (0). A file without a checksum, as Kafka writes it, is accepted
-/// unverified.
+/// readers, including Kafka, ignore trailing whitespace. The last line therefore ends with a checksum: the CRC-32C of
+/// all preceding bytes, encoded as 32 tabs (1) and spaces (0). A file without a checksum, as Kafka writes it, is
+/// accepted unverified.
 enum CheckpointFileFormat {
     static let version = 0
     private static let checksumLength = 32

@@ -7,7 +7,8 @@ internal import Records
 /// sealed segment, checks every index entry against the batch that it refers to.
 ///
 /// The scan is a value, so any thread can run the next step. It keeps the file open and completes even if the segment
-/// is compacted or deleted meanwhile. The result then no longer applies to the log (see `PartitionLog.containsSegment`).
+/// is compacted or deleted meanwhile. The result then no longer applies to the log (see
+/// `PartitionLog.containsSegment`).
 public struct SegmentIntegrityScan: Sendable {
     /// The result of one step.
     public enum Progress: Sendable {

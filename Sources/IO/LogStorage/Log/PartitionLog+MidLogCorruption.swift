@@ -17,8 +17,8 @@ extension PartitionLog {
     /// because its offset and length fields start with zeros.
     private static let zerosMin = 16
 
-    /// Throws `midLogCorruption` if valid batches follow the corrupt part of `segment` and a power failure cannot explain it.
-    /// `fileSize` is the size of the segment's file. Call this before truncating the file.
+    /// Throws `midLogCorruption` if valid batches follow the corrupt part of `segment` and a power failure cannot
+    /// explain it. `fileSize` is the size of the segment's file. Call this before truncating the file.
     func rejectMidLogCorruption(behind segment: Segment, upTo fileSize: Int) throws(LogError) {
         guard configuration.isOnlyCopy else { return }
         let file = try segment.file()

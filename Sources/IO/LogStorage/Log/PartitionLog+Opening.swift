@@ -13,8 +13,8 @@ extension PartitionLog {
     /// - Parameters:
     ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
-    /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption` or `.file`. Other corruption is repaired and reported in
-    ///   `recoveryReport`.
+    /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption` or `.file`. Other corruption is repaired and
+    ///   reported in `recoveryReport`.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
         configuration: LogConfiguration = LogConfiguration(),

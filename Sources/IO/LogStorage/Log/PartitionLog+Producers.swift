@@ -160,8 +160,8 @@ extension PartitionLog {
         }
     }
 
-    /// Restores earlier batches for duplicate detection by scanning about `LogLimits.duplicateScanBytes` below the snapshot. A
-    /// snapshot contains only the last batch of each producer, but a producer may retry earlier ones.
+    /// Restores earlier batches for duplicate detection by scanning about `LogLimits.duplicateScanBytes` below the
+    /// snapshot. A snapshot contains only the last batch of each producer, but a producer may retry earlier ones.
     private func restoreRecentBatches() throws(LogError) {
         guard let end = producers?.mapEndOffset, end > segments[0].baseOffset else { return }
         let last = segmentIndex(for: end - 1)

@@ -5,8 +5,8 @@ internal import Synchronization
 /// `file.delete.delay.ms`, or immediately if the disk is too full for the rename. Both steps block on disk I/O and
 /// belong on a background thread.
 ///
-/// The log also runs the renames itself before it creates files with the same names (`completePendingRenames`). A lock ensures
-/// that each rename happens once and in order.
+/// The log also runs the renames itself before it creates files with the same names (`completePendingRenames`). A lock
+/// ensures that each rename happens once and in order.
 public final class SegmentRemoval: Sendable {
     private struct Names {
         /// The files that have not been renamed yet, in rename order.

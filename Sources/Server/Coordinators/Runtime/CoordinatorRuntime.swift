@@ -59,7 +59,8 @@ final class CoordinatorRuntime<Reply> {
         }
     }
 
-    /// Calls `body` with `rejection`. While the log is loading, the call is delayed by up to `RequestsAwaitingLoad.writeTimeout`.
+    /// Calls `body` with `rejection`. While the log is loading, the call is delayed by up to
+    /// `RequestsAwaitingLoad.writeTimeout`.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) {
         let isWaiting = isLoading && awaitingLoad.add { [self] in body(rejection) }
         if !isWaiting { body(rejection) }

@@ -191,8 +191,8 @@ extension ControllerDriver {
     ///
     /// - Parameters:
     ///   - commitTimeout: How long to wait for the commit.
-    ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a timeout
-    ///     fails the whole request.
+    ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a
+    ///     timeout fails the whole request.
     package func execute<Value>(
         commitTimeout: Duration = commitTimeout,
         onTimeout: ((Value, ControllerError) -> Value)? = nil,

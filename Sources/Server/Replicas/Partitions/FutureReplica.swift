@@ -214,7 +214,8 @@ package final class FutureReplica {
         sync(ticket, coversSource: true)
     }
 
-    /// Syncs the copy. Copying resumes afterwards unless `coversSource` indicates that the ticket covers the whole source log.
+    /// Syncs the copy. Copying resumes afterwards unless `coversSource` indicates that the ticket covers the whole
+    /// source log.
     private func sync(_ ticket: FlushRequest, coversSource: Bool) {
         let (me, began) = (LoopBound(self, on: loop), generation)
         directory.flusher.sync([ticket], on: loop) { failure in

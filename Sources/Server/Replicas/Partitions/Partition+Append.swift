@@ -53,13 +53,7 @@ extension Partition {
             if let checked = part.validationResult {
                 validated = try checked.get()
             } else {
-                var rules = settings.validation(produceVersion: version)
-                // A coordinator's batch is uncompressed and must be appended in this loop iteration.
-                if !part.isFromCoordinator {
-                    rules.maxDecompressedBytes = min(
-                        rules.maxDecompressedBytes,
-                        OffloadedValidationQueue.inlineDecompressedBytesMax)
-                }
+                let rules = inlineValidationConfig(for: part, version: version)
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: context.loop.wallTime)
                 replicaManager.appendAllowance.work +=
@@ -89,6 +83,19 @@ extension Partition {
             validated.batch, epoch: leader.leaderEpoch,
             origin: part.isFromCoordinator ? .coordinator : .client,
             mustStartAtZero: part.requiresProducerState)
+    }
+
+    /// Returns the configuration for validating `part` on the event loop, which limits decompression.
+    private func inlineValidationConfig(
+        for part: PartitionProduceRequest, version: Int16
+    ) -> BatchValidationConfig {
+        var config = settings.validation(produceVersion: version)
+        // A coordinator's batch is uncompressed and must be appended in this loop iteration.
+        if !part.isFromCoordinator {
+            config.maxDecompressedBytes = min(
+                config.maxDecompressedBytes, OffloadedValidationQueue.inlineDecompressedBytesMax)
+        }
+        return config
     }
 
     /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The

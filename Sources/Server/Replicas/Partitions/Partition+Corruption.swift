@@ -16,8 +16,8 @@ package struct CorruptRange: Equatable {
 }
 
 extension Partition {
-    /// Records a corrupt range. A known range that could not be repaired keeps that state unless `corruptRange` requests a
-    /// re-examination.
+    /// Records a corrupt range. A known range that could not be repaired keeps that state unless `corruptRange`
+    /// requests a re-examination.
     func addCorruptRange(_ corruptRange: CorruptRange) {
         if let known = corruptRanges.firstIndex(where: { $0.from == corruptRange.from }) {
             guard corruptRange.isSuspected, corruptRanges[known].isUnrepaired else { return }

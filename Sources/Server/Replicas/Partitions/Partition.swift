@@ -118,9 +118,9 @@ package final class Partition {
 
     // MARK: Roles
 
-    /// Applies partition state from the metadata or, if `isFromResponse` is true, from an AlterPartition response. Ignores
-    /// older partition epochs. The current epoch is applied again only to complete a response: a response has no
-    /// replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
+    /// Applies partition state from the metadata or, if `isFromResponse` is true, from an AlterPartition response.
+    /// Ignores older partition epochs. The current epoch is applied again only to complete a response: a response has
+    /// no replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
     func apply(_ state: ReplicaAssignmentState, isFromResponse: Bool = false) {
         let isAlreadyApplied =
             state.replicas == assigned.replicas

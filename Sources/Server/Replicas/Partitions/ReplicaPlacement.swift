@@ -361,8 +361,8 @@ package final class ReplicaPlacement: LogReceiver {
 
     private static let removalRetryBackoff = Duration.seconds(1)
 
-    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `StartupLogLoader` treats
-    /// a checkpoint entry without files as a lost log. On a full disk the files are deleted first, because the
+    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `StartupLogLoader`
+    /// treats a checkpoint entry without files as a lost log. On a full disk the files are deleted first, because the
     /// checkpoints need the space.
     ///
     /// - Parameter round: The checkpoint round in which the logs were removed.

@@ -31,8 +31,8 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
             finish: finish)
     }
 
-    /// Like `run(on:_:unresolved:handler:finish:)`, but `asyncHandler` may reply later, on the same loop. Each loop handles
-    /// its partitions one at a time and yields when its time slice is used up.
+    /// Like `run(on:_:unresolved:handler:finish:)`, but `asyncHandler` may reply later, on the same loop. Each loop
+    /// handles its partitions one at a time and yields when its time slice is used up.
     package static func run(
         on home: ReplicaManager, _ items: [Item], readsHighWatermark: Bool = false,
         unresolved: (Query) -> Output,

@@ -4,8 +4,8 @@ internal import Model
 /// requests and responses carry only changes.
 ///
 /// A partition is either active and read by every fetch, or idle and skipped until its
-/// `IdlePartitionWatch` fires. A partition becomes idle only between fetches. When it wakes, it can therefore join every
-/// fetch in flight without appearing twice in any of them.
+/// `IdlePartitionWatch` fires. A partition becomes idle only between fetches. When it wakes, it can therefore join
+/// every fetch in flight without appearing twice in any of them.
 final class FetchSession {
     /// The offsets last sent to the client for a partition.
     struct SentOffsets: Equatable {
@@ -79,7 +79,8 @@ final class FetchSession {
         watches.removeLast()
     }
 
-    /// Returns the positions of the active partitions, or of all partitions if `readsAll` is true, starting at `cursor`.
+    /// Returns the positions of the active partitions, or of all partitions if `readsAll` is true, starting at
+    /// `cursor`.
     func order(readsAll: Bool = false) -> [Int] {
         let listed =
             readsAll || activePositions.count == targets.count

@@ -2,10 +2,10 @@ internal import Synchronization
 
 /// The node-wide memory budget for requests in flight (`queued.max.request.bytes`). Safe to use from any thread.
 ///
-/// A request is charged for the lifetime of its `RequestContext`, including waits for replication or for records, because its
-/// bytes stay in memory that long. At the limit the node stops reading from clients. Their connections queue up and
-/// resume one at a time as memory becomes available. Usage can exceed the limit by the size of one read, and by the
-/// first read of a new connection.
+/// A request is charged for the lifetime of its `RequestContext`, including waits for replication or for records,
+/// because its bytes stay in memory that long. At the limit the node stops reading from clients. Their connections
+/// queue up and resume one at a time as memory becomes available. Usage can exceed the limit by the size of one read,
+/// and by the first read of a new connection.
 ///
 /// Connections from other nodes are always read, because their requests let client requests complete. This prevents
 /// deadlock: client requests wait for coordinators, transaction markers, followers and controllers; coordinators and

@@ -33,8 +33,8 @@ public struct RequestAuthorizer: Sendable {
         authorize(operation, .cluster, AclResourceType.clusterName)
     }
 
-    /// Like `authorize`, but does not log a denial. Used to filter listings and to compute authorized operations, where the
-    /// client did not request the resource.
+    /// Like `authorize`, but does not log a denial. Used to filter listings and to compute authorized operations, where
+    /// the client did not request the resource.
     public func isAllowed(
         _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {

@@ -1,6 +1,7 @@
 internal import Model
 
-/// A binary min-heap of events, ordered by time and then by scheduling order. The closures are stored in `EventClosureTable`.
+/// A binary min-heap of events, ordered by time and then by scheduling order. The closures are stored in
+/// `EventClosureTable`.
 ///
 /// A cancelled event stays in the heap and is skipped when it reaches the top. When most entries are cancelled, the
 /// heap is rebuilt without them.

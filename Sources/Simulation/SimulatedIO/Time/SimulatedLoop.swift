@@ -3,10 +3,10 @@ public import Ports
 
 /// An event loop without a thread. Each iteration (turn) is an event in virtual time.
 ///
-/// A turn follows the order that `EventLoop` specifies: I/O events and posted work, then expired timers, then end-of-turn
-/// work. A turn starts a random delay after the loop is woken and keeps the loop busy for a random duration, so the
-/// seed determines how loops interleave. Events reference the loop strongly, because a weak reference to an object
-/// makes every retain and release of that object more expensive.
+/// A turn follows the order that `EventLoop` specifies: I/O events and posted work, then expired timers, then
+/// end-of-turn work. A turn starts a random delay after the loop is woken and keeps the loop busy for a random
+/// duration, so the seed determines how loops interleave. Events reference the loop strongly, because a weak reference
+/// to an object makes every retain and release of that object more expensive.
 public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

@@ -16,7 +16,8 @@ final class AdminWorkload {
     private let moving: [TopicPartition]
     /// Partitions whose replicas move between log directories. Empty in most runs.
     private let movingBetweenDirectories: [TopicPartition]
-    /// Enables the `lowerMinISRWhileLeaderIsPaused` scenario. False in most runs, and cleared once the scenario has started.
+    /// Enables the `lowerMinISRWhileLeaderIsPaused` scenario. False in most runs, and cleared once the scenario has
+    /// started.
     var lowersMinISRWhileLeaderPaused = false
     /// The end time of the current scripted scenario, which other operations would disturb.
     private var scenarioEnd = Instant.zero

@@ -70,21 +70,7 @@ public final class FaultRun {
         cluster.timeline.isRecording = recordsTimeline
         cluster.time.eventsMax =
             Self.eventsPerSecondMax * Int(size.faultTime.components.seconds + 60)
-        // Use small segments, so that logs roll, truncations cross segment boundaries and recovery is partial.
-        var workloads = [
-            Workload(
-                on: cluster, topic: "orders", partitionCount: 3,
-                settings: [
-                    ("internal.segment.bytes", features.segmentBytes),
-                    ("index.interval.bytes", "512"),
-                ], paddingBytes: features.paddingBytes),
-            Workload(
-                on: cluster, topic: "events", partitionCount: 2,
-                settings: features.flipsBits
-                    ? [("internal.segment.bytes", features.segmentBytes)] : [],
-                paddingBytes: features.paddingBytes),
-            Workload(on: cluster, topic: "guesses", partitionCount: 1, isVolatile: true),
-        ]
+        var workloads = Self.baseWorkloads(on: cluster, features)
         if features.compacts { workloads.append(Self.compactedWorkload(on: cluster, features)) }
         let retentionWorkload = features.hasRetention ? Self.retentionWorkload(on: cluster) : nil
         if let retentionWorkload { workloads.append(retentionWorkload) }
@@ -121,6 +107,27 @@ public final class FaultRun {
         latestOffsetProbe = LatestOffsetProbe(on: cluster)
         staleLeaderProbe = StaleLeaderProbe(on: cluster, history: workloads[0].history)
         cluster.checker.onViolation = { [time = cluster.time] in time.halt() }
+    }
+
+    /// Returns the workloads that every run has.
+    private static func baseWorkloads(
+        on cluster: SimulatedCluster, _ features: FaultRunFeatures
+    ) -> [Workload] {
+        // Use small segments, so that logs roll, truncations cross segment boundaries and recovery is partial.
+        [
+            Workload(
+                on: cluster, topic: "orders", partitionCount: 3,
+                settings: [
+                    ("internal.segment.bytes", features.segmentBytes),
+                    ("index.interval.bytes", "512"),
+                ], paddingBytes: features.paddingBytes),
+            Workload(
+                on: cluster, topic: "events", partitionCount: 2,
+                settings: features.flipsBits
+                    ? [("internal.segment.bytes", features.segmentBytes)] : [],
+                paddingBytes: features.paddingBytes),
+            Workload(on: cluster, topic: "guesses", partitionCount: 1, isVolatile: true),
+        ]
     }
 
     /// Returns a workload whose topic is compacted continuously.

@@ -21,7 +21,8 @@ extension SimulatedCluster {
     ///
     /// - Parameters:
     ///   - begin: Called once the workload's topic exists.
-    ///   - injectFault: Called repeatedly during `faultTime`, after random delays from `faultIntervals` in milliseconds.
+    ///   - injectFault: Called repeatedly during `faultTime`, after random delays from `faultIntervals` in
+    ///     milliseconds.
     ///   - recover: Heals all faults and verifies the result.
     func runScenario(
         _ workload: Workload, faultTime: Duration, faultIntervals: ClosedRange<Int>,

@@ -86,8 +86,8 @@ final class VoterChangeWorkload {
         admin.addVoter(node.asVoter, waitsForCommit: waitsForCommit)
     }
 
-    /// Called when the quorum leader is isolated right after it appended a voter set. The `concurrentAdmin` client can still
-    /// reach it and asks it to remove the voter that was just added.
+    /// Called when the quorum leader is isolated right after it appended a voter set. The `concurrentAdmin` client can
+    /// still reach it and asks it to remove the voter that was just added.
     func leaderCutOff(_ leader: SimulatedNode) {
         guard leader.role.isBroker, let concurrentAdmin, concurrentAdmin.isIdle, let node = adding
         else { return }

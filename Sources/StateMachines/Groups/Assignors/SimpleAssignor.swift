@@ -94,8 +94,8 @@ private struct SubscriberGroupAssignment {
         }
     }
 
-    /// Assigns each partition round-robin to members below their quota until it has `membersPerPartition` members. A partition may
-    /// end up with fewer members, but always has at least one.
+    /// Assigns each partition round-robin to members below their quota until it has `membersPerPartition` members. A
+    /// partition may end up with fewer members, but always has at least one.
     private mutating func fill() {
         var candidates = held.indices.filter { held[$0].count < quotas[$0] }
         var cursor = 0

@@ -8,7 +8,8 @@ public enum GroupEffect: Equatable, Sendable {
     /// Sends the response to a request.
     case reply(RequestTicket, GroupReply)
     /// Appends the records to the log, inside the producer's transaction if `by` is set. The driver must call
-    /// `GroupCoordinatorShard.appended` before it handles another event, and pass `then` to `committed` once the records commit.
+    /// `GroupCoordinatorShard.appended` before it handles another event, and pass `then` to `committed` once the
+    /// records commit.
     case write([GroupRecord], by: TransactionalOffsetProducer?, then: GroupWriteCompletion)
     /// Matches the group's `patterns` against all topic names, off the event loop. The driver reports the result to
     /// `GroupCoordinatorShard.resolved`.
@@ -16,7 +17,8 @@ public enum GroupEffect: Equatable, Sendable {
     /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
     /// driver gets the task from `beginTargetTask` and passes its result to `targetComputed`.
     case computeTarget(group: Identifier)
-    /// Sends the task to the share coordinators. The driver reports the result to `GroupCoordinatorShard.shareStateChanged`.
+    /// Sends the task to the share coordinators. The driver reports the result to
+    /// `GroupCoordinatorShard.shareStateChanged`.
     case changeShareState(ShareStateTask)
     /// Reports a completed rebalance.
     case rebalanced(group: Identifier, RebalanceSummary)

@@ -5,7 +5,8 @@ internal import Model
 /// A share group (KIP-932). Several members may be assigned the same partition, and each record goes to one of them.
 ///
 /// No revocation is needed, so a member moves to its target assignment immediately. Share coordinators store the
-/// delivery state of records, and a partition is assigned only after that state is initialized (see `ShareStatePartitionMetadata`).
+/// delivery state of records, and a partition is assigned only after that state is initialized (see
+/// `ShareStatePartitionMetadata`).
 ///
 /// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareGroupDraft`).
 struct ShareGroup: ModernGroup {

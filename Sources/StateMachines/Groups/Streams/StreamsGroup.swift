@@ -9,8 +9,8 @@ internal import Model
 /// - The unit of assignment is a task. Each task is active on one member; others may have it as a standby.
 /// - Members are threads, and the threads of a process share state directories. A process therefore has each task in at
 ///   most one role.
-/// - The first member provides the **topology**. Tasks are assigned once all its topics exist (see `ConfiguredTopology`).
-///   Until then the group is not ready and no member has tasks.
+/// - The first member provides the **topology**. Tasks are assigned once all its topics exist (see
+///   `ConfiguredTopology`). Until then the group is not ready and no member has tasks.
 ///
 /// ```
 ///   empty ─► not ready ─► assigning (group epoch > target epoch) ─► reconciling ─► stable

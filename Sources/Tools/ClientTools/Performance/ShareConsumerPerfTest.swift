@@ -124,7 +124,8 @@ struct ShareConsumerPerfRun: Sendable {
         self.output = output
     }
 
-    /// Runs all members until they have consumed `targetRecordCount` records in total or no record arrives within the timeout.
+    /// Runs all members until they have consumed `targetRecordCount` records in total or no record arrives within the
+    /// timeout.
     func read(_ members: [Member], showsMembers: Bool) async throws(ToolFailure) {
         let begin = SystemClock.wall()
         let results = await withTaskGroup(of: (Int, Result<ConsumedTotals, ClientError>).self) {

@@ -3,8 +3,8 @@ internal import Client
 internal import Model
 internal import Records
 
-/// A state machine that compares the replicas of one partition incrementally. The caller fetches the data that `pendingFetches`
-/// lists and passes it to `add`.
+/// A state machine that compares the replicas of one partition incrementally. The caller fetches the data that
+/// `pendingFetches` lists and passes it to `add`.
 ///
 /// Replicas of an uncompacted log are byte-identical, so whole batches are compared. Each replica compacts its log
 /// independently, so a compacted log is compared record by record, and a replica may lack records that another has.

@@ -39,8 +39,8 @@ enum VerifiableEvent {
 }
 
 extension ToolOutput {
-    /// Prints an event with the current time. Flushes the output if `shouldFlush` is set, because test harnesses wait for
-    /// these lines.
+    /// Prints an event with the current time. Flushes the output if `shouldFlush` is set, because test harnesses wait
+    /// for these lines.
     func event(
         _ name: String, _ members: [(name: String, value: JSONOutputValue)] = [],
         shouldFlush: Bool = true

@@ -28,8 +28,8 @@ package struct CoordinatorRecord {
     /// Nil for a tombstone.
     package let value: (version: Int16, json: String)?
 
-    /// - Parameter decodesMemberMetadata: If true, the subscriptions and assignments of classic group members are also decoded
-    ///   to JSON.
+    /// - Parameter decodesMemberMetadata: If true, the subscriptions and assignments of classic group members are also
+    ///   decoded to JSON.
     package init(
         _ log: InternalTopic, key: SharedBytes, value: SharedBytes?,
         decodesMemberMetadata: Bool = false
