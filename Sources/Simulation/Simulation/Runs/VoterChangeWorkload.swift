@@ -87,7 +87,7 @@ final class VoterChangeWorkload {
     }
 
     /// Called when the quorum leader is isolated right after it appended a voter set. The `concurrentAdmin` client can
-    /// still reach it and asks it to remove the voter that was just added.
+    /// still reach it and requests the removal of the voter that was just added.
     func leaderCutOff(_ leader: SimulatedNode) {
         guard leader.role.isBroker, let concurrentAdmin, concurrentAdmin.isIdle, let node = adding
         else { return }
