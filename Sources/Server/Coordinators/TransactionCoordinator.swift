@@ -88,9 +88,9 @@ package final class TransactionCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `answer` callback.
+    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
     ///
-    /// - Parameter isPatient: Whether the request waits for a completing transaction to finish.
+    /// - Parameter waitsForCompletion: Whether the request waits for a completing transaction to finish.
     func handle(
         _ id: Identifier, waitsForCompletion: Bool = true,
         _ respond: @escaping (TransactionReply) -> Void,
@@ -128,7 +128,8 @@ package final class TransactionCoordinator: Coordinator {
         runtime.commits.whenCommitted(id, body)
     }
 
-    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `operation` again with it.
+    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `operation` again with
+    /// it.
     package func handle(
         _ id: Identifier, fresh: ProducerID? = nil,
         _ respond: @escaping @Sendable (TransactionReply) -> Void,

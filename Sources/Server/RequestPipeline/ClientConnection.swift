@@ -5,7 +5,8 @@ internal import Security
 package import ServerCore
 internal import Wire
 
-/// The server side of a client connection. It turns frames into `RequestContext`s and sends the responses in request order.
+/// The server side of a client connection. It turns frames into `RequestContext`s and sends the responses in request
+/// order.
 ///
 /// Requests on one connection are processed concurrently. A response is held back until all earlier responses have been
 /// sent. Partitions receive the requests in order, because an event loop runs posted work in order.
@@ -200,7 +201,7 @@ package final class ClientConnection: ConnectionHandler {
         startRequests(frames, isScheduled: true)
     }
 
-    /// Moves the connection to the event loop of `shard` and restarts the request in `frame` there. Returns false if
+    /// Moves the connection to `loop` and restarts the request in `frame` there. Returns false if
     /// the connection has other pending requests.
     package func move(
         to loop: any EventLoop, with frame: SharedBytes,
