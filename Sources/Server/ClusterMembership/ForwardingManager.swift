@@ -11,14 +11,31 @@ internal import WireMessages
 /// The component that forwards admin requests to the active controller in an Envelope (KIP-590) and relays the
 /// responses, like Kafka's `ForwardingManager`. Confined to the metadata loop.
 ///
-/// As in Kafka, it retries when the controller changes or the connection breaks, so a request may execute twice. The
-/// second attempt then returns an error such as TOPIC_ALREADY_EXISTS. The client could not distinguish that error from
-/// a real conflict, so the broker closes the connection instead, which reports an unknown outcome. It does the same
-/// instead of resending CreateDelegationToken, which would create a second token.
+/// It resends a request when the controller changes or the connection breaks, so a request may execute twice. The
+/// second attempt then returns an error such as TOPIC_ALREADY_EXISTS, which looks like a real conflict. The handling
+/// depends on the software name that the client reported in ApiVersions (KIP-511):
+///
+/// - Martlet's own client resolves unknown outcomes itself. The broker reports one by closing the connection instead of
+///   relaying the conflict. It also closes the connection instead of resending CreateDelegationToken, which would
+///   create a second token.
+/// - Every other client gets Kafka's behaviour: the broker resends every request and relays the response. Applications
+///   commonly treat "already exists" as success, but a disconnect as failure.
 package final class ForwardingManager {
     /// The most requests in flight. The broker closes the connection of any further request.
     static let inFlightMax = 1_000
     static let retryBackoff = Duration.milliseconds(50)
+
+    /// The state of one forwarded request across its attempts.
+    private struct ForwardedRequest {
+        let context: RequestContext
+        let deadline: Instant
+        let isFromMartletClient: Bool
+        /// True if an earlier attempt may have reached the controller.
+        var mayHaveExecuted = false
+
+        /// True if the broker must not hide from the client that an earlier attempt may have executed.
+        var reportsUnknownOutcome: Bool { isFromMartletClient && mayHaveExecuted }
+    }
 
     private let node: Node
     private let loop: any EventLoop
@@ -33,7 +50,8 @@ package final class ForwardingManager {
         loop = node.world.metadataLoop
     }
 
-    package func forward(_ context: RequestContext) {
+    /// Forwards a request and completes `context`. `software` is nil if the request has no client connection.
+    package func forward(_ context: RequestContext, from software: ClientSoftware?) {
         guard inFlight < Self.inFlightMax else {
             node.log.write(.warn, "forwardRejected", peer: "clients", ["inFlight": inFlight])
             context.closeConnection()
@@ -41,12 +59,15 @@ package final class ForwardingManager {
         }
         inFlight += 1
         let timeout = Duration.milliseconds(node.configuration.settings.int("request.timeout.ms"))
-        attempt(context, until: loop.now + timeout, mayHaveExecuted: false)
+        attempt(
+            ForwardedRequest(
+                context: context, deadline: loop.now + timeout,
+                isFromMartletClient: software?.name == PeerAPIVersions.softwareName))
     }
 
-    private func attempt(_ context: RequestContext, until deadline: Instant, mayHaveExecuted: Bool)
-    {
-        let left = deadline - loop.now
+    private func attempt(_ forwarded: ForwardedRequest) {
+        let context = forwarded.context
+        let left = forwarded.deadline - loop.now
         guard left > .zero else {
             finish(context) { $0.closeConnection() }
             return
@@ -64,18 +85,18 @@ package final class ForwardingManager {
         }
         request.clientHostAddress = context.peerAddress
         channel.send(request, versions: 0...0, timeout: left) { [weak self] result in
-            self?.handleResponse(result, context, deadline, mayHaveExecuted: mayHaveExecuted)
+            self?.handleResponse(result, to: forwarded)
         }
     }
 
     private func handleResponse(
-        _ result: Result<EnvelopeResponse, PeerError>, _ context: RequestContext,
-        _ deadline: Instant, mayHaveExecuted: Bool
+        _ result: Result<EnvelopeResponse, PeerError>, to forwarded: ForwardedRequest
     ) {
+        let context = forwarded.context
         switch result {
         case .success(let response) where response.errorCode == .none:
             guard let data = response.responseData,
-                !(mayHaveExecuted && Self.reportsConflict(data, to: context.header))
+                !(forwarded.reportsUnknownOutcome && Self.reportsConflict(data, to: context.header))
             else {
                 finish(context) { $0.closeConnection() }
                 return
@@ -88,17 +109,18 @@ package final class ForwardingManager {
                 self?.finish(context) { $0.respond(pieces: [.bytes(bytes)]) }
             }
         case .success(let response) where response.errorCode == .notController:
-            retry(context, deadline, mayHaveExecuted: mayHaveExecuted)
+            retry(forwarded)
         case .success(let response):
             node.log.write(
                 .warn, "forwardFailed", peer: "controller", ["cause": response.errorCode])
             finish(context) { $0.closeConnection() }
         case .failure(let error):
-            let mayHaveExecuted = mayHaveExecuted || Self.mayHaveBeenSent(error)
-            if mayHaveExecuted, context.header.apiKey == .createDelegationToken {
+            var forwarded = forwarded
+            if Self.mayHaveBeenSent(error) { forwarded.mayHaveExecuted = true }
+            if forwarded.reportsUnknownOutcome, context.header.apiKey == .createDelegationToken {
                 finish(context) { $0.closeConnection() }
             } else {
-                retry(context, deadline, mayHaveExecuted: mayHaveExecuted)
+                retry(forwarded)
             }
         }
     }
@@ -139,9 +161,9 @@ package final class ForwardingManager {
         }
     }
 
-    private func retry(_ context: RequestContext, _ deadline: Instant, mayHaveExecuted: Bool) {
+    private func retry(_ forwarded: ForwardedRequest) {
         loop.scheduleTimer(at: loop.now + Self.retryBackoff) { [weak self] in
-            self?.attempt(context, until: deadline, mayHaveExecuted: mayHaveExecuted)
+            self?.attempt(forwarded)
         }
     }
 

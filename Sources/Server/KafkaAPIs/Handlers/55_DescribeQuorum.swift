@@ -113,6 +113,7 @@ extension RequestScope {
             context.closeConnection()
             return
         }
-        cluster.run { $0.forwarder.forward(context) }
+        let software = connection?.identity.software
+        cluster.run { $0.forwarder.forward(context, from: software) }
     }
 }
