@@ -26,14 +26,10 @@ enum OffsetCommitHandler {
         let wire: OffsetCommitRequest = try scope.request()
         let context = scope.context
         let request = commit(wire, context.version, scope.shard.context.image)
-        scope.shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
-            context.respond(response(.error(error), wire))
-        } _: { coordinator in
-            coordinator.handle(request.groupID) { reply in
-                context.respond(response(reply, wire))
-            } _: { stateMachine, ticket, now, time in
-                stateMachine.commit(request, ticket, now: now, time: time)
-            }
+        scope.submit(toGroup: request.groupID) { reply in
+            response(reply, wire)
+        } operation: { stateMachine, ticket, now, time in
+            stateMachine.commit(request, ticket, now: now, time: time)
         }
     }
 

@@ -22,14 +22,10 @@ enum JoinGroupHandler {
         let context = scope.context
         let memberID = wire.memberID
         let request = JoinRequest(wire, scope)
-        scope.shard.coordinatorManager.withGroupCoordinator(wire.groupID) { error in
-            context.respond(response(.error(error), memberID, context.version))
-        } _: { coordinator in
-            coordinator.handle(request.groupID) { reply in
-                context.respond(response(reply, memberID, context.version))
-            } _: { stateMachine, ticket, now, time in
-                stateMachine.join(request, ticket, now: now, time: time)
-            }
+        scope.submit(toGroup: wire.groupID) { reply in
+            response(reply, memberID, context.version)
+        } operation: { stateMachine, ticket, now, time in
+            stateMachine.join(request, ticket, now: now, time: time)
         }
     }
 

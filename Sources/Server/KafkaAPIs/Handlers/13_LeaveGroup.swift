@@ -23,14 +23,10 @@ enum LeaveGroupHandler {
                 LeaveRequest(
                     memberID: $0.memberID, instanceID: $0.groupInstanceID, reason: $0.reason)
             } : [LeaveRequest(memberID: wire.memberID, instanceID: nil, reason: nil)]
-        scope.shard.coordinatorManager.withGroupCoordinator(group) { error in
-            context.respond(response(.error(error), members, context.version))
-        } _: { coordinator in
-            coordinator.handle(group) { reply in
-                context.respond(response(reply, members, context.version))
-            } _: { stateMachine, ticket, now, time in
-                stateMachine.leave(group, members, ticket, now: now, time: time)
-            }
+        scope.submit(toGroup: group) { reply in
+            response(reply, members, context.version)
+        } operation: { stateMachine, ticket, now, time in
+            stateMachine.leave(group, members, ticket, now: now, time: time)
         }
     }
 

@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Coordinators
 internal import Groups
-internal import InternalRecords
 internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
@@ -19,40 +18,10 @@ enum DescribeGroupsHandler {
     private static let groupNotFoundFrom: Int16 = 6
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
-        let wire: DescribeGroupsRequest = try scope.request()
-        let context = scope.context
-        let groups = scope.limitingRepeats(wire.groups)
-        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
-        let access = scope.access
-        GroupCoordinatorQuery<DescribeGroupsResponse.DescribedGroup>.run(
-            on: scope.shard.coordinatorManager, groups
-        ) {
-            index, error in
-            var described = DescribeGroupsResponse.DescribedGroup()
-            described.groupID = groups[index]
-            described.errorCode = error
-            return described
-        } query: { coordinator, index, reply in
-            let group = groups[index]
-            coordinator.whenCommitted(group) { error in
-                var described = DescribeGroupsResponse.DescribedGroup()
-                described.groupID = group
-                described.errorCode = error
-                if error == .none {
-                    described.populate(
-                        coordinator.stateMachine.describeClassic(group), context.version)
-                    if wire.includeAuthorizedOperations {
-                        described.authorizedOperations = access.operations(onGroup: group)
-                    }
-                    described.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
-                }
-                reply(described)
-            }
-        } finish: { described in
-            var response = DescribeGroupsResponse()
-            response.groups = described
-            context.respond(response)
+        let request: DescribeGroupsRequest = try scope.request()
+        let version = scope.context.version
+        scope.describeGroups(request, into: \.groups) { group, coordinator in
+            group.populate(coordinator.stateMachine.describeClassic(group.groupID), version)
         }
     }
 
@@ -64,7 +33,14 @@ enum DescribeGroupsHandler {
     }
 }
 
-extension DescribeGroupsResponse.DescribedGroup {
+extension DescribeGroupsRequest: GroupDescribeRequest {
+    var groupIDs: [Identifier] { groups }
+}
+
+extension DescribeGroupsResponse.DescribedGroup: GroupDescription {
+    /// Empty, because the subscriptions and assignments of a classic group are opaque bytes.
+    var topicNames: [Identifier] { [] }
+
     fileprivate mutating func populate(_ found: DescribedClassicGroup?, _ version: Int16) {
         guard let found else {
             groupState = "Dead"

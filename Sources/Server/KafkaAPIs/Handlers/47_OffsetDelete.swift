@@ -13,7 +13,6 @@ internal import WireMessages
 enum OffsetDeleteHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: OffsetDeleteRequest = try scope.request()
-        let context = scope.context
         let image = scope.shard.context.image
         let isKnown = wire.topics.flatMap { topic in
             topic.partitions.map {
@@ -24,14 +23,10 @@ enum OffsetDeleteHandler {
             topic.partitions.map { TopicPartition(topic.name, $0.partitionIndex) }
         }
         let known = zip(requested, isKnown).filter(\.1).map(\.0)
-        scope.shard.coordinatorManager.withGroupCoordinator(wire.groupID) { error in
-            context.respond(response(.error(error), wire, isKnown))
-        } _: { coordinator in
-            coordinator.handle(wire.groupID) { reply in
-                context.respond(response(reply, wire, isKnown))
-            } _: { stateMachine, ticket, now, time in
-                stateMachine.deleteOffsets(of: wire.groupID, known, ticket, now: now, time: time)
-            }
+        scope.submit(toGroup: wire.groupID) { reply in
+            response(reply, wire, isKnown)
+        } operation: { stateMachine, ticket, now, time in
+            stateMachine.deleteOffsets(of: wire.groupID, known, ticket, now: now, time: time)
         }
     }
 

@@ -14,6 +14,8 @@ internal import WireMessages
 ///
 /// - v1: adds regular expression subscriptions, and members generate their own IDs (KIP-1082).
 enum ConsumerGroupHeartbeatHandler {
+    private typealias Response = ConsumerGroupHeartbeatResponse
+
     /// The first version in which members generate their own member IDs.
     private static let ownIDFrom: Int16 = 1
 
@@ -22,16 +24,16 @@ enum ConsumerGroupHeartbeatHandler {
         let context = scope.context
         let shard = scope.shard
         guard shard.context.image.level(of: FeatureName.groupVersion) >= 1 else {
-            context.respond(response(.error(.unsupportedVersion)))
+            context.respond(Response(reply: .error(.unsupportedVersion)))
             return
         }
         let request = ConsumerHeartbeat(
             wire, from: GroupClientInfo(of: scope), generatesMemberID: context.version >= ownIDFrom)
         shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
-            context.respond(response(.error(error)))
+            context.respond(Response(reply: .error(error)))
         } _: { coordinator in
             guard coordinator.stateMachine.settings.consumer.isEnabled else {
-                context.respond(response(.error(.unsupportedVersion)))
+                context.respond(Response(reply: .error(.unsupportedVersion)))
                 return
             }
             coordinator.recordHeartbeat(
@@ -42,15 +44,15 @@ enum ConsumerGroupHeartbeatHandler {
                 return
             }
             coordinator.check(pattern, in: request.groupID) { error in
-                context.respond(response(.error(error)))
+                context.respond(Response(reply: .error(error)))
             } _: { coordinator, fault in
                 guard let fault else {
                     processHeartbeat(coordinator, request, context)
                     return
                 }
                 context.respond(
-                    response(
-                        .error(
+                    Response(
+                        reply: .error(
                             .invalidRegularExpression,
                             "SubscribedTopicRegex is not a valid regular expression: \(fault).")))
             }
@@ -61,35 +63,19 @@ enum ConsumerGroupHeartbeatHandler {
         _ coordinator: GroupCoordinator, _ request: ConsumerHeartbeat, _ context: RequestContext
     ) {
         coordinator.handle(request.groupID) { reply in
-            context.respond(response(reply))
+            context.respond(Response(reply: reply))
         } _: { stateMachine, ticket, now, time in
             stateMachine.heartbeat(request, ticket, now: now, time: time)
         }
     }
+}
 
-    private static func response(_ reply: GroupReply) -> ConsumerGroupHeartbeatResponse {
-        var response = ConsumerGroupHeartbeatResponse()
-        switch reply {
-        case .heartbeat(let result):
-            response.errorCode = result.error
-            response.errorMessage = result.message
-            response.memberID = result.memberID
-            response.memberEpoch = result.epoch
-            response.heartbeatIntervalMs = Int32(clamping: result.interval.inMilliseconds)
-            response.assignment = result.assignment.map { set in
-                var assignment = ConsumerGroupHeartbeatResponse.Assignment()
-                assignment.topicPartitions = set.sortedByTopic.map {
-                    .init(topicID: $0.id.uuid, partitions: $0.partitions)
-                }
-                return assignment
-            }
-        case .error(let error, let message):
-            response.errorCode = error
-            response.errorMessage = message
-        case .joined, .synced, .left, .offsets, .streams:
-            preconditionFailure("Unexpected coordinator reply to ConsumerGroupHeartbeat.")
-        }
-        return response
+extension ConsumerGroupHeartbeatResponse: GroupHeartbeatResponse {
+    mutating func setAssignment(_ partitions: PartitionSet) {
+        assignment = Assignment(
+            topicPartitions: partitions.sortedByTopic.map {
+                .init(topicID: $0.id.uuid, partitions: $0.partitions)
+            })
     }
 }
 

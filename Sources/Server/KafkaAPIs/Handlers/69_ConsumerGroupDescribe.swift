@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Coordinators
 internal import Groups
-internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import RequestDispatch
@@ -14,55 +13,19 @@ internal import WireMessages
 ///
 /// - v1: returns whether each member uses the classic or the consumer protocol (KIP-1099).
 enum ConsumerGroupDescribeHandler {
-    typealias Group = ConsumerGroupDescribeResponse.DescribedGroup
-
     static func handle(_ scope: RequestScope) throws(DecodeError) {
-        let wire: ConsumerGroupDescribeRequest = try scope.request()
-        let context = scope.context
-        let groups = scope.limitingRepeats(wire.groupIDs)
-        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
+        let request: ConsumerGroupDescribeRequest = try scope.request()
         let image = scope.shard.context.image
-        let access = scope.access
-        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) {
-            index, error in
-            var described = Group()
-            described.groupID = groups[index]
-            described.errorCode = error
-            return described
-        } query: { coordinator, index, reply in
-            let group = groups[index]
-            coordinator.whenCommitted(group) { error in
-                var described = Group()
-                described.groupID = group
-                described.errorCode = error
-                if error == .none {
-                    described.populate(coordinator.stateMachine.describeConsumer(group), image)
-                    guard access.canSee(topics: described.topicNames) else {
-                        return reply(
-                            Group(
-                                errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
-                        )
-                    }
-                    if wire.includeAuthorizedOperations {
-                        described.authorizedOperations = access.operations(onGroup: group)
-                    }
-                    described.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
-                }
-                reply(described)
-            }
-        } finish: { described in
-            var response = ConsumerGroupDescribeResponse()
-            response.groups = described
-            context.respond(response)
+        scope.describeGroups(request, into: \.groups) { group, coordinator in
+            group.populate(coordinator.stateMachine.describeConsumer(group.groupID), image)
         }
     }
 }
 
-extension ConsumerGroupDescribeResponse.DescribedGroup {
-    /// Every topic that the description names.
-    fileprivate var topicNames: [Identifier] {
+extension ConsumerGroupDescribeRequest: GroupDescribeRequest {}
+
+extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
+    var topicNames: [Identifier] {
         members.flatMap { member in
             member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)
                 + member.targetAssignment.topicPartitions.map(\.topicName)

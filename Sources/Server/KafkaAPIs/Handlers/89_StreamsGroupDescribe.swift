@@ -11,56 +11,20 @@ internal import WireMessages
 /// The handler for StreamsGroupDescribe (v0), which returns the topologies and members of streams groups (KIP-1071). A
 /// client can request the rebalance history with a Martlet-specific tagged field.
 enum StreamsGroupDescribeHandler {
-    typealias Group = StreamsGroupDescribeResponse.DescribedGroup
-
     static func handle(_ scope: RequestScope) throws(DecodeError) {
-        let wire: StreamsGroupDescribeRequest = try scope.request()
-        let context = scope.context
-        let groups = scope.limitingRepeats(wire.groupIDs)
-        let finish = { (described: [Group]) in
-            var response = StreamsGroupDescribeResponse()
-            response.groups = described
-            context.respond(response)
-        }
-        guard scope.shard.context.servesStreamsGroups else {
-            finish(groups.map { Group(errorCode: .unsupportedVersion, groupID: $0) })
-            return
-        }
-        let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
-        let access = scope.access
-        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) {
-            index, error in
-            Group(errorCode: error, groupID: groups[index])
-        } query: { coordinator, index, reply in
-            let group = groups[index]
-            coordinator.whenCommitted(group) { error in
-                var described = Group(errorCode: error, groupID: group)
-                if error == .none {
-                    described.populate(coordinator.stateMachine.describeStreams(group))
-                    guard access.canSee(topics: described.topicNames) else {
-                        return reply(
-                            Group(
-                                errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
-                        )
-                    }
-                    if wire.includeAuthorizedOperations {
-                        described.authorizedOperations = access.operations(onGroup: group)
-                    }
-                    described.unknownTaggedFields = GroupHistory.fields(
-                        coordinator.stateMachine.history(of: group), isRequested: wantsHistory)
-                }
-                reply(described)
-            }
-        } finish: {
-            finish($0)
+        let request: StreamsGroupDescribeRequest = try scope.request()
+        scope.describeGroups(
+            request, into: \.groups, isSupported: scope.shard.context.servesStreamsGroups
+        ) { group, coordinator in
+            group.populate(coordinator.stateMachine.describeStreams(group.groupID))
         }
     }
 }
 
-extension StreamsGroupDescribeResponse.DescribedGroup {
-    /// Every topic that the description names.
-    fileprivate var topicNames: [Identifier] {
+extension StreamsGroupDescribeRequest: GroupDescribeRequest {}
+
+extension StreamsGroupDescribeResponse.DescribedGroup: GroupDescription {
+    var topicNames: [Identifier] {
         (topology?.subtopologies ?? []).flatMap { part in
             part.sourceTopics + part.repartitionSinkTopics
                 + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)

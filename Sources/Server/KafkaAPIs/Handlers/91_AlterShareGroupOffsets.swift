@@ -24,14 +24,10 @@ enum AlterShareGroupOffsetsHandler {
                     TopicPartition(topic.topicName, $0.partitionIndex), Offset($0.startOffset))
             }
         }
-        scope.shard.coordinatorManager.withGroupCoordinator(wire.groupID) { error in
-            context.respond(response(.error(error), wire, image))
-        } _: { coordinator in
-            coordinator.handle(wire.groupID) { reply in
-                context.respond(response(reply, wire, image))
-            } _: { stateMachine, ticket, now, time in
-                stateMachine.alter(wire.groupID, to: offsets, ticket, now: now, time: time)
-            }
+        scope.submit(toGroup: wire.groupID) { reply in
+            response(reply, wire, image)
+        } operation: { stateMachine, ticket, now, time in
+            stateMachine.alter(wire.groupID, to: offsets, ticket, now: now, time: time)
         }
     }
 

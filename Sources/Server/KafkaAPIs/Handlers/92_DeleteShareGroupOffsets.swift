@@ -19,16 +19,12 @@ enum DeleteShareGroupOffsetsHandler {
             context.respond(response(.error(.unsupportedVersion), wire, image))
             return
         }
-        scope.shard.coordinatorManager.withGroupCoordinator(wire.groupID) { error in
-            context.respond(response(.error(error), wire, image))
-        } _: { coordinator in
-            coordinator.handle(wire.groupID) { reply in
-                context.respond(response(reply, wire, image))
-            } _: { stateMachine, ticket, now, time in
-                stateMachine.deleteOffsets(
-                    ofShare: wire.groupID, wire.topics.map(\.topicName), ticket, now: now,
-                    time: time)
-            }
+        scope.submit(toGroup: wire.groupID) { reply in
+            response(reply, wire, image)
+        } operation: { stateMachine, ticket, now, time in
+            stateMachine.deleteOffsets(
+                ofShare: wire.groupID, wire.topics.map(\.topicName), ticket, now: now,
+                time: time)
         }
     }
 

@@ -1,0 +1,86 @@
+internal import Coordinators
+internal import Groups
+internal import InternalRecords
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import Wire
+
+/// One group's entry in the describe response for classic, consumer, share or streams groups.
+protocol GroupDescription: Sendable {
+    init()
+    var groupID: Identifier { get set }
+    var errorCode: ErrorCode { get set }
+    var errorMessage: String? { get set }
+    var authorizedOperations: Int32 { get set }
+    var unknownTaggedFields: [RawTaggedField] { get set }
+    /// Every topic that the description names. The client needs DESCRIBE on all of them.
+    var topicNames: [Identifier] { get }
+}
+
+extension GroupDescription {
+    /// Creates an entry that has only a group ID and an error code.
+    init(_ groupID: Identifier, error: ErrorCode) {
+        self.init()
+        self.groupID = groupID
+        errorCode = error
+    }
+}
+
+/// The fields that the four group describe requests have in common.
+protocol GroupDescribeRequest: RequestMessage {
+    var groupIDs: [Identifier] { get }
+    var includeAuthorizedOperations: Bool { get }
+    var unknownTaggedFields: [RawTaggedField] { get }
+}
+
+extension RequestScope {
+    /// Describes each requested group on its coordinator, once the group's pending writes are committed, and responds.
+    ///
+    /// - Parameters:
+    ///   - entries: The field of the response that receives the descriptions, in request order.
+    ///   - isSupported: False if the group type is disabled. Every group then fails with UNSUPPORTED_VERSION.
+    ///   - populate: Fills in the fields that are specific to the group type. It runs on the coordinator's loop.
+    func describeGroups<Request: GroupDescribeRequest, Group: GroupDescription>(
+        _ request: Request, into entries: WritableKeyPath<Request.Response, [Group]>,
+        isSupported: Bool = true,
+        populate: @escaping @Sendable (inout Group, GroupCoordinator) -> Void
+    ) {
+        let groupIDs = limitingRepeats(request.groupIDs)
+        let respond = { [context] (groups: [Group]) in
+            var response = Request.Response()
+            response[keyPath: entries] = groups
+            context.respond(response)
+        }
+        guard isSupported else {
+            return respond(groupIDs.map { Group($0, error: .unsupportedVersion) })
+        }
+        let includesOperations = request.includeAuthorizedOperations
+        let includesHistory = GroupHistory.isRequested(by: request.unknownTaggedFields)
+        let access = access
+        GroupCoordinatorQuery<Group>.run(on: shard.coordinatorManager, groupIDs) { index, error in
+            Group(groupIDs[index], error: error)
+        } query: { coordinator, index, reply in
+            let groupID = groupIDs[index]
+            coordinator.whenCommitted(groupID) { error in
+                var group = Group(groupID, error: error)
+                guard error == .none else { return reply(group) }
+                populate(&group, coordinator)
+                guard access.canSee(topics: group.topicNames) else {
+                    var denied = Group(groupID, error: .topicAuthorizationFailed)
+                    denied.errorMessage = RequestAuthorizer.hiddenTopicsMessage
+                    return reply(denied)
+                }
+                if includesOperations {
+                    group.authorizedOperations = access.operations(onGroup: groupID)
+                }
+                group.unknownTaggedFields = GroupHistory.fields(
+                    coordinator.stateMachine.history(of: groupID), isRequested: includesHistory)
+                reply(group)
+            }
+        } finish: {
+            respond($0)
+        }
+    }
+}
