@@ -52,6 +52,14 @@ struct AuthorizationGate: Sendable {
         }
     }
 
+    /// Returns a gate that runs `next` on the requests that this gate passes.
+    func then(_ next: AuthorizationGate) -> AuthorizationGate {
+        AuthorizationGate { (scope, access) throws(DecodeError) in
+            guard let scope = try authorize(scope, access) else { return nil }
+            return try next.authorize(scope, access)
+        }
+    }
+
     /// Returns a gate that authorizes each element of a list. It removes the unauthorized elements from the request and
     /// appends an error result for each to the response.
     static func perEntry<Request: RequestMessage, Part: Sendable, Result>(

@@ -9,44 +9,31 @@ internal import WireMessages
 extension AuthorizationGate {
     static let groups: [ApiKey: AuthorizationGate] = [
         .findCoordinator: .checking(FindCoordinatorRequest.self, authorizeFindCoordinator),
-        .joinGroup: classicMembership(JoinGroupRequest.self, \.groupID, \.errorCode),
-        .syncGroup: classicMembership(SyncGroupRequest.self, \.groupID, \.errorCode),
-        .heartbeat: classicMembership(HeartbeatRequest.self, \.groupID, \.errorCode),
-        .leaveGroup: classicMembership(LeaveGroupRequest.self, \.groupID, \.errorCode),
-        .consumerGroupHeartbeat: .checking(
-            ConsumerGroupHeartbeatRequest.self
-        ) { request, _, access in
-            guard access.authorize(.read, .group, request.groupID) else {
-                return .denied(.init(errorCode: .groupAuthorizationFailed))
-            }
-            let topics = request.subscribedTopicNames ?? []
-            guard topics.allSatisfy({ access.authorize(.describe, .topic, $0) }) else {
-                return .denied(.init(errorCode: .topicAuthorizationFailed))
-            }
-            return .allowed
-        },
-        .consumerGroupDescribe: .perEntry(
-            ConsumerGroupDescribeRequest.self, \.groupIDs, \.groups,
-            allowIf: { $2.authorize(.describe, .group, $0) },
+        .joinGroup: .group(JoinGroupRequest.self, .read, \.groupID, \.errorCode),
+        .syncGroup: .group(SyncGroupRequest.self, .read, \.groupID, \.errorCode),
+        .heartbeat: .group(HeartbeatRequest.self, .read, \.groupID, \.errorCode),
+        .leaveGroup: .group(LeaveGroupRequest.self, .read, \.groupID, \.errorCode),
+        .consumerGroupHeartbeat: .groupHeartbeat(
+            ConsumerGroupHeartbeatRequest.self, \.groupID, \.errorCode,
+            topics: { $0.subscribedTopicNames ?? [] }),
+        .consumerGroupDescribe: .perGroup(
+            ConsumerGroupDescribeRequest.self, .describe, \.groupIDs, \.groups,
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
-        .describeGroups: .perEntry(
-            DescribeGroupsRequest.self, \.groups, \.groups,
-            allowIf: { $2.authorize(.describe, .group, $0) },
+        .describeGroups: .perGroup(
+            DescribeGroupsRequest.self, .describe, \.groups, \.groups,
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
         // The handler skips hidden groups.
         .listGroups: .passThrough,
-        .deleteGroups: .perEntry(
-            DeleteGroupsRequest.self, \.groupsNames, \.results,
-            allowIf: { $2.authorize(.delete, .group, $0) },
+        .deleteGroups: .perGroup(
+            DeleteGroupsRequest.self, .delete, \.groupsNames, \.results,
             else: { .init(groupID: $0, errorCode: .groupAuthorizationFailed) }),
-        .offsetDelete: .checking(OffsetDeleteRequest.self) { request, _, access in
-            guard access.authorize(.delete, .group, request.groupID) else {
-                return .denied(.init(errorCode: .groupAuthorizationFailed))
-            }
-            let denied = request.topics.extractDenied { access.authorize(.read, .topic, $0.name) }
-            guard !denied.isEmpty else { return .allowed }
-            return .partiallyDenied { response in
-                response.topics += denied.map { topic in
+        .offsetDelete: group(
+            OffsetDeleteRequest.self, .delete, \.groupID, \.errorCode
+        ).then(
+            .perEntry(
+                OffsetDeleteRequest.self, \.topics, \.topics,
+                allowIf: { $2.authorize(.read, .topic, $0.name) },
+                else: { topic in
                     .init(
                         name: topic.name,
                         partitions: topic.partitions.map {
@@ -54,9 +41,7 @@ extension AuthorizationGate {
                                 partitionIndex: $0.partitionIndex,
                                 errorCode: .topicAuthorizationFailed)
                         })
-                }
-            }
-        },
+                })),
         .offsetCommit: .checking(OffsetCommitRequest.self) { request, scope, access in
             guard access.authorize(.read, .group, request.groupID) else {
                 return .denied(
@@ -73,15 +58,51 @@ extension AuthorizationGate {
         .offsetFetch: .checking(OffsetFetchRequest.self, authorizeOffsetFetch),
     ]
 
-    /// Returns the gate for a membership request of the classic protocol, which requires READ on the group.
-    private static func classicMembership<Request: RequestMessage>(
-        _ type: Request.Type, _ group: FieldPath<Request, Identifier>,
+    /// Returns a gate that requires `operation` on the request's group and reports a denial in the top-level error
+    /// code.
+    static func group<Request: RequestMessage>(
+        _ type: Request.Type, _ operation: AclOperation, _ groupID: FieldPath<Request, Identifier>,
         _ code: FieldPath<Request.Response, ErrorCode>
     ) -> AuthorizationGate {
-        .checking(type) { request, _, access in
-            guard !access.authorize(.read, .group, request[keyPath: group]) else { return .allowed }
+        requiring(type, code, else: .groupAuthorizationFailed) { request, access in
+            access.authorize(operation, .group, request[keyPath: groupID])
+        }
+    }
+
+    /// Returns the gate for the heartbeat of a consumer, share or streams group. It requires READ on the group and
+    /// DESCRIBE on all of `topics`.
+    static func groupHeartbeat<Request: RequestMessage>(
+        _ type: Request.Type, _ groupID: FieldPath<Request, Identifier>,
+        _ code: FieldPath<Request.Response, ErrorCode>,
+        topics: @escaping @Sendable (Request) -> [Identifier]
+    ) -> AuthorizationGate {
+        group(type, .read, groupID, code).then(
+            requiring(type, code, else: .topicAuthorizationFailed) { request, access in
+                topics(request).allSatisfy { access.authorize(.describe, .topic, $0) }
+            })
+    }
+
+    /// Returns a gate that requires `operation` on each group in a list of group IDs.
+    static func perGroup<Request: RequestMessage, Result>(
+        _ type: Request.Type, _ operation: AclOperation,
+        _ groupIDs: FieldPath<Request, [Identifier]>,
+        _ results: FieldPath<Request.Response, [Result]>,
+        else errorResult: @escaping @Sendable (Identifier) -> Result
+    ) -> AuthorizationGate {
+        perEntry(
+            type, groupIDs, results, allowIf: { $2.authorize(operation, .group, $0) },
+            else: errorResult)
+    }
+
+    /// Returns a gate that responds with `error` in the top-level error code unless `isAllowed` returns true.
+    private static func requiring<Request: RequestMessage>(
+        _ type: Request.Type, _ code: FieldPath<Request.Response, ErrorCode>, else error: ErrorCode,
+        _ isAllowed: @escaping @Sendable (Request, RequestAuthorizer) -> Bool
+    ) -> AuthorizationGate {
+        checking(type) { request, _, access in
+            guard !isAllowed(request, access) else { return .allowed }
             var response = Request.Response()
-            response[keyPath: code] = .groupAuthorizationFailed
+            response[keyPath: code] = error
             return .denied(response)
         }
     }

@@ -7,21 +7,11 @@ package import WireMessages
 /// `GroupCoordinator.creatingMissingTopics`.
 extension AuthorizationGate {
     static let streamsGroups: [ApiKey: AuthorizationGate] = [
-        .streamsGroupHeartbeat: .checking(
-            StreamsGroupHeartbeatRequest.self
-        ) { request, _, access in
-            guard access.authorize(.read, .group, request.groupID) else {
-                return .denied(.init(errorCode: .groupAuthorizationFailed))
-            }
-            let topics = Set(request.topology?.topics ?? []).sorted()
-            guard topics.allSatisfy({ access.authorize(.describe, .topic, $0) }) else {
-                return .denied(.init(errorCode: .topicAuthorizationFailed))
-            }
-            return .allowed
-        },
-        .streamsGroupDescribe: .perEntry(
-            StreamsGroupDescribeRequest.self, \.groupIDs, \.groups,
-            allowIf: { $2.authorize(.describe, .group, $0) },
+        .streamsGroupHeartbeat: .groupHeartbeat(
+            StreamsGroupHeartbeatRequest.self, \.groupID, \.errorCode,
+            topics: { Set($0.topology?.topics ?? []).sorted() }),
+        .streamsGroupDescribe: .perGroup(
+            StreamsGroupDescribeRequest.self, .describe, \.groupIDs, \.groups,
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
     ]
 }
