@@ -72,8 +72,8 @@ enum ControllerAPIs {
         }
     }
 
-    /// Returns the entry for an admin API, which brokers forward. If `localResponse` returns a response, the node sends that
-    /// response without involving the controller.
+    /// Returns the entry for an admin API, which brokers forward. If `localResponse` returns a response, the node
+    /// sends that response without involving the controller.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>,
         localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in

@@ -40,17 +40,6 @@ extension AuthorizationGate {
             scope.context.respond(response)
             return nil
         },
-        .listOffsets: .perEntry(
-            ListOffsetsRequest.self, \.topics, \.topics,
-            allowIf: { $2.authorize(.describe, .topic, $0.name) },
-            else: { topic in
-                .init(
-                    name: topic.name,
-                    partitions: topic.partitions.map {
-                        .init(
-                            partitionIndex: $0.partitionIndex, errorCode: .topicAuthorizationFailed)
-                    })
-            }),
         .deleteRecords: .perEntry(
             DeleteRecordsRequest.self, \.topics, \.topics,
             allowIf: { $2.authorize(.delete, .topic, $0.name) },
@@ -61,6 +50,21 @@ extension AuthorizationGate {
                         .init(
                             partitionIndex: $0.partitionIndex, lowWatermark: -1,
                             errorCode: .topicAuthorizationFailed)
+                    })
+            }),
+    ]
+
+    /// The gates of the APIs that look up the offsets and producers of a partition.
+    static let partitionQueries: [ApiKey: AuthorizationGate] = [
+        .listOffsets: .perEntry(
+            ListOffsetsRequest.self, \.topics, \.topics,
+            allowIf: { $2.authorize(.describe, .topic, $0.name) },
+            else: { topic in
+                .init(
+                    name: topic.name,
+                    partitions: topic.partitions.map {
+                        .init(
+                            partitionIndex: $0.partitionIndex, errorCode: .topicAuthorizationFailed)
                     })
             }),
         .offsetForLeaderEpoch: .perEntry(

@@ -20,8 +20,8 @@ extension AuthorizationGate {
             .expireDelegationToken: .passThrough, .describeDelegationToken: .passThrough,
         ]
         for gates in [
-            records, groups, transactions, shareGroups, shareState, streamsGroups, topics, cluster,
-            interNode,
+            records, partitionQueries, groups, transactions, shareGroups, shareState, streamsGroups,
+            topics, cluster, security, configs, interNode,
         ] {
             all.merge(gates) { _, _ in preconditionFailure("An API has more than one gate.") }
         }
@@ -37,23 +37,6 @@ extension AuthorizationGate {
 
     /// The gates of the cluster administration APIs.
     private static let cluster: [ApiKey: AuthorizationGate] = [
-        .describeAcls: .cluster(DescribeAclsRequest.self, .describe, \.errorCode, \.errorMessage),
-        .createAcls: .checking(CreateAclsRequest.self) { request, _, access in
-            guard !access.authorize(.alter) else { return .allowed }
-            var response = CreateAclsResponse()
-            response.results = request.creations.map { _ in
-                .init(errorCode: .clusterAuthorizationFailed, errorMessage: nil)
-            }
-            return .denied(response)
-        },
-        .deleteAcls: .checking(DeleteAclsRequest.self) { request, _, access in
-            guard !access.authorize(.alter) else { return .allowed }
-            var response = DeleteAclsResponse()
-            response.filterResults = request.filters.map { _ in
-                .init(errorCode: .clusterAuthorizationFailed, errorMessage: nil)
-            }
-            return .denied(response)
-        },
         .alterReplicaLogDirs: .checking(AlterReplicaLogDirsRequest.self) { request, _, access in
             guard !access.authorize(.alter) else { return .allowed }
             var response = AlterReplicaLogDirsResponse()
@@ -76,17 +59,40 @@ extension AuthorizationGate {
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
-        .describeClientQuotas: .cluster(
-            DescribeClientQuotasRequest.self, .describeConfigs, \.errorCode, \.errorMessage),
-        .alterClientQuotas: .checking(AlterClientQuotasRequest.self) { request, _, access in
-            guard !access.authorize(.alterConfigs) else { return .allowed }
-            var response = AlterClientQuotasResponse()
-            response.entries = request.entries.map { entry in
-                .init(
-                    errorCode: .clusterAuthorizationFailed, errorMessage: nil,
-                    entity: entry.entity.map {
-                        .init(entityType: $0.entityType, entityName: $0.entityName)
-                    })
+        .describeQuorum: .cluster(
+            DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
+        .updateFeatures: .cluster(
+            UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
+        .unregisterBroker: .cluster(
+            UnregisterBrokerRequest.self, .alter, \.errorCode, \.errorMessage),
+        .addRaftVoter: .cluster(AddRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
+        .removeRaftVoter: .cluster(
+            RemoveRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
+        // As in Kafka, a controller describes the cluster only to a client that may alter it (KIP-919).
+        .describeCluster: .checking(DescribeClusterRequest.self) { _, scope, access in
+            guard scope.context.listener.kind == .controller, !access.authorize(.alter) else {
+                return .allowed
+            }
+            return .denied(.init(errorCode: .clusterAuthorizationFailed))
+        },
+    ]
+
+    /// The gates of the ACL and SCRAM credential APIs.
+    private static let security: [ApiKey: AuthorizationGate] = [
+        .describeAcls: .cluster(DescribeAclsRequest.self, .describe, \.errorCode, \.errorMessage),
+        .createAcls: .checking(CreateAclsRequest.self) { request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            var response = CreateAclsResponse()
+            response.results = request.creations.map { _ in
+                .init(errorCode: .clusterAuthorizationFailed, errorMessage: nil)
+            }
+            return .denied(response)
+        },
+        .deleteAcls: .checking(DeleteAclsRequest.self) { request, _, access in
+            guard !access.authorize(.alter) else { return .allowed }
+            var response = DeleteAclsResponse()
+            response.filterResults = request.filters.map { _ in
+                .init(errorCode: .clusterAuthorizationFailed, errorMessage: nil)
             }
             return .denied(response)
         },
@@ -99,24 +105,10 @@ extension AuthorizationGate {
                 AlterUserScramCredentialsResponse.errorResponse(
                     request, .clusterAuthorizationFailed, nil))
         },
-        .describeQuorum: .cluster(
-            DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
-        .updateFeatures: .cluster(
-            UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
-        .unregisterBroker: .cluster(
-            UnregisterBrokerRequest.self, .alter, \.errorCode, \.errorMessage),
-        .addRaftVoter: .cluster(AddRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
-        .removeRaftVoter: .cluster(
-            RemoveRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
-        .listConfigResources: .cluster(
-            ListConfigResourcesRequest.self, .describeConfigs, \.errorCode),
-        // As in Kafka, a controller describes the cluster only to a client that may alter it (KIP-919).
-        .describeCluster: .checking(DescribeClusterRequest.self) { _, scope, access in
-            guard scope.context.listener.kind == .controller, !access.authorize(.alter) else {
-                return .allowed
-            }
-            return .denied(.init(errorCode: .clusterAuthorizationFailed))
-        },
+    ]
+
+    /// The gates of the config and client quota APIs.
+    private static let configs: [ApiKey: AuthorizationGate] = [
         .describeConfigs: .perEntry(
             DescribeConfigsRequest.self, \.resources, \.results,
             allowIf: { $2.authorize(.describeConfigs, ofKind: $0.resourceType, $0.resourceName) },
@@ -144,6 +136,22 @@ extension AuthorizationGate {
                     errorMessage: nil,
                     resourceType: $0.resourceType, resourceName: $0.resourceName)
             }),
+        .listConfigResources: .cluster(
+            ListConfigResourcesRequest.self, .describeConfigs, \.errorCode),
+        .describeClientQuotas: .cluster(
+            DescribeClientQuotasRequest.self, .describeConfigs, \.errorCode, \.errorMessage),
+        .alterClientQuotas: .checking(AlterClientQuotasRequest.self) { request, _, access in
+            guard !access.authorize(.alterConfigs) else { return .allowed }
+            var response = AlterClientQuotasResponse()
+            response.entries = request.entries.map { entry in
+                .init(
+                    errorCode: .clusterAuthorizationFailed, errorMessage: nil,
+                    entity: entry.entity.map {
+                        .init(entityType: $0.entityType, entityName: $0.entityName)
+                    })
+            }
+            return .denied(response)
+        },
     ]
 
     /// The gates of the inter-node APIs, which all require CLUSTER_ACTION.
