@@ -11,7 +11,7 @@ extension APITable {
     package static let supported: APITable = {
         let broker: [ListenerKind] = [.broker]
         let controller: [ListenerKind] = [.controller]
-        let both: [ListenerKind] = [.broker, .controller]
+        let allListeners: [ListenerKind] = [.broker, .controller]
         var entries: [APIEntry] = []
         // The ApiVersions handler needs the finished table, so it looks the table up lazily.
         @Sendable func table() -> APITable { APITable.supported }
@@ -20,7 +20,7 @@ extension APITable {
                 .produce, 3...13,
                 advertisedMinVersion: ApiVersionsHandler.advertisedMinProduceVersion, on: broker,
                 ProduceHandler.handle),
-            APIEntry(.fetch, 4...18, on: both) { (scope) throws(DecodeError) in
+            APIEntry(.fetch, 4...18, on: allListeners) { (scope) throws(DecodeError) in
                 switch scope.context.listener.kind {
                 case .broker: try FetchHandler.handle(scope)
                 case .controller: try QuorumFetchHandler.handle(scope)
@@ -29,26 +29,28 @@ extension APITable {
             APIEntry(.listOffsets, 1...11, on: broker, ListOffsetsHandler.handle),
             APIEntry(.metadata, 0...13, on: broker, MetadataHandler.handle),
             APIEntry(.findCoordinator, 0...6, on: broker, FindCoordinatorHandler.handle),
-            APIEntry(.apiVersions, ApiVersionsHandler.versions, on: both) {
+            APIEntry(.apiVersions, ApiVersionsHandler.versions, on: allListeners) {
                 (scope) throws(DecodeError) in try ApiVersionsHandler.handle(scope, table())
             },
-            APIEntry(.saslHandshake, 0...1, on: both, SaslHandshakeHandler.handle),
-            APIEntry(.saslAuthenticate, 0...2, on: both, SaslAuthenticateHandler.handle),
+            APIEntry(.saslHandshake, 0...1, on: allListeners, SaslHandshakeHandler.handle),
+            APIEntry(.saslAuthenticate, 0...2, on: allListeners, SaslAuthenticateHandler.handle),
             APIEntry(.deleteRecords, 0...2, on: broker, DeleteRecordsHandler.handle),
             APIEntry(.offsetForLeaderEpoch, 2...4, on: broker, OffsetForLeaderEpochHandler.handle),
-            APIEntry(.describeAcls, 1...3, on: both, DescribeAclsHandler.handle),
-            APIEntry(.describeConfigs, 1...4, on: both, DescribeConfigsHandler.handle),
+            APIEntry(.describeAcls, 1...3, on: allListeners, DescribeAclsHandler.handle),
+            APIEntry(.describeConfigs, 1...4, on: allListeners, DescribeConfigsHandler.handle),
             APIEntry(.alterReplicaLogDirs, 1...2, on: broker, AlterReplicaLogDirsHandler.handle),
             APIEntry(.describeLogDirs, 1...5, on: broker, DescribeLogDirsHandler.handle),
-            APIEntry(.describeCluster, 0...2, on: both, DescribeClusterHandler.handle),
+            APIEntry(.describeCluster, 0...2, on: allListeners, DescribeClusterHandler.handle),
             APIEntry(.describeClientQuotas, 0...1, on: broker, DescribeClientQuotasHandler.handle),
             APIEntry(
-                .describeUserScramCredentials, 0...0, on: both,
+                .describeUserScramCredentials, 0...0, on: allListeners,
                 DescribeUserScramCredentialsHandler.handle),
             APIEntry(
-                .describeDelegationToken, 1...3, on: both, DescribeDelegationTokenHandler.handle),
+                .describeDelegationToken, 1...3, on: allListeners,
+                DescribeDelegationTokenHandler.handle),
             APIEntry(.describeProducers, 0...0, on: broker, DescribeProducersHandler.handle),
-            APIEntry(.listConfigResources, 0...1, on: both, ListConfigResourcesHandler.handle),
+            APIEntry(
+                .listConfigResources, 0...1, on: allListeners, ListConfigResourcesHandler.handle),
             APIEntry(
                 .describeTopicPartitions, 0...0, on: broker,
                 DescribeTopicPartitionsHandler.handle),
@@ -58,10 +60,10 @@ extension APITable {
             APIEntry(.beginQuorumEpoch, 0...1, on: controller, BeginQuorumEpochHandler.handle),
             APIEntry(.endQuorumEpoch, 0...1, on: controller, EndQuorumEpochHandler.handle),
             APIEntry(.fetchSnapshot, 0...1, on: controller, FetchSnapshotHandler.handle),
-            APIEntry(.describeQuorum, 0...2, on: both, DescribeQuorumHandler.handle),
+            APIEntry(.describeQuorum, 0...2, on: allListeners, DescribeQuorumHandler.handle),
             APIEntry(.envelope, 0...0, on: controller, EnvelopeHandler.handle),
-            APIEntry(.addRaftVoter, 0...1, on: both, AddRaftVoterHandler.handle),
-            APIEntry(.removeRaftVoter, 0...0, on: both, RemoveRaftVoterHandler.handle),
+            APIEntry(.addRaftVoter, 0...1, on: allListeners, AddRaftVoterHandler.handle),
+            APIEntry(.removeRaftVoter, 0...0, on: allListeners, RemoveRaftVoterHandler.handle),
             APIEntry(.updateRaftVoter, 0...0, on: controller, UpdateRaftVoterHandler.handle),
         ]
         entries += groups(on: broker)

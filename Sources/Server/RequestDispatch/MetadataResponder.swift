@@ -15,18 +15,18 @@ package import WireMessages
 ///   as it responds, and this broker cannot name its successor (decision 0066).
 package final class MetadataResponder {
     /// The most responses that one shard holds. Further requests get their response at once.
-    static let heldMax = 10_000
+    static let delayedMax = 10_000
     /// How often held responses are checked.
     private static let checkInterval = Duration.milliseconds(10)
 
-    private struct HeldResponse {
+    private struct DelayedResponse {
         let context: RequestContext
         let leaders: Set<BrokerID>
         let build: () -> MetadataResponse
     }
 
     private unowned let shard: Shard
-    private var held: [HeldResponse] = []
+    private var delayed: [DelayedResponse] = []
 
     init(_ shard: Shard) { self.shard = shard }
 
@@ -56,16 +56,16 @@ package final class MetadataResponder {
                     $0.partitions.contains { $0.leaderID == leader.rawValue }
                 }
             }
-        guard !leaders.isEmpty, held.count < Self.heldMax else {
+        guard !leaders.isEmpty, delayed.count < Self.delayedMax else {
             scope.context.respond(response)
             return
         }
-        if held.isEmpty { scheduleCheck() }
-        held.append(HeldResponse(context: scope.context, leaders: leaders, build: build))
+        if delayed.isEmpty { scheduleCheck() }
+        delayed.append(DelayedResponse(context: scope.context, leaders: leaders, build: build))
     }
 
     /// Drops the held responses when a simulated process ends.
-    func removeAll() { held = [] }
+    func removeAll() { delayed = [] }
 
     private func mustRedirect(_ connection: ClientConnection, _ response: MetadataResponse) -> Bool
     {
@@ -87,13 +87,15 @@ package final class MetadataResponder {
 
     private func check() {
         // The controller fences a broker and moves its partitions in one batch of records.
-        let undecided = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now)
-            .filter {
-                shard.context.image.broker($0)?.isFenced == false
-            }
-        let ready = held.filter { $0.leaders.isDisjoint(with: undecided) }
-        held.removeAll { $0.leaders.isDisjoint(with: undecided) }
-        if !held.isEmpty { scheduleCheck() }
+        let disconnected = shard.context.node.disconnectedLeaders.current(
+            at: shard.context.loop.now
+        )
+        .filter {
+            shard.context.image.broker($0)?.isFenced == false
+        }
+        let ready = delayed.filter { $0.leaders.isDisjoint(with: disconnected) }
+        delayed.removeAll { $0.leaders.isDisjoint(with: disconnected) }
+        if !delayed.isEmpty { scheduleCheck() }
         for request in ready { request.context.respond(request.build()) }
     }
 }

@@ -29,9 +29,9 @@ struct ConfigCache {
         resolve: () -> [Config]
     ) -> [Config] {
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
-        let own = ConfigResource(kind, resource.resourceName)
-        let isDistinct = kind == .broker || !image.config(of: own).isEmpty
-        let key = Key(type: resource.resourceType, resource: isDistinct ? own : nil)
+        let configResource = ConfigResource(kind, resource.resourceName)
+        let isDistinct = kind == .broker || !image.config(of: configResource).isEmpty
+        let key = Key(type: resource.resourceType, resource: isDistinct ? configResource : nil)
         var entry = entries[key] ?? Entry(configs: resolve())
         defer { entries[key] = entry }
         // As in Kafka, an empty list of keys selects all configurations.

@@ -34,14 +34,14 @@ enum TLSConfigChangeValidator {
             $0.resourceType == kind && $0.resourceName == "\(shard.context.nodeID.rawValue)"
         }.flatMap(\.configs)
         guard changes.contains(where: { $0.name.contains("ssl.") }) else { return nil }
-        var own = shard.context.brokerSettings.dynamicPerBroker
+        var perBroker = shard.context.brokerSettings.dynamicPerBroker
         for change in changes {
             // Apply only SET (0) and DELETE (1). APPEND and SUBTRACT are for list configs.
-            if change.configOperation <= 1 { own[change.name] = change.value }
+            if change.configOperation <= 1 { perBroker[change.name] = change.value }
         }
         var settings = shard.context.brokerSettings
         // Ignore invalid values here. The controller rejects them.
-        _ = settings.replaceDynamic(clusterDefault: settings.dynamicDefault, perBroker: own)
+        _ = settings.replaceDynamic(clusterDefault: settings.dynamicDefault, perBroker: perBroker)
         return settings
     }
 

@@ -11,12 +11,12 @@ internal import ServerCore
 /// connection in order, and an interruption never overtakes its request.
 final class ForwardedFetch: ParkedFetch {
     /// The part that lives on the session's loop.
-    private final class Remote {
+    private final class OwnerState {
         var operation: FetchOperation?
     }
 
     private(set) var isCompleted = false
-    private let remote: LoopBound<Remote>
+    private let ownerState: LoopBound<OwnerState>
 
     /// Starts a fetch on `owner`.
     ///
@@ -28,11 +28,11 @@ final class ForwardedFetch: ParkedFetch {
             @escaping @Sendable (Shard, _ completed: @escaping (Duration) -> Void) ->
             FetchOperation?
     ) {
-        let remote = LoopBound(Remote(), on: owner.loop)
-        self.remote = remote
+        let ownerState = LoopBound(OwnerState(), on: owner.loop)
+        self.ownerState = ownerState
         let local = LoopBound((self, connection), on: loop)
         owner.postCoalesced { shard in
-            remote.take().operation = begin(shard) { throttleTime in
+            ownerState.take().operation = begin(shard) { throttleTime in
                 local.postCoalesced { fetch, connection in
                     fetch.isCompleted = true
                     connection?.mute(for: throttleTime)
@@ -43,7 +43,7 @@ final class ForwardedFetch: ParkedFetch {
 
     func interrupt() {
         guard !isCompleted else { return }
-        remote.postCoalesced { $0.operation?.interrupt() }
+        ownerState.postCoalesced { $0.operation?.interrupt() }
     }
 
     /// The session's cache ends the operation, on its own loop.

@@ -11,16 +11,16 @@ extension GroupHistory {
     ) -> [RawTaggedField] {
         guard isRequested else { return [] }
         var history = GroupHistory()
-        history.rebalances = rebalances.map { done in
+        history.rebalances = rebalances.map { rebalance in
             var entry = GroupHistory.Rebalance()
-            entry.cause = done.cause.text
-            entry.memberID = done.member
-            entry.beganMs = done.startTime.rawValue
-            entry.tookMs = done.duration.inMilliseconds
-            entry.waitedForMemberID = done.waitedFor
-            entry.hasTimedOut = done.hasTimedOut
-            entry.generation = done.generation
-            entry.members = Int32(clamping: done.members)
+            entry.cause = rebalance.cause.text
+            entry.memberID = rebalance.member
+            entry.beganMs = rebalance.startTime.rawValue
+            entry.tookMs = rebalance.duration.inMilliseconds
+            entry.waitedForMemberID = rebalance.waitedFor
+            entry.hasTimedOut = rebalance.hasTimedOut
+            entry.generation = rebalance.generation
+            entry.members = Int32(clamping: rebalance.members)
             return entry
         }
         do throws(EncodeError) {

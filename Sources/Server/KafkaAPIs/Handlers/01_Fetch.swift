@@ -72,10 +72,10 @@ enum FetchHandler {
     static let memoryPressureWaitMs: Int64 = 500
 
     private static func waitMs(of request: FetchRequest, _ shard: Shard) -> Int64 {
-        let wanted = max(Int64(request.maxWaitMs), 0)
-        guard wanted > memoryPressureWaitMs else { return wanted }
+        let requestedMs = max(Int64(request.maxWaitMs), 0)
+        guard requestedMs > memoryPressureWaitMs else { return requestedMs }
         let budget = shard.context.node.requestBudget
-        return budget.used > budget.limit / 2 ? memoryPressureWaitMs : wanted
+        return budget.used > budget.limit / 2 ? memoryPressureWaitMs : requestedMs
     }
 
     /// Serves a request on the loop that holds its session, and returns the operation if it has to wait.
@@ -142,8 +142,8 @@ enum FetchHandler {
         }
         // Put this shard last, so that the other shards read their partitions in parallel with it.
         var parts = shard.context.node.byShard(found, \.key)
-        if let own = parts.firstIndex(where: { $0.shard == shard.context.index }) {
-            parts.append(parts.remove(at: own))
+        if let localIndex = parts.firstIndex(where: { $0.shard == shard.context.index }) {
+            parts.append(parts.remove(at: localIndex))
         }
         return FetchPlan(partsByShard: parts, results: results, mayGainTargets: use.isPartial)
     }
@@ -221,10 +221,10 @@ extension FetchClient {
             self = .follower(BrokerID(replica), BrokerEpoch(request.replicaState.replicaEpoch))
         } else {
             let isTool = replica == -2
-            let place = ClientLocation(rack: request.rackID, listener: listener, isTool: isTool)
+            let location = ClientLocation(rack: request.rackID, listener: listener, isTool: isTool)
             self = .consumer(
                 readCommitted: request.isolationLevel == 1,
-                at: version >= 11 || isTool ? place : nil)
+                at: version >= 11 || isTool ? location : nil)
         }
     }
 }

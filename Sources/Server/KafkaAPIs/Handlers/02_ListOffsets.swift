@@ -63,12 +63,12 @@ enum ListOffsetsHandler {
     }
 
     private static func duplicates(in request: ListOffsetsRequest) -> Set<TopicPartition> {
-        var seen: Set<TopicPartition> = []
+        var uniquePartitions: Set<TopicPartition> = []
         var duplicates: Set<TopicPartition> = []
         for topic in request.topics {
             for partition in topic.partitions {
                 let name = TopicPartition(topic.name, partition.partitionIndex)
-                if !seen.insert(name).inserted { duplicates.insert(name) }
+                if !uniquePartitions.insert(name).inserted { duplicates.insert(name) }
             }
         }
         return duplicates

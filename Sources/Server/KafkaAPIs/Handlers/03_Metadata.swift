@@ -64,11 +64,11 @@ enum MetadataHandler {
         }
         var names: [Identifier] = []
         var denied: [Identifier: ErrorCode] = [:]
-        var seen: Set<Identifier> = []
+        var uniqueNames: Set<Identifier> = []
         for topic in request.topics ?? [] {
             guard let name = topic.name, !name.isEmpty,
                 shard.context.image.topicID(named: name) == nil,
-                seen.insert(name).inserted, access.canSee(.topic, name)
+                uniqueNames.insert(name).inserted, access.canSee(.topic, name)
             else { continue }
             if let access, !access.isAllowed(.create), !access.authorize(.create, .topic, name) {
                 denied[name] = .topicAuthorizationFailed
@@ -104,8 +104,8 @@ enum MetadataHandler {
             shard: shard, listener: listener, version: context.version,
             includesOperations: request.includeTopicAuthorizedOperations, access: access)
         if let requested = request.topics, context.version >= 1 || !requested.isEmpty {
-            var seen: Set<RequestedTopicKey> = []
-            for topic in requested where seen.insert(RequestedTopicKey(topic)).inserted {
+            var uniqueKeys: Set<RequestedTopicKey> = []
+            for topic in requested where uniqueKeys.insert(RequestedTopicKey(topic)).inserted {
                 response.topics.append(builder.topic(topic, failures))
             }
         } else {

@@ -52,8 +52,8 @@ enum OffsetFetchHandler {
         } finish: { results in
             context.respond(
                 version >= OffsetFetchRequest.groupsFrom
-                    ? OffsetFetchResponse(many: results, version)
-                    : OffsetFetchResponse(one: results[0], version))
+                    ? OffsetFetchResponse(batchedGroups: results, version)
+                    : OffsetFetchResponse(singleGroup: results[0], version))
         }
     }
 }
@@ -167,8 +167,10 @@ extension GroupCoordinator {
     fileprivate func fetchOffsets(_ request: GroupOffsetFetchRequest, _ error: ErrorCode)
         -> GroupOffsetFetchResult
     {
-        let fault = error == .none ? fetchError(request) : error
-        if let fault, fault != .none { return GroupOffsetFetchResult(failing: request, fault) }
+        let groupError = error == .none ? fetchError(request) : error
+        if let groupError, groupError != .none {
+            return GroupOffsetFetchResult(failing: request, groupError)
+        }
         var result = GroupOffsetFetchResult(request.group)
         guard let topics = request.topics else {
             result.topics = allOffsets(request)
@@ -231,7 +233,7 @@ extension GroupCoordinator {
 }
 
 extension OffsetFetchResponse {
-    fileprivate init(one result: GroupOffsetFetchResult, _ version: Int16) {
+    fileprivate init(singleGroup result: GroupOffsetFetchResult, _ version: Int16) {
         self.init()
         if version >= OffsetFetchRequest.topLevelErrorFrom { errorCode = result.error }
         guard errorCode == .none else { return }
@@ -252,7 +254,7 @@ extension OffsetFetchResponse {
         }
     }
 
-    fileprivate init(many results: [GroupOffsetFetchResult], _ version: Int16) {
+    fileprivate init(batchedGroups results: [GroupOffsetFetchResult], _ version: Int16) {
         self.init()
         groups = results.map { result in
             var group = OffsetFetchResponseGroup()

@@ -42,12 +42,12 @@ enum FindCoordinatorHandler {
         }
         let shard = scope.shard
         shard.topicWaiter.ensureInternalTopic(topic) {
-            let isElsewhere = {
+            let areCoordinatorsRemote = {
                 keys(of: request, context).allSatisfy {
                     leader(of: $0, in: topic, shard) != shard.context.nodeID
                 }
             }
-            shard.context.whenLeased(unless: isElsewhere) { _ in
+            shard.context.whenLeased(unless: areCoordinatorsRemote) { _ in
                 context.respond(response(request, context, shard, topic))
             }
         }

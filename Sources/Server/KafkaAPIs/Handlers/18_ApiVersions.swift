@@ -27,11 +27,11 @@ enum ApiVersionsHandler {
         guard versions.contains(context.version) else {
             var response = ApiVersionsResponse()
             response.errorCode = .unsupportedVersion
-            var own = ApiVersionsResponse.ApiVersion()
-            own.apiKey = ApiKey.apiVersions.rawValue
-            own.minVersion = versions.lowerBound
-            own.maxVersion = versions.upperBound
-            response.apiKeys = [own]
+            var supported = ApiVersionsResponse.ApiVersion()
+            supported.apiKey = ApiKey.apiVersions.rawValue
+            supported.minVersion = versions.lowerBound
+            supported.maxVersion = versions.upperBound
+            response.apiKeys = [supported]
             context.respond(response, version: 0)
             return
         }
@@ -103,21 +103,23 @@ enum ApiVersionsHandler {
         guard listener == .broker, entry.key.descriptor?.isForwarded == true,
             let controller = shard.controllerVersions
         else { return entry.versions }
-        guard let offered = controller[entry.key], offered.overlaps(entry.versions) else {
+        guard let controllerRange = controller[entry.key], controllerRange.overlaps(entry.versions)
+        else {
             return nil
         }
-        return offered.clamped(to: entry.versions)
+        return controllerRange.clamped(to: entry.versions)
     }
 
     /// Validates the software name and version (KIP-511). Both may contain letters, digits, dashes and dots, and must
     /// begin and end with a letter or digit.
     private static func isValid(_ request: ApiVersionsRequest) -> Bool {
         [request.clientSoftwareName, request.clientSoftwareVersion].allSatisfy { text in
-            let isInner = { (byte: UInt8) in
+            let isAllowedCharacter = { (byte: UInt8) in
                 isAlphanumeric(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".")
             }
             guard let first = text.utf8.first, let last = text.utf8.last else { return false }
-            return isAlphanumeric(first) && isAlphanumeric(last) && text.utf8.allSatisfy(isInner)
+            return isAlphanumeric(first) && isAlphanumeric(last)
+                && text.utf8.allSatisfy(isAllowedCharacter)
         }
     }
 

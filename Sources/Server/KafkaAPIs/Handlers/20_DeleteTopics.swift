@@ -54,7 +54,7 @@ enum DeleteTopicsHandler {
                     response.responses.append(makeEntry(result))
                 } else {
                     let cause = outcome.rejection ?? ControllerError(.unknownServerError)
-                    response.responses.append(errorEntry(state, adapted(cause, version)))
+                    response.responses.append(errorEntry(state, clientError(cause, version)))
                 }
             }
             completion(response)
@@ -77,7 +77,7 @@ enum DeleteTopicsHandler {
     }
 
     /// Maps TOPIC_DELETION_DISABLED to INVALID_REQUEST for versions before v3.
-    private static func adapted(_ error: ControllerError, _ version: Int16) -> ControllerError {
+    private static func clientError(_ error: ControllerError, _ version: Int16) -> ControllerError {
         guard error.code == .topicDeletionDisabled, version < 3 else { return error }
         return ControllerError(.invalidRequest, error.message)
     }

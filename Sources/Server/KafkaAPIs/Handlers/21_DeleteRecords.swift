@@ -22,7 +22,7 @@ enum DeleteRecordsHandler {
         }
         let bound = LoopBound(operation, on: shard.context.loop)
         var parts: [DeleteRecordsPartition] = []
-        var early: [(Int, DeleteRecordsResult)] = []
+        var rejected: [(Int, DeleteRecordsResult)] = []
         var index = 0
         for topic in request.topics {
             let isInternal = InternalTopics.contains(topic.name)
@@ -32,7 +32,7 @@ enum DeleteRecordsHandler {
                 guard let id, !isInternal else {
                     let error =
                         isInternal ? ErrorCode.invalidTopicException : .unknownTopicOrPartition
-                    early.append((index, DeleteRecordsResult(error: error)))
+                    rejected.append((index, DeleteRecordsResult(error: error)))
                     continue
                 }
                 parts.append(
@@ -47,7 +47,7 @@ enum DeleteRecordsHandler {
                 $0.replicaManager.deleteRecords(parts, until: deadline, for: bound)
             }
         }
-        for (index, outcome) in early { operation.record(index, outcome) }
+        for (index, outcome) in rejected { operation.record(index, outcome) }
     }
 
     private static func response(

@@ -47,18 +47,20 @@ enum InitProducerIdHandler {
             completion(.error(.invalidRequest))
             return
         }
-        let former =
+        let currentProducer =
             request.producerID < 0
             ? nil
             : TransactionalProducerIdentity(
                 ProducerID(request.producerID), epoch: request.producerEpoch)
         let initRequest = InitProducerIDParams(
-            id, timeout: .milliseconds(request.transactionTimeoutMs), currentProducer: former)
+            id, timeout: .milliseconds(request.transactionTimeoutMs),
+            currentProducer: currentProducer)
         shard.coordinatorManager.withTransactionCoordinator(
             id, onRejection: { completion(.error($0)) }
         ) { coordinator in
-            coordinator.handle(id, completion) { stateMachine, fresh, ticket, time in
-                stateMachine.initialize(initRequest, newProducerID: fresh, ticket, time: time)
+            coordinator.handle(id, completion) { stateMachine, newProducerID, ticket, time in
+                stateMachine.initialize(
+                    initRequest, newProducerID: newProducerID, ticket, time: time)
             }
         }
     }

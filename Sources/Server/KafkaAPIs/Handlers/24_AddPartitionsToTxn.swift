@@ -50,7 +50,7 @@ enum AddPartitionsToTxnHandler {
 
     private static func addPartitions(
         _ wire: Wire.AddPartitionsToTxnTransaction, _ version: Int16, _ shard: Shard,
-        _ done: @escaping @Sendable ([ErrorCode]) -> Void
+        _ completion: @escaping @Sendable ([ErrorCode]) -> Void
     ) {
         let partitions = wire.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.name, $0) }
@@ -65,7 +65,7 @@ enum AddPartitionsToTxnHandler {
                 ? .unknownTopicOrPartition : .none
         }
         guard wire.verifyOnly || errors.allSatisfy({ $0 == .none }) else {
-            done(errors.map { $0 == .none ? .operationNotAttempted : $0 })
+            completion(errors.map { $0 == .none ? .operationNotAttempted : $0 })
             return
         }
         let request = AddPartitionsParams(
@@ -74,7 +74,7 @@ enum AddPartitionsToTxnHandler {
             partitions,
             clientVersion: version >= 4 ? 2 : 0)
         shard.coordinatorManager.addPartitionsToTransaction(
-            request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, done)
+            request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, completion)
     }
 
     private static func topics(

@@ -16,18 +16,18 @@ enum EndTxnHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: EndTxnRequest = try scope.request()
         let context = scope.context
-        let raisesEpoch = context.version >= 5
+        let bumpsEpoch = context.version >= 5
         let request = EndTransactionParams(
             wire.transactionalID,
             TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
-            isCommit: wire.committed, bumpsEpoch: raisesEpoch)
+            isCommit: wire.committed, bumpsEpoch: bumpsEpoch)
         @Sendable func respond(_ reply: TransactionReply) {
             var response = EndTxnResponse()
             switch reply {
             case .error(let error):
                 response.errorCode = error.downgradingProducerFenced(before: 2, in: context.version)
             case .producer(let id, let epoch):
-                guard raisesEpoch else { break }
+                guard bumpsEpoch else { break }
                 response.producerID = id.rawValue
                 response.producerEpoch = epoch
             case .needsProducerID, .partitions:
@@ -38,8 +38,8 @@ enum EndTxnHandler {
         scope.shard.coordinatorManager.withTransactionCoordinator(
             request.id, onRejection: { respond(.error($0)) }
         ) {
-            $0.handle(request.id, respond) { stateMachine, fresh, ticket, time in
-                stateMachine.end(request, newProducerID: fresh, ticket, time: time)
+            $0.handle(request.id, respond) { stateMachine, newProducerID, ticket, time in
+                stateMachine.end(request, newProducerID: newProducerID, ticket, time: time)
             }
         }
     }

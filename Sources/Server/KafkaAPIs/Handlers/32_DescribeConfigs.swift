@@ -29,7 +29,7 @@ enum DescribeConfigsHandler {
         let logging: Logging
 
         /// Whether the broker resource `name` is this node.
-        func isOwn(_ name: Identifier) -> Bool { name == "\(nodeID.rawValue)" }
+        func isLocalNode(_ name: Identifier) -> Bool { name == "\(nodeID.rawValue)" }
 
         /// The dynamic configs of a resource. A group or subscription can have them without existing.
         func overrides(_ kind: ConfigResourceKind, _ name: Identifier) -> [String: String] {
@@ -84,9 +84,9 @@ enum DescribeConfigsHandler {
             entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
         case .broker where resource.resourceName.isEmpty:
             entries = { view.settings.clusterDefaultEntries }
-        case .broker where view.isOwn(resource.resourceName):
+        case .broker where view.isLocalNode(resource.resourceName):
             entries = { view.settings.brokerEntries }
-        case .brokerLogger where view.isOwn(resource.resourceName):
+        case .brokerLogger where view.isLocalNode(resource.resourceName):
             result.configs = cache.configs(of: resource, in: view.image) {
                 LoggerLevels.describe(view.logging)
             }

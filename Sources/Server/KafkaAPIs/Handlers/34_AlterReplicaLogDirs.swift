@@ -16,7 +16,7 @@ internal import WireMessages
 /// For a replica that this broker does not host yet the request returns an error, and the broker records the directory
 /// in which to create it.
 enum AlterReplicaLogDirsHandler {
-    private struct Move: Sendable {
+    private struct ReplicaMove: Sendable {
         let name: TopicPartition
         let target: LogDirectoryHandle?
     }
@@ -24,7 +24,7 @@ enum AlterReplicaLogDirsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AlterReplicaLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        var items: [PartitionQuery<Move, (TopicPartition, ErrorCode)>.Item] = []
+        var items: [PartitionQuery<ReplicaMove, (TopicPartition, ErrorCode)>.Item] = []
         for directory in request.dirs {
             let target = shard.replicaManager.storage.directory(at: directory.path)
             for topic in directory.topics {
@@ -33,7 +33,7 @@ enum AlterReplicaLogDirsHandler {
                     items.append(
                         .init(
                             key: id.map { PartitionKey($0, partition) },
-                            query: Move(
+                            query: ReplicaMove(
                                 name: TopicPartition(topic.name, partition), target: target)))
                 }
             }
@@ -50,7 +50,7 @@ enum AlterReplicaLogDirsHandler {
         }
     }
 
-    private static func prefer(_ move: Move, in storage: BrokerStorage) {
+    private static func prefer(_ move: ReplicaMove, in storage: BrokerStorage) {
         guard let target = move.target,
             TopicNameValidator.validationError(in: move.name.topic) == nil
         else { return }

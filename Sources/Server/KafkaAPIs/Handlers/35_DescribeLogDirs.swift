@@ -20,7 +20,7 @@ enum DescribeLogDirsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        let wanted = request.topics.map { topics in
+        let requested = request.topics.map { topics in
             Set(
                 topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, $0) } }
             )
@@ -28,7 +28,7 @@ enum DescribeLogDirsHandler {
         let storage = shard.replicaManager.storage
         var replicas: [ReplicaSize] = []
         var spaces: [DirectorySpace] = []
-        let both = ResultCollector<Bool>(count: 2) { _ in
+        let sizesAndSpaces = ResultCollector<Bool>(count: 2) { _ in
             var response = DescribeLogDirsResponse()
             response.results = zip(storage.directories, spaces).map { directory, space in
                 result(of: directory, space, replicas.filter { $0.path == directory.path })
@@ -37,12 +37,12 @@ enum DescribeLogDirsHandler {
         }
         let collector = ResultCollector<[ReplicaSize]>(count: shard.peers.count) { lists in
             replicas = lists.flatMap(\.self).sorted { $0.order < $1.order }
-            both.record(0, true)
+            sizesAndSpaces.record(0, true)
         }
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
             peer.run { shard in
-                let sizes = shard.replicaManager.replicaSizes(of: wanted)
+                let sizes = shard.replicaManager.replicaSizes(of: requested)
                 bound.run { $0.record(index, sizes) }
             }
         }
@@ -50,7 +50,7 @@ enum DescribeLogDirsHandler {
             of: storage.directories, on: shard.context.loop, shard.context.node.world.fileSystem
         ) { measured in
             spaces = measured
-            both.record(1, true)
+            sizesAndSpaces.record(1, true)
         }
     }
 
@@ -98,10 +98,10 @@ struct ReplicaSize: Sendable {
 
 extension ReplicaManager {
     /// Returns the sizes of this shard's online replicas, limited to `wanted` unless that is nil.
-    func replicaSizes(of wanted: Set<TopicPartition>?) -> [ReplicaSize] {
+    func replicaSizes(of requested: Set<TopicPartition>?) -> [ReplicaSize] {
         var sizes: [ReplicaSize] = []
         for partition in partitions.values where !partition.isOffline {
-            guard wanted?.contains(partition.name) != false else { continue }
+            guard requested?.contains(partition.name) != false else { continue }
             let lag = max(0, partition.highWatermark - partition.log.logEndOffset)
             sizes.append(
                 ReplicaSize(

@@ -11,12 +11,12 @@ enum ListPartitionReassignmentsHandler {
         _ request: ListPartitionReassignmentsRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (ListPartitionReassignmentsResponse) -> Void
     ) {
-        let wanted = request.topics?.flatMap { topic in
+        let requested = request.topics?.flatMap { topic in
             topic.partitionIndexes.map { TopicPartition(topic.name, $0) }
         }
         driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
             ControllerResult(
-                [], controller.image.reassignments(of: wanted).map(ReassignmentEntry.init))
+                [], controller.image.reassignments(of: requested).map(ReassignmentEntry.init))
         } completion: { outcome in
             var response = ListPartitionReassignmentsResponse()
             switch outcome {

@@ -30,7 +30,7 @@ enum DescribeClientQuotasHandler {
 
 /// The entity filter of a DescribeClientQuotas request.
 private struct QuotaFilter {
-    enum Match {
+    enum EntityMatch {
         /// Matches the entity with this name, or the default entity if the name is nil.
         case exactly(Identifier?)
         case any
@@ -41,7 +41,7 @@ private struct QuotaFilter {
         let message: String
     }
 
-    private var matches: [String: Match] = [:]
+    private var matches: [String: EntityMatch] = [:]
     private let isStrict: Bool
 
     static func read(_ request: DescribeClientQuotasRequest) -> Result<
@@ -82,7 +82,7 @@ private struct QuotaFilter {
 
     private static func match(
         _ component: DescribeClientQuotasRequest.ComponentData
-    ) throws(InvalidFilterError) -> Match {
+    ) throws(InvalidFilterError) -> EntityMatch {
         switch (component.matchType, component.match) {
         case (0, let name?): return .exactly(name)
         case (1, nil): return .exactly(nil)

@@ -22,11 +22,11 @@ enum DescribeQuorumHandler {
             scope.forward()
             return
         }
-        let isAboutMetadata =
+        let isMetadataPartition =
             request.topics.count == 1 && request.topics[0].topicName == QuorumProtocol.topic
             && request.topics[0].partitions.map(\.partitionIndex) == [0]
         scope.shard.controlPlane?.run { controlPlane in
-            guard isAboutMetadata else {
+            guard isMetadataPartition else {
                 context.respond(errorResponse(.unknownTopicOrPartition, request))
                 return
             }

@@ -20,14 +20,14 @@ enum DescribeClusterHandler {
         var response = DescribeClusterResponse()
         response.endpointType = request.endpointType
         response.clusterID = scope.shard.context.node.clusterID
-        let served = listener.kind == .broker ? brokersType : controllersType
+        let supportedType = listener.kind == .broker ? brokersType : controllersType
         if ![brokersType, controllersType].contains(request.endpointType) {
             response.errorCode = .unsupportedEndpointType
             response.errorMessage = "Endpoint type \(request.endpointType) is not supported."
-        } else if request.endpointType != served {
+        } else if request.endpointType != supportedType {
             response.errorCode = .mismatchedEndpointType
             response.errorMessage =
-                served == brokersType
+                supportedType == brokersType
                 ? "The request was sent to a broker listener. Use --bootstrap-server."
                 : "The request was sent to a controller listener. Use --bootstrap-controller."
         } else {

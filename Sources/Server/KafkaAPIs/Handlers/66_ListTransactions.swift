@@ -24,11 +24,12 @@ enum ListTransactionsHandler {
         let node = scope.shard.context.node
         let names = Set(TransactionMetadata.State.allCases.map(\.name))
         let peers = scope.shard.peers
-        let collector = ResultCollector<([TransactionEntry], isWhole: Bool)>(count: peers.count) {
+        let collector = ResultCollector<([TransactionEntry], isComplete: Bool)>(count: peers.count)
+        {
             results in
             var response = ListTransactionsResponse()
             response.unknownStateFilters = request.stateFilters.filter { !names.contains($0) }
-            if results.allSatisfy(\.isWhole) {
+            if results.allSatisfy(\.isComplete) {
                 response.transactionStates = results.flatMap(\.0)
                     .sorted { $0.transactionalID < $1.transactionalID }
             } else {
@@ -79,7 +80,7 @@ enum ListTransactionsHandler {
 
     private static func list(
         _ filter: TransactionFilter, _ shard: Shard
-    ) -> ([TransactionEntry], isWhole: Bool) {
+    ) -> ([TransactionEntry], isComplete: Bool) {
         var entries: [TransactionEntry] = []
         for coordinator in shard.coordinatorManager.transactions.inOrder {
             switch coordinator.rejection {

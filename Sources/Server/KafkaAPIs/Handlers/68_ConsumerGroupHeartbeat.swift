@@ -17,7 +17,7 @@ enum ConsumerGroupHeartbeatHandler {
     private typealias Response = ConsumerGroupHeartbeatResponse
 
     /// The first version in which members generate their own member IDs.
-    private static let ownIDFrom: Int16 = 1
+    private static let clientGeneratedIDFrom: Int16 = 1
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ConsumerGroupHeartbeatRequest = try scope.request()
@@ -28,7 +28,8 @@ enum ConsumerGroupHeartbeatHandler {
             return
         }
         let request = ConsumerHeartbeat(
-            wire, from: GroupClientInfo(of: scope), generatesMemberID: context.version >= ownIDFrom)
+            wire, from: GroupClientInfo(of: scope),
+            generatesMemberID: context.version >= clientGeneratedIDFrom)
         shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
             context.respond(Response(reply: .error(error)))
         } _: { coordinator in
@@ -45,8 +46,8 @@ enum ConsumerGroupHeartbeatHandler {
             }
             coordinator.check(pattern, in: request.groupID) { error in
                 context.respond(Response(reply: .error(error)))
-            } _: { coordinator, fault in
-                guard let fault else {
+            } _: { coordinator, syntaxError in
+                guard let syntaxError else {
                     processHeartbeat(coordinator, request, context)
                     return
                 }
@@ -54,7 +55,8 @@ enum ConsumerGroupHeartbeatHandler {
                     Response(
                         reply: .error(
                             .invalidRegularExpression,
-                            "SubscribedTopicRegex is not a valid regular expression: \(fault).")))
+                            "SubscribedTopicRegex is not a valid regular expression: \(syntaxError)."
+                        )))
             }
         }
     }

@@ -54,10 +54,10 @@ enum ListConfigResourcesHandler {
             response.errorCode = .unsupportedVersion
             return response
         }
-        let wanted: [ConfigResourceKind] =
+        let requestedKinds: [ConfigResourceKind] =
             version == 0
             ? [.clientMetrics] : requested.isEmpty ? kinds : kinds.filter(requested.contains)
-        for kind in wanted {
+        for kind in requestedKinds {
             for name in names(of: kind, image, nodes) {
                 var resource = ListConfigResourcesResponse.ConfigResource()
                 resource.resourceName = name

@@ -20,8 +20,8 @@ enum StreamsGroupHeartbeatHandler {
             context.respond(response(.error(.unsupportedVersion)))
             return
         }
-        if let fault = wire.topology.flatMap(fault) {
-            context.respond(response(.error(.streamsInvalidTopology, fault)))
+        if let message = wire.topology.flatMap(validationError) {
+            context.respond(response(.error(.streamsInvalidTopology, message)))
             return
         }
         let request = StreamsHeartbeat(wire, from: GroupClientInfo(of: scope))
@@ -53,7 +53,9 @@ enum StreamsGroupHeartbeatHandler {
     }
 
     /// Returns an error message if the topology uses an internal topic or an invalid topic name.
-    private static func fault(in topology: StreamsGroupHeartbeatRequest.Topology) -> String? {
+    private static func validationError(in topology: StreamsGroupHeartbeatRequest.Topology)
+        -> String?
+    {
         let names = Set(topology.topics).sorted()
         let prohibited = names.filter(InternalTopics.contains)
         if !prohibited.isEmpty {
