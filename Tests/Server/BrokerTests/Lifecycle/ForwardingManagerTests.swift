@@ -2,6 +2,7 @@ import Bytes
 import Model
 import Ports
 import Synchronization
+import TestSupport
 import Testing
 import Wire
 import WireMessages
