@@ -97,7 +97,7 @@ struct ReplicaSize: Sendable {
 }
 
 extension ReplicaManager {
-    /// Returns the sizes of this shard's online replicas, limited to `wanted` unless that is nil.
+    /// Returns the sizes of this shard's online replicas, limited to `requested` unless that is nil.
     func replicaSizes(of requested: Set<TopicPartition>?) -> [ReplicaSize] {
         var sizes: [ReplicaSize] = []
         for partition in partitions.values where !partition.isOffline {

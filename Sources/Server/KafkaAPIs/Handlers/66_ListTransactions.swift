@@ -16,6 +16,9 @@ internal import WireMessages
 /// - v1: filters by transaction duration (KIP-994).
 /// - v2: filters by a regular expression on the transactional ID (KIP-1152).
 enum ListTransactionsHandler {
+    /// The transactions of one shard. `isComplete` is false if a coordinator is still loading.
+    private typealias ShardListing = (entries: [TransactionEntry], isComplete: Bool)
+
     private typealias TransactionEntry = ListTransactionsResponse.TransactionState
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
@@ -24,13 +27,11 @@ enum ListTransactionsHandler {
         let node = scope.shard.context.node
         let names = Set(TransactionMetadata.State.allCases.map(\.name))
         let peers = scope.shard.peers
-        let collector = ResultCollector<([TransactionEntry], isComplete: Bool)>(count: peers.count)
-        {
-            results in
+        let collector = ResultCollector<ShardListing>(count: peers.count) { results in
             var response = ListTransactionsResponse()
             response.unknownStateFilters = request.stateFilters.filter { !names.contains($0) }
             if results.allSatisfy(\.isComplete) {
-                response.transactionStates = results.flatMap(\.0)
+                response.transactionStates = results.flatMap(\.entries)
                     .sorted { $0.transactionalID < $1.transactionalID }
             } else {
                 response.errorCode = .coordinatorLoadInProgress
@@ -80,7 +81,7 @@ enum ListTransactionsHandler {
 
     private static func list(
         _ filter: TransactionFilter, _ shard: Shard
-    ) -> ([TransactionEntry], isComplete: Bool) {
+    ) -> ShardListing {
         var entries: [TransactionEntry] = []
         for coordinator in shard.coordinatorManager.transactions.inOrder {
             switch coordinator.rejection {
