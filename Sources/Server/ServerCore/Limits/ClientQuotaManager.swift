@@ -9,7 +9,7 @@ internal import Synchronization
 /// Clients choose their own IDs, so the number of entities is unbounded. A full bucket is equivalent to a new one and
 /// is therefore evicted. Only the buckets of recently active clients remain.
 public final class ClientQuotaManager: Sendable {
-    public struct Key: Hashable {
+    public struct Key: Hashable, Sendable {
         public let limit: ClientQuotaType
         /// The quota entity. Nil for a quota on an IP address.
         public var share: ClientQuotaGroup?

@@ -5,7 +5,7 @@ public import Ports
 ///
 /// The estimate differs from the number of unsent bytes. Records that are sent from files hold no memory, a small
 /// response holds a whole buffer, and a partly sent response holds all of its memory.
-public struct UnreadResponses {
+public struct UnreadResponses: Sendable {
     /// The memory of a response in addition to its bytes: unused buffer capacity and object headers.
     static let responseOverhead = 512
     /// The memory of each piece of a response in the send queue.

@@ -2,7 +2,7 @@ internal import Model
 
 /// The timeouts of the connections to one peer, which double after each expiry so that a slow peer is reached in the
 /// end. A response within the original timeout resets them.
-public struct PeerBackoff: Equatable {
+public struct PeerBackoff: Equatable, Sendable {
     /// How long the peer's kernel may leave data or keep-alive probes unacknowledged. Closing the connection then
     /// avoids waiting for ever rarer retransmissions after a partition heals.
     static let silenceLimit = Duration.seconds(5)

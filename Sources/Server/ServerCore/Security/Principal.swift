@@ -4,7 +4,7 @@ public import Model
 public import Wire
 
 /// A client's principal, like Kafka's `KafkaPrincipal`. Brokers send it to the controller in an Envelope (KIP-590).
-public struct Principal {
+public struct Principal: Sendable {
     /// The principal type, such as `User` in `User:ann`.
     public let type: Identifier
     public let name: Identifier
