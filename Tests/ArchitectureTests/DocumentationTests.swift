@@ -15,7 +15,7 @@ struct DocumentationTests {
             var isInBlock = false
             for (index, line) in file.lines.enumerated() {
                 if line.hasPrefix("```") { isInBlock.toggle() }
-                if isInBlock || !line.contains("](") { continue }
+                if isInBlock || !line.containsBytes(of: "](") { continue }
                 for target in links(in: line) {
                     let path = resolved(target, from: file)
                     let targetExists = tree.contains(path)

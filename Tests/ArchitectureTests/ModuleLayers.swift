@@ -1,108 +1,109 @@
-/// The table of allowed imports between modules. docs/ARCHITECTURE.md shows it as a diagram.
+/// A folder below `Sources` that groups modules. docs/ARCHITECTURE.md shows the layers as a diagram.
+enum Layer: String, Sendable {
+    case system = "System"
+    case generators = "Generators"
+    case core = "Core"
+    case formats = "Formats"
+    case stateMachines = "StateMachines"
+    case io = "IO"
+    case client = "Client"
+    case server = "Server"
+    case tools = "Tools"
+    case simulation = "Simulation"
+    case executables = "Executables"
+
+    /// The project modules that a module in this layer may import, unless `ModuleLayers.allowedImporters` restricts
+    /// them further.
+    var allowedImports: ModuleSet {
+        switch self {
+        case .system: ModuleSet()
+        case .generators: ModuleSet(layers: [.generators])
+        case .core: ModuleSet(layers: [.core])
+        case .formats: ModuleSet(layers: [.formats], modules: ["Bytes", "Model"])
+        case .stateMachines:
+            // This list excludes `Ports`, `Telemetry` and the wire messages.
+            ModuleSet(
+                layers: [.stateMachines],
+                modules: ["Bytes", "Model", "TextFormats", "InternalRecords", "Configuration"])
+        case .io: ModuleSet(layers: [.core, .io], modules: ["TextFormats"])
+        case .client: ModuleSet(layers: [.core, .formats, .client])
+        case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
+        case .tools:
+            ModuleSet(
+                layers: [.core, .formats, .io, .client, .tools],
+                modules: ["Metadata", "ProducerState"])
+        case .simulation:
+            ModuleSet(
+                layers: [.core, .formats, .stateMachines, .io, .client, .simulation],
+                modules: ["ServerCore", "Broker"])
+        case .executables: ModuleSet(layers: [.core], modules: ["Platform"])
+        }
+    }
+}
+
+/// A module's name and layer. The layer is nil for a toolchain module.
+struct Module: Sendable {
+    let name: String
+    let layer: Layer?
+}
+
+/// A set that consists of whole layers and of single modules.
+struct ModuleSet: Sendable {
+    var layers: Set<Layer> = []
+    var modules: Set<String> = []
+
+    func contains(_ module: Module) -> Bool {
+        modules.contains(module.name) || module.layer.map(layers.contains) == true
+    }
+}
+
+/// The rules for single modules, which refine the rules of their layers.
 enum ModuleLayers {
-    /// The modules that each module may import. Imports point to lower layers, except for a few within a layer.
-    static let allowedImports: [String: Set<String>] = [
-        // Layer 0: foundation
-        "Bytes": ["CCRC"],
-        "Model": ["Bytes"],
-        "Ports": ["Bytes", "Model"],
-        // Layer 1: formats
-        "WireSchema": [],
-        "Wire": foundation,
-        "WireMessages": foundation.union(["Wire"]),
-        "InternalRecords": foundation.union(["Wire"]),
-        "Compression": foundation.union(["CZlib", "CLZ4", "CZstd", "CSnappy"]),
-        "Records": foundation.union(["Compression"]),
-        "Patterns": ["CRE2"],
-        "Cryptography": foundation.union(["COpenSSL"]),
-        "SASL": foundation.union(["Wire", "WireMessages", "Cryptography"]),
-        "Configuration": foundation,
-        "Telemetry": foundation,
-        // Layer 2: state machines
-        "Raft": stateMachineImports,
-        "Metadata": stateMachineImports,
-        "Controller": stateMachineImports.union(["Metadata", "Configuration"]),
-        "Replication": stateMachineImports,
-        "ProducerState": stateMachineImports.union(["Records"]),
-        "Coordination": stateMachineImports.union(["Metadata"]),
-        "Groups": stateMachineImports.union(["Metadata", "Coordination", "Configuration"]),
-        "Transactions": stateMachineImports.union(["Metadata", "Coordination", "Configuration"]),
-        "Shares": stateMachineImports.union(["Coordination", "Configuration"]),
-        "ShareState": stateMachineImports.union(["Coordination", "Configuration"]),
-        "Security": stateMachineImports.union(["Metadata", "Cryptography", "SASL"]),
-        // Layer 3: I/O
-        "LogStorage": ioImports.union(["Records", "Compression", "ProducerState"]),
-        "Platform": ioImports.union(["CPlatform"]),
-        "Networking": ioImports.union(["Platform", "CPlatform", "CTLS"]),
-        // Layer 4: applications
-        "ServerCore": server,
-        "KRaftServer": server.union(["ServerCore"]),
-        "LogManager": server.union(["ServerCore"]),
-        "RequestPipeline": server.union(["ServerCore"]),
-        "Replicas": server.union(["ServerCore", "LogManager"]),
-        "Coordinators": server.union(["ServerCore", "LogManager", "Replicas"]),
-        "ShareDelivery": server.union(["ServerCore", "Replicas", "Coordinators"]),
-        "ClusterMembership": server.union([
-            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline",
-        ]),
-        "RequestDispatch": server.union([
-            "ServerCore", "LogManager", "RequestPipeline", "Replicas", "Coordinators",
-            "ShareDelivery", "ClusterMembership",
-        ]),
-        "KafkaAPIs": server.union([
-            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
-            "Coordinators", "ShareDelivery", "ClusterMembership", "RequestDispatch",
-        ]),
-        "Broker": server.union([
-            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
-            "ClusterMembership", "RequestDispatch", "KafkaAPIs",
-        ]),
-        "Client": ports.union(formats),
-        "Simulation": server.union(["ServerCore", "Broker", "Client"]),
-        "Tools": ports.union(formats).union([
-            "LogStorage", "ProducerState", "Metadata", "Client", "Platform", "Networking",
-        ]),
-        // Layer 5: executables
-        "martlet": ports.union([
-            "Configuration", "Telemetry", "ServerCore", "Broker", "Tools", "Platform", "Networking",
-        ]),
-        "simulate": ports.union(["Platform", "Simulation"]),
-        "wire-generator": ["WireSchema"],
-        "WireGeneratorPlugin": ["PackagePlugin"],
+    /// Returns true if `importer` may import `imported`.
+    static func isImportAllowed(_ imported: Module, in importer: Module) -> Bool {
+        if let importers = allowedImporters[imported.name] { return importers.contains(importer) }
+        return importer.layer?.allowedImports.contains(imported) == true
+            || additionalImports[importer.name]?.contains(imported) == true
+    }
+
+    /// The imports that a module needs beyond those of its layer.
+    private static let additionalImports: [String: ModuleSet] = [
+        "ProducerState": ModuleSet(modules: ["Records"]),
+        "Security": ModuleSet(modules: ["Cryptography", "SASL"]),
+        "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "martlet": ModuleSet(
+            layers: [.tools],
+            modules: ["TextFormats", "Configuration", "Telemetry", "ServerCore", "Broker"]),
+        "simulate": ModuleSet(layers: [.simulation]),
     ]
 
-    private static let foundation: Set<String> = ["Bytes", "Model"]
-    private static let ports: Set<String> = ["Bytes", "Model", "Ports"]
-    private static let ioImports: Set<String> = ["Bytes", "Model", "Ports"]
-    /// The modules that every state machine may import. They exclude wire messages, `Ports` and `Telemetry`.
-    private static let stateMachineImports: Set<String> = ["Bytes", "Model", "InternalRecords"]
-    private static let formats: Set<String> = [
-        "Wire", "WireMessages", "InternalRecords", "Compression", "Records", "Patterns",
-        "Cryptography", "SASL", "Configuration", "Telemetry",
-    ]
-    static let stateMachines: Set<String> = [
-        "Raft", "Metadata", "Controller", "Replication", "ProducerState", "Coordination", "Groups",
-        "Transactions", "Shares", "ShareState", "Security",
-    ]
+    /// The modules that reach the operating system or a C library, each with its only importers. No module may import a
+    /// toolchain or C module that is not listed here.
+    private static let allowedImporters: [String: ModuleSet] = [
+        // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
+        "Platform": ModuleSet(layers: [.tools, .executables], modules: ["Networking"]),
+        "Networking": ModuleSet(layers: [.tools], modules: ["martlet"]),
 
-    /// The lower layers that every server module may import.
-    private static let server = ports.union(formats).union(stateMachines).union(["LogStorage"])
-    /// The modules that make up the server.
-    static let serverModules: Set<String> = [
-        "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas", "Coordinators",
-        "ShareDelivery", "ClusterMembership", "RequestDispatch", "KafkaAPIs", "Broker",
-    ]
+        "CCRC": ModuleSet(modules: ["Bytes"]),
+        "CZlib": ModuleSet(modules: ["Compression"]),
+        "CLZ4": ModuleSet(modules: ["Compression"]),
+        "CZstd": ModuleSet(modules: ["Compression"]),
+        "CSnappy": ModuleSet(modules: ["Compression"]),
+        "CRE2": ModuleSet(modules: ["Patterns"]),
+        "COpenSSL": ModuleSet(modules: ["Cryptography"]),
+        "CPlatform": ModuleSet(modules: ["Platform", "Networking"]),
+        "CTLS": ModuleSet(modules: ["Networking"]),
 
-    /// The toolchain modules and the modules that may import them. The generator and its plugin run only at build time.
-    static let system: [String: Set<String>] = [
-        "Synchronization": [
+        "Synchronization": ModuleSet(modules: [
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
-            "LogManager",
-            "RequestPipeline", "Replicas", "Broker", "Client", "Simulation", "Tools", "martlet",
-        ],
-        "Glibc": ["Bytes", "Platform", "Networking", "wire-generator"],
-        "FoundationEssentials": ["wire-generator"],
-        "Foundation": ["WireGeneratorPlugin"],
+            "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
+            "ClientTools", "SimulatedIO", "Simulation", "martlet",
+        ]),
+        "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
+        // The generator and its plugin run only at build time.
+        "FoundationEssentials": ModuleSet(modules: ["wire-generator"]),
+        "Foundation": ModuleSet(modules: ["WireGeneratorPlugin"]),
+        "PackagePlugin": ModuleSet(modules: ["WireGeneratorPlugin"]),
     ]
 
     /// Additional toolchain modules for specific test targets, which need semaphores or a JSON parser.
@@ -111,10 +112,18 @@ enum ModuleLayers {
         "FoundationEssentials": ["WireMessagesTests"],
     ]
 
-    /// The modules that may use `unsafe`. `uncheckedSendableModules` adds `Ports` for `LoopBound`, whose safety relies on
-    /// confinement to one event loop.
+    /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.
+    static let synchronousModules = ModuleSet(
+        layers: [.core, .formats, .stateMachines, .io, .server], modules: ["ClientCore"])
+
+    /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking",
     ]
-    static let uncheckedSendableModules = unsafeModules.union(["Ports", "Simulation"])
+
+    /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,
+    /// and the simulator runs on one thread.
+    static let uncheckedSendableModules = unsafeModules.union([
+        "Ports", "SimulatedIO", "Simulation",
+    ])
 }

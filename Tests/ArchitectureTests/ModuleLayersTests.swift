@@ -4,43 +4,55 @@ import Testing
 struct ModuleLayersTests {
     private let tree = SourceTree.shared
 
+    private func manifest() throws -> Manifest {
+        Manifest(try #require(tree.files.first { $0.path == "Package.swift" }))
+    }
+
+    @Test func `every source file belongs to a module in a known layer`() {
+        #expect(tree.sources.count > 500)
+        for file in tree.sources where file.layer == nil {
+            Issue.record("\(file.path) is not in a folder Sources/<Layer>/<Module>")
+        }
+    }
+
     @Test func `every import is allowed by the module layering`() {
+        var layers: [String: Layer] = [:]
+        for file in tree.sources { layers[file.module] = file.layer }
         for file in tree.sources {
-            guard let allowed = ModuleLayers.allowedImports[file.module] else {
-                Issue.record("\(file.path): \(file.module) is not listed in ModuleLayers")
-                continue
-            }
-            for imported in imports(of: file) {
-                let isAllowed =
-                    allowed.contains(imported)
-                    || ModuleLayers.system[imported]?.contains(file.module) ?? false
-                #expect(isAllowed, "\(file.path): \(file.module) must not import \(imported)")
+            let importer = Module(name: file.module, layer: file.layer)
+            for name in file.imports
+            where !ModuleLayers.isImportAllowed(
+                Module(name: name, layer: layers[name]), in: importer)
+            {
+                Issue.record("\(file.path): \(file.module) must not import \(name)")
             }
         }
     }
 
     @Test func `tests do not import Foundation, Dispatch or XCTest unless allowlisted`() {
+        let banned: Set<String> = ["Foundation", "FoundationEssentials", "Dispatch", "XCTest"]
         for file in tree.tests {
-            for imported in imports(of: file) {
-                let isBanned = ["Foundation", "FoundationEssentials", "Dispatch", "XCTest"]
-                    .contains(imported)
+            for imported in file.imports where banned.contains(imported) {
                 let isAllowed = ModuleLayers.testSystem[imported]?.contains(file.module) ?? false
-                #expect(!isBanned || isAllowed, "\(file.path) imports \(imported)")
+                #expect(isAllowed, "\(file.path) imports \(imported)")
             }
         }
     }
 
-    @Test func `every library module has a documentation page`() {
-        for (module, files) in Dictionary(grouping: tree.sources, by: \.module) {
-            guard files.contains(where: { $0.name != "Placeholder.swift" }),
-                ModuleLayers.allowedImports[module] != nil,
-                !["martlet", "simulate", "wire-generator"].contains(module),
-                module != "WireGeneratorPlugin"
+    @Test func `every library module has a documentation page that the architecture page links to`()
+        throws
+    {
+        let architecture = try #require(tree.text("docs/ARCHITECTURE.md"))
+        for module in ModuleStructure.all(in: tree.sources) {
+            guard let layer = module.files[0].layer, layer != .executables,
+                !["wire-generator", "WireGeneratorPlugin"].contains(module.name)
             else { continue }
-            let hasPage = tree.contains("Sources/\(module)/\(module).md")
-            #expect(hasPage, "\(module).md is missing")
-            let hasPlaceholder = files.contains { $0.name == "Placeholder.swift" }
-            #expect(!hasPlaceholder, "\(module) needs no placeholder")
+            let page = "Sources/\(layer.rawValue)/\(module.name)/\(module.name).md"
+            let (exists, isLinked) = (tree.contains(page), architecture.containsBytes(of: page))
+            #expect(exists, "\(page) is missing")
+            #expect(isLinked, "docs/ARCHITECTURE.md does not link to \(page)")
+            let hasPlaceholder = module.files.contains { $0.name == "Placeholder.swift" }
+            #expect(!hasPlaceholder, "\(module.name) needs no placeholder")
         }
     }
 
@@ -49,70 +61,93 @@ struct ModuleLayersTests {
             "Package.swift", "Sources", "Tests", "cluster-configs", "docker", "Makefile", "docs",
             "README.md", "LICENSE", "NOTICE", ".ci", ".swift-format", ".gitignore", ".github",
         ]
-        let found = Set(
-            tree.files.compactMap { $0.path.split(separator: "/").first.map(String.init) })
+        let found = Set(tree.files.map { $0.folders.first ?? $0.name })
         #expect(found.subtracting(known).isEmpty)
     }
 
-    @Test func `dependencies in Package.swift follow the module layering`() throws {
-        let manifest = try #require(tree.files.first { $0.path == "Package.swift" })
-        let modules = declaredModules(in: manifest)
-        #expect(modules.count > 15, "the manifest must declare every module")
-        for (module, used) in modules {
-            guard let allowed = ModuleLayers.allowedImports[module] else {
-                Issue.record("\(module) is not listed in ModuleLayers")
-                continue
-            }
-            let extra = used.subtracting(allowed)
-            #expect(extra.isEmpty, "\(module) must not depend on \(extra.sorted())")
-        }
+    @Test func `each target in the manifest depends on exactly the modules that it imports`() throws
+    {
+        let files = tree.files.filter { $0.isSwift && !$0.module.isEmpty }
+        for message in try manifest().mismatches(with: files) { Issue.record("\(message)") }
     }
 
-    private func imports(of file: SourceTree.File) -> [String] {
-        file.lines.compactMap { line in
-            let words = line.code.split(separator: " ")
-            guard let index = words.firstIndex(of: "import"), index <= 2, index + 1 < words.count,
-                words[..<index].allSatisfy({ isImportModifier($0) })
-            else { return nil }
-            let kinds: Set<Substring> = [
-                "struct", "class", "enum", "func", "protocol", "typealias",
-            ]
-            let name = kinds.contains(words[index + 1]) ? words.last : words[index + 1]
-            return name?.split(separator: ".").first.map(String.init)
-        }
-    }
-
-    private func isImportModifier(_ word: Substring) -> Bool {
-        [
-            "public", "package", "internal", "fileprivate", "private", "@testable",
-            "@preconcurrency",
-        ].contains(word)
-    }
-
-    /// Returns the modules and their dependencies from the manifest's `room("Name", ["A", "B"]…)` calls.
-    private func declaredModules(in manifest: SourceTree.File) -> [(String, Set<String>)] {
-        let text = manifest.lines.joined(separator: " ")
-        return text.split(separator: " room(").dropFirst().compactMap { piece in
-            let quoted = piece.split(separator: "\"", omittingEmptySubsequences: false)
-            guard quoted.count > 1, let open = piece.firstIndex(of: "[") else {
-                return nil
-            }
-            // `room("WireSchema")` has no dependency list, so the next bracket belongs to another declaration.
-            let head = piece[..<open]
-            guard !head.contains(")"), let close = piece.firstIndex(of: "]") else { return nil }
-            let isSecondArgument = head.trimmingSuffix(while: { $0 == " " }).hasSuffix(",")
-            guard isSecondArgument else { return nil }
-            let list = piece[open..<close].split(separator: "\"").enumerated()
-                .filter { $0.offset % 2 == 1 }.map { String($0.element) }
-            return (String(quoted[1]), Set(list))
+    /// This rule orders the modules within a layer.
+    @Test func `a module depends only on modules that the manifest declares before it`() throws {
+        var declared: Set<String> = ["TestSupport"]
+        for target in try manifest().targets {
+            let later = target.dependencies.subtracting(declared).sorted()
+            #expect(later.isEmpty, "\(target.name) must not depend on \(later)")
+            declared.insert(target.name)
         }
     }
 }
 
-extension Substring {
-    fileprivate func trimmingSuffix(while isTrimmed: (Character) -> Bool) -> Substring {
-        var rest = self
-        while let last = rest.last, isTrimmed(last) { rest.removeLast() }
-        return rest
+@Suite("Module layering checks on synthetic input")
+struct ModuleLayersCheckTests {
+    /// Returns the module for `Layer/Name`, or the toolchain module for `Name`.
+    private func module(_ path: String) -> Module {
+        let parts = path.split(separator: "/").map(String.init)
+        return Module(name: parts[parts.count - 1], layer: Layer(rawValue: parts[0]))
+    }
+
+    @Test(arguments: [
+        ("StateMachines/Raft", "Core/Ports"), ("StateMachines/Raft", "Formats/Telemetry"),
+        ("StateMachines/Groups", "Formats/Wire"), ("StateMachines/Groups", "Formats/WireMessages"),
+        ("StateMachines/Raft", "IO/LogStorage"), ("StateMachines/Raft", "Synchronization"),
+        ("Formats/Wire", "Core/Ports"), ("Formats/Wire", "CZlib"), ("Core/Model", "Formats/Wire"),
+        ("IO/LogStorage", "IO/Platform"), ("Server/Broker", "IO/Networking"),
+        ("Server/Replicas", "Glibc"), ("Server/Broker", "Client/Client"),
+        ("Client/Client", "IO/Platform"), ("Client/Client", "Server/ServerCore"),
+        ("Simulation/Simulation", "IO/Platform"), ("Tools/NodeTools", "Server/Broker"),
+        ("Tools/ToolKit", "Foundation"), ("Executables/martlet", "Simulation/Simulation"),
+    ])
+    func `an import that breaks the layering is rejected`(importer: String, imported: String) {
+        #expect(!ModuleLayers.isImportAllowed(module(imported), in: module(importer)))
+    }
+
+    @Test func `a file's path determines its layer and module`() {
+        let paths = [
+            "Sources/Server/Replicas/Fetching/A.swift", "Tests/IO/PlatformTests/A.swift",
+            "Tests/TestSupport/Disk/A.swift", "Sources/Unknown/Demo/A.swift", "docs/images/a.md",
+        ]
+        let files = paths.map { SourceTree.File(path: $0, text: "") }
+        #expect(files.map(\.layer) == [.server, .io, nil, nil, nil])
+        #expect(files.map(\.module) == ["Replicas", "PlatformTests", "TestSupport", "Unknown", ""])
+    }
+
+    @Test func `imports are recognized with any modifier, but not in comments or strings`() {
+        let lines = [
+            "import A", "@_exported public import B", "    private import struct C.Name",
+            "@testable import D  // comment", "// import E", "let x = \"import F\"",
+        ]
+        let file = SourceTree.File(path: "A.swift", text: lines.joined(separator: "\n"))
+        #expect(file.imports == ["A", "B", "C", "D"])
+    }
+
+    @Test func `missing, unused and undeclared modules in a manifest are reported`() {
+        let text = """
+            let targets = [
+                .target(name: "A", path: "Sources/System/A"),
+                // module("Removed", in: "Core", uses: []),
+                module(
+                    "B", in: "Core",
+                    uses: [
+                        "A",
+                    ]),
+                .executableTarget(name: "c", dependencies: ["A"], exclude: ["B"]),
+            ]
+            """
+        let files = [
+            SourceTree.File(path: "Sources/Core/B/B.swift", text: "import A\nimport Glibc"),
+            SourceTree.File(path: "Sources/Executables/c/main.swift", text: "import B"),
+            SourceTree.File(path: "Sources/Core/D/D.swift", text: ""),
+        ]
+        #expect(
+            Manifest(SourceTree.File(path: "Package.swift", text: text)).mismatches(with: files)
+                == [
+                    "Package.swift does not declare D",
+                    "c imports B, but Package.swift does not list it",
+                    "c does not import A, but Package.swift lists it",
+                ])
     }
 }

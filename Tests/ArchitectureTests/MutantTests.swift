@@ -11,7 +11,7 @@ struct MutantTests {
         #expect(patches.count >= 12)
         for patch in patches {
             for hunk in Hunk.all(in: patch) {
-                let exists = tree.text(hunk.path)?.contains(hunk.before) == true
+                let exists = tree.text(hunk.path)?.containsBytes(of: hunk.before) == true
                 #expect(
                     exists,
                     """

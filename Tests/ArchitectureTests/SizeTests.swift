@@ -30,8 +30,8 @@ struct SizeTests {
     @Test func `no line exceeds 120 columns`() {
         for file in tree.swift {
             for (index, line) in file.lines.enumerated()
-            where !line.contains("func `") && line.utf8.count > Self.columnsMax
-                && line.count > Self.columnsMax
+            where line.utf8.count > Self.columnsMax && line.count > Self.columnsMax
+                && !line.containsBytes(of: "func `")
             {
                 Issue.record("\(file.path):\(index + 1): \(line.count) columns")
             }
@@ -41,18 +41,22 @@ struct SizeTests {
     /// Returns each function and initializer with its length. It relies on the formatter's consistent indentation.
     private func functions(of file: SourceTree.File) -> [(name: String, line: Int, count: Int)] {
         var found: [(String, Int, Int)] = []
-        for (index, line) in file.lines.enumerated() {
+        let candidates = ["func ", "init"].flatMap { file.text.indicesOfLines(containing: $0) }
+        for index in Set(candidates).sorted() {
+            let line = file.lines[index]
             let trimmed = line.drop { $0 == " " }
             guard isFunction(trimmed) else { continue }
             let indent = line.count - trimmed.count
             if trimmed.hasSuffix("}") { continue }
             let closing = String(repeating: " ", count: indent) + "}"
+            let bodyIndent = String(repeating: " ", count: indent + 1)
             for end in (index + 1)..<max(file.lines.count, index + 1) {
                 let other = file.lines[end]
                 if other == closing {
                     found.append((String(trimmed.prefix(60)), index + 1, end - index + 1))
                     break
                 }
+                if other.hasPrefix(bodyIndent) { continue }
                 // A protocol requirement has no body.
                 let isShallow = !other.isEmpty && other.prefix { $0 == " " }.count < indent
                 let isNext = isFunction(other.drop { $0 == " " })
@@ -63,9 +67,6 @@ struct SizeTests {
     }
 
     private func isFunction(_ line: Substring) -> Bool {
-        guard line.contains("func ") || line.contains("init(") || line.hasPrefix("deinit") else {
-            return false
-        }
         let modifiers: Set<Substring> = [
             "public", "package", "internal", "fileprivate", "private", "static", "mutating",
             "consuming",

@@ -42,14 +42,13 @@ struct SourceConventionTests {
     }
 
     @Test func `server modules do not use Swift concurrency or Dispatch`() {
-        let servers = ModuleLayers.stateMachines.union(ModuleLayers.serverModules).union([
-            "Bytes", "Model", "Ports", "Wire", "Records", "Compression", "Configuration",
-            "Telemetry",
-            "LogStorage", "Platform", "Networking",
-        ])
+        // The first character excludes type names such as `CompactionTask`.
+        let tasks = [" Task {", "(Task {", "[Task {", ".Task {"]
         expectNone(
-            of: ["Task {", "Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],
-            in: tree.sources.filter { servers.contains($0.module) },
+            of: tasks + ["Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],
+            in: tree.sources.filter {
+                ModuleLayers.synchronousModules.contains(Module(name: $0.module, layer: $0.layer))
+            },
             "server modules must use event loops")
     }
 
@@ -71,9 +70,9 @@ struct SourceConventionTests {
             except: { ModuleLayers.uncheckedSendableModules.contains($0.module) })
         for file in tree.sources {
             let isUnchecked =
-                file.text.contains("@unchecked Sendable")
-                || file.text.contains("nonisolated(unsafe)")
-            let isExplained = !isUnchecked || file.text.contains("SAFETY:")
+                file.text.containsBytes(of: "@unchecked Sendable")
+                || file.text.containsBytes(of: "nonisolated(unsafe)")
+            let isExplained = !isUnchecked || file.text.containsBytes(of: "SAFETY:")
             #expect(isExplained, "\(file.path): add a SAFETY: comment")
         }
     }
@@ -117,10 +116,12 @@ struct SourceConventionTests {
         for file in tree.tests {
             for (number, line) in file.lines(with: "@Test") {
                 let next = number < file.lines.count ? file.lines[number] : ""
-                guard line.contains("func ") || next.contains("func ") else { continue }
-                let name = line.contains("func ") ? line : next
+                guard line.containsBytes(of: "func ") || next.containsBytes(of: "func ") else {
+                    continue
+                }
+                let name = line.containsBytes(of: "func ") ? line : next
                 #expect(
-                    name.contains("func `"),
+                    name.containsBytes(of: "func `"),
                     "\(file.path):\(number): a test name must be a sentence in backticks")
             }
         }

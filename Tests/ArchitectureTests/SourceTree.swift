@@ -3,25 +3,51 @@ import Glibc
 /// The repository's files for the architecture tests, read once and sorted by path.
 struct SourceTree: Sendable {
     struct File: Sendable {
-        /// The path relative to the repository root, such as `Sources/StateMachines/Raft/Quorum.swift`.
+        /// The path relative to the repository root, such as `Sources/StateMachines/Raft/Raft.swift`.
         let path: String
         let text: String
         let lines: [Substring]
+        let name: String
+        let folders: [String]
+        /// The layer of a file in `Sources/<Layer>/<Module>` or `Tests/<Layer>/<Module>`.
+        let layer: Layer?
+        /// The folder below the layer, or the folder below `Sources` or `Tests` if there is no layer. It is empty for
+        /// files elsewhere.
+        let module: String
 
-        var name: String { path.split(separator: "/").last.map(String.init) ?? path }
-        var folders: [String] { path.split(separator: "/").dropLast().map(String.init) }
-        /// The module name, which is the second path component: `Raft` in `Sources/StateMachines/Raft/Quorum.swift`.
-        var module: String { folders.count > 1 ? folders[1] : "" }
-        var isSwift: Bool { path.hasSuffix(".swift") }
-
-        /// Returns the lines that contain `word`, numbered from 1. It searches the whole text first, because most files
-        /// have no match.
-        func lines(with word: String) -> [(number: Int, line: Substring)] {
-            guard text.contains(word) else { return [] }
-            return lines.enumerated().filter { $0.element.contains(word) }
-                .map { ($0.offset + 1, $0.element) }
+        init(path: String, text: String) {
+            self.path = path
+            self.text = text
+            lines = text.splitIntoLines()
+            let parts = path.split(separator: "/").map(String.init)
+            name = parts.last ?? path
+            folders = parts.dropLast()
+            let isInTarget = parts.count > 2 && (parts[0] == "Sources" || parts[0] == "Tests")
+            layer = isInTarget && parts.count > 3 ? Layer(rawValue: parts[1]) : nil
+            module = isInTarget ? parts[layer == nil ? 1 : 2] : ""
         }
+
+        var isSwift: Bool { path.hasSuffix(".swift") }
         var isTest: Bool { path.hasPrefix("Tests/") }
+
+        /// Returns the lines that contain `word`, numbered from 1.
+        func lines(with word: String) -> [(number: Int, line: Substring)] {
+            text.indicesOfLines(containing: word).map { ($0 + 1, lines[$0]) }
+        }
+
+        /// The names of the imported modules.
+        var imports: [String] {
+            lines(with: "import ").compactMap { _, line in
+                let words = line.code.split(separator: " ")
+                    .drop { $0.hasPrefix("@") || Self.accessLevels.contains($0) }
+                guard words.first == "import" else { return nil }
+                return words.last?.split(separator: ".").first.map(String.init)
+            }
+        }
+
+        private static let accessLevels: Set<Substring> = [
+            "public", "package", "internal", "fileprivate", "private",
+        ]
     }
 
     static let shared = SourceTree()
@@ -29,18 +55,20 @@ struct SourceTree: Sendable {
     /// The absolute path of the repository root.
     let top: String
     let files: [File]
+    /// All Swift files except the architecture tests, which must contain the banned patterns that they search for.
+    let swift: [File]
+    let sources: [File]
+    let tests: [File]
 
     private init() {
         top = "/" + #filePath.split(separator: "/").dropLast(3).joined(separator: "/")
         var files: [File] = []
         Self.walk(top, "", into: &files)
         self.files = files.sorted { $0.path < $1.path }
+        swift = self.files.filter { $0.isSwift && $0.module != "ArchitectureTests" }
+        sources = swift.filter { $0.path.hasPrefix("Sources/") }
+        tests = swift.filter(\.isTest)
     }
-
-    /// All Swift files except the architecture tests, which must contain the banned patterns that they search for.
-    var swift: [File] { files.filter { $0.isSwift && $0.module != "ArchitectureTests" } }
-    var sources: [File] { swift.filter { $0.path.hasPrefix("Sources/") } }
-    var tests: [File] { swift.filter(\.isTest) }
 
     func contains(_ path: String) -> Bool {
         var status = stat()
@@ -73,10 +101,7 @@ struct SourceTree: Sendable {
             let inner = path.isEmpty ? name : "\(path)/\(name)"
             if readNames.contains(name) || readSuffixes.contains(where: name.hasSuffix) {
                 if let text = read("\(top)/\(inner)") {
-                    files.append(
-                        File(
-                            path: inner, text: text,
-                            lines: text.split(separator: "\n", omittingEmptySubsequences: false)))
+                    files.append(File(path: inner, text: text))
                     continue
                 }
             }
@@ -117,7 +142,7 @@ struct SourceTree: Sendable {
 extension Substring {
     /// The line without its comment and without the contents of string literals.
     var code: String {
-        guard contains("/") || contains("\"") else { return String(self) }
+        guard containsBytes(of: "/") || containsBytes(of: "\"") else { return String(self) }
         var result = ""
         var isInString = false
         var previous: Character = " "

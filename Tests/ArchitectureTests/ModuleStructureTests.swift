@@ -1,0 +1,79 @@
+import Testing
+
+@Suite("Module structure")
+struct ModuleStructureTests {
+    private let modules = ModuleStructure.all(in: SourceTree.shared.sources)
+
+    @Test func `no module exceeds 10,000 hand-written lines`() {
+        for message in modules.compactMap(\.sizeViolation) { Issue.record("\(message)") }
+    }
+
+    @Test func `the folders of a module form no dependency cycle`() {
+        for message in modules.compactMap(\.folderCycle) { Issue.record("\(message)") }
+    }
+}
+
+@Suite("Module structure checks on synthetic input")
+struct ModuleStructureCheckTests {
+    /// Returns a module with the given paths and file contents.
+    private func module(_ texts: KeyValuePairs<String, String>) -> ModuleStructure {
+        let files = texts.map {
+            SourceTree.File(path: "Sources/Core/Demo/\($0.key)", text: $0.value)
+        }
+        return ModuleStructure(name: "Demo", files: files)
+    }
+
+    @Test func `the size limit applies to the sum of a module's files`() {
+        let half = String(repeating: "\n", count: ModuleStructure.linesMax / 2)
+        #expect(module(["A.swift": half, "B/B.swift": half]).sizeViolation == nil)
+        #expect(
+            module(["A.swift": half, "B/B.swift": half + "\n"]).sizeViolation
+                == "Demo has 10001 lines, and the limit is 10000. Split the module.")
+    }
+
+    @Test func `a cycle is reported with its folders and types`() {
+        let demo = module([
+            "Node.swift": "public final class Node { let log: Log }",
+            "Log/Log.swift": "struct Log { let segment: Segment; let index: Index }",
+            "Disk/Files/Segment.swift":
+                "enum Segment {}\nprotocol Index { var node: Node { get } }",
+        ])
+        #expect(
+            demo.folderCycle == """
+                The folders of Demo form a cycle: (root) -> Log -> Disk -> (root). (root) uses Log from Log. \
+                Log uses Index, Segment from Disk. Disk uses Node from (root).
+                """)
+    }
+
+    @Test func `two folders that share a dependency form no cycle`() {
+        let demo = module([
+            "A/A.swift": "struct A { let b: B; let c: C }",
+            "B/B.swift": "struct B { let c: C }",
+            "C/C.swift": "struct C { let other: Other }",
+            "C/Other.swift": "struct Other { let c: [C] }",
+        ])
+        #expect(demo.folderCycle == nil)
+    }
+
+    @Test(arguments: [
+        "// A", "let x = \"A\"", "let x = \"\\\" A\"", "let x = \"\\(f(1)) A\"", "let x = Other.A",
+        "let x = \"\"\"\n    \" A\n    \"\"\"", "let x = #\"\" A \\(A)\"#", "let x = AB + bA",
+        "struct B {\n    enum A {}\n    let a: A\n}",
+    ])
+    func `comments, strings, members and local types do not use a type`(text: String) {
+        #expect(!TypeNames(text).used.contains("A"))
+    }
+
+    @Test(arguments: [
+        "extension A {}", "let x = \"\\(A.name)\"", "let x = \"//\" + A.name", "// B\nlet x: A",
+        "let x = \"\" + A.name", "let x = #\"\\\"# + A.name", "let x = \"\\(f(\"(\"))\" + A.name",
+    ])
+    func `code and string interpolations use a type`(text: String) {
+        #expect(TypeNames(text).used.contains("A"))
+    }
+
+    @Test func `only top-level types that are not private are exported`() {
+        let text = "private struct A {}\npackage final class B {\n    enum C {}\n}\ntypealias D = B"
+        #expect(TypeNames(text).exported == ["B", "D"])
+    }
+}
