@@ -7,7 +7,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The HTTP server for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
-/// `World.httpLoop`.
+/// `NodeEnvironment.httpLoop`.
 ///
 /// It implements only the subset of HTTP/1.1 that scrapers and probes need: a request line and headers of up to
 /// `requestMax` bytes, no request body, and one request per connection.
@@ -144,7 +144,7 @@ extension MetricsServer.ResponseProviders {
             case .recovery: "catching up with the metadata, or fenced"
             case .pendingControlledShutdown, .shuttingDown: "shutting down"
             }
-        } fatalProblem: { now in
+        } livenessProblem: { now in
             storageFailure() ?? node.health.livenessProblem(at: now)
         } metrics: { now in
             let own = [

@@ -53,13 +53,7 @@ extension Partition {
             if let checked = part.validationResult {
                 validated = try checked.get()
             } else {
-                var rules = settings.validation(produceVersion: version)
-                // A coordinator's batch is uncompressed and must be appended in this loop iteration.
-                if !part.isFromCoordinator {
-                    rules.maxDecompressedBytes = min(
-                        rules.maxDecompressedBytes,
-                        OffloadedValidationQueue.inlineDecompressedBytesMax)
-                }
+                let rules = inlineValidationConfig(for: part, version: version)
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: context.loop.wallTime)
                 replicaManager.appendAllowance.work +=
@@ -91,6 +85,19 @@ extension Partition {
             mustStartAtZero: part.requiresProducerState)
     }
 
+    /// Returns the configuration for validating `part` on the event loop, which limits decompression.
+    private func inlineValidationConfig(
+        for part: PartitionProduceRequest, version: Int16
+    ) -> BatchValidationConfig {
+        var config = settings.validation(produceVersion: version)
+        // A coordinator's batch is uncompressed and must be appended in this loop iteration.
+        if !part.isFromCoordinator {
+            config.maxDecompressedBytes = min(
+                config.maxDecompressedBytes, OffloadedValidationQueue.inlineDecompressedBytesMax)
+        }
+        return config
+    }
+
     /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The
     /// marker is rejected while that coordinator is loading, because the coordinator would miss it.
     private func append(_ end: TransactionMarkerWrite, epoch: LeaderEpoch) -> AppendOutcome {
@@ -113,7 +120,7 @@ extension Partition {
         } catch {
             preconditionFailure("a newly built marker must be valid: \(error)")
         }
-        replicaManager.enlistments.invalidate(end.producerID, in: key)
+        replicaManager.transactionVerifier.invalidate(end.producerID, in: key)
         let appended = append(batch, epoch: epoch, origin: .coordinator, mustStartAtZero: false)
         if case .appended(_, let required) = appended {
             coordinator?.transactionEnded(end, requiredOffset: required)

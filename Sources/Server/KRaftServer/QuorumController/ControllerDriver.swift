@@ -1,0 +1,385 @@
+internal import Configuration
+package import Controller
+package import InternalRecords
+package import Metadata
+package import Model
+package import Ports
+package import ServerCore
+package import Telemetry
+
+/// The driver of the `Controller` state machine. It connects the state machine to the metadata log, the clock and the
+/// request handlers, like Kafka's `QuorumController`. Confined to the metadata loop.
+///
+/// The driver processes a request immediately, appends the resulting records, and holds the response until they are
+/// committed. A response without records waits until the state that it read is committed. When this node loses
+/// leadership, all waiting requests fail with NOT_CONTROLLER. Their changes survive only if the next leader has them.
+package final class ControllerDriver {
+    /// The default and maximum time that a response waits for a commit.
+    static let commitTimeout = Duration.seconds(30)
+    /// The most expired deadlines that the driver processes before it yields to other events on the loop.
+    static let roundsMax = 100
+    /// The backoff before the driver retries a deadline whose records could not be appended.
+    static let retryBackoff = Duration.milliseconds(50)
+
+    package let loop: any EventLoop
+    /// Spreads the admin requests of clients over turns, so that they do not delay the quorum and heartbeats.
+    package let turns: TimeSliceScheduler
+    private let log: Log
+    private let metrics: ControllerMetrics
+    private let bootstrap: [MetadataRecord]
+    /// The metadata log. Must be set before the first event.
+    package weak var records: (any MetadataLogWriter)?
+    private var controller: Controller
+    /// The error of the last operation whose records failed the controller's validation and were not appended.
+    package private(set) var lastValidationError: ControllerError?
+    private var term: Term?
+    /// True if the last append to the metadata log failed, typically because the disk is full.
+    private var isUnwritable = false
+    /// The time at which this node became the quorum leader. Reset to nil once the controller is active.
+    private var electedAt: Instant?
+    /// Set if periodic no-op records are too rare to reveal that this controller was deposed. The quorum's own check
+    /// cannot replace them, because its timeout backs off (decision 0077).
+    package var confirmsLeadershipOnDemand = false
+    private var deferred = DeferredResponseQueue()
+    private var deadlineTimer: (id: TimerID, at: Instant)?
+    private var deferredTimer: (id: TimerID, at: Instant)?
+
+    /// - Parameter bootstrap: The initial records of a new cluster's log, written when the storage was formatted.
+    package init(
+        _ settings: ControllerSettings, bootstrap: [MetadataRecord], loop: any EventLoop,
+        logging: Logging, metrics: Metrics, seed: UInt64
+    ) {
+        self.bootstrap = bootstrap
+        self.loop = loop
+        turns = TimeSliceScheduler(on: loop)
+        log = logging.log("controller")
+        self.metrics = ControllerMetrics(metrics, loop: loop)
+        controller = Controller(settings, seed: seed)
+    }
+
+    /// True if an authorizer is configured, so that ACLs are enforced.
+    package var hasAuthorizer: Bool { controller.settings.broker.hasAuthorizer }
+
+    /// True if this node is the active controller.
+    package var isActive: Bool { controller.isActive }
+
+    /// The committed metadata image, for request handlers on the controller.
+    package var image: MetadataImage { controller.committedImage }
+}
+
+// MARK: - The quorum
+
+extension ControllerDriver {
+    /// Replaces the controller's state with the contents of a snapshot.
+    package func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        controller.reset()
+        committed(records, endingAt: position)
+    }
+
+    /// Replays a committed batch and sends the responses that waited for it. `records` is empty for a control batch.
+    package func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        do throws(MetadataReplayError) {
+            try controller.committed(records, endingAt: position)
+        } catch {
+            // Crash, because the controller's state would otherwise diverge from the log.
+            log.error(
+                "metadataReplayFailed", ["offset": position.lastOffset.rawValue, "cause": error])
+            preconditionFailure(
+                "metadata replay failed at \(position.lastOffset.rawValue): \(error)")
+        }
+        metrics.committed(records, controller)
+        for respond in deferred.removeCommitted(through: position.lastOffset) { respond(nil) }
+    }
+
+    /// Handles a change of the quorum's leader or term. An active controller resigns.
+    package func leadershipChanged(to leader: BrokerID?, in term: Term) {
+        metrics.leadershipChanged(to: leader)
+        electedAt = leader == controller.settings.nodeID ? loop.now : nil
+        guard controller.isActive, term != self.term || leader != controller.settings.nodeID else {
+            return
+        }
+        resign(
+            because: leader.map { "node \($0.rawValue) leads the quorum in term \(term.rawValue)" }
+                ?? "this node no longer leads the quorum, and no new leader is known")
+    }
+
+    /// Activates the controller once this node leads the quorum and has replayed all records of earlier terms.
+    ///
+    /// - Parameter predecessor: How the previous leadership ended, if known.
+    package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit? = nil) {
+        guard !controller.isActive else { return }
+        self.term = term
+        isUnwritable = false
+        let first = controller.becomeActive(term: term, now: loop.now, bootstrap: bootstrap)
+        log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
+        metrics.activityChanged(controller)
+        do throws(ControllerError) {
+            try append(first)
+        } catch {
+            resign(because: "the first records could not be written")
+            return
+        }
+        if let electedAt { controller.recordActivationLatency(loop.now - electedAt, now: loop.now) }
+        electedAt = nil
+        switch predecessor {
+        case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
+        case .lost(let leader):
+            log.info("predecessorLost", ["broker": leader.id.rawValue])
+            controller.previousControllerLost(leader.id, since: leader.since, now: loop.now)
+        case nil: break
+        }
+        scheduleDeadline()
+    }
+
+    private func resign(because cause: String) {
+        log.info("controllerResigned", ["term": term?.rawValue ?? -1, "cause": cause])
+        controller.resign()
+        term = nil
+        metrics.activityChanged(controller)
+        if let deadlineTimer { loop.cancelTimer(deadlineTimer.id) }
+        deadlineTimer = nil
+        for respond in deferred.removeAll() { respond(Self.notController) }
+    }
+
+    static let notController = ControllerError(
+        .notController, "This node is not the active controller.")
+
+    /// Validates the records, appends them to the log and applies them to the controller's uncommitted state.
+    ///
+    /// - Throws: NOT_CONTROLLER if the append failed or leadership was lost during it.
+    private func append(_ list: [MetadataRecord]) throws(ControllerError) {
+        guard !list.isEmpty else { return }
+        let versions = controller.image.recordVersions
+        let validated = try validate(
+            controller.wrappedInTransactionIfNeeded(list.map(versions.strippingUnsupportedFields)))
+        guard let term,
+            let last = records?.append(validated.records, versions: versions, in: term),
+            controller.isActive, self.term == term
+        else {
+            isUnwritable = true
+            throw Self.notController
+        }
+        isUnwritable = false
+        controller.accept(
+            validated,
+            endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
+            now: loop.now)
+    }
+
+    private func validate(_ list: [MetadataRecord]) throws(ControllerError)
+        -> ValidatedMetadataRecords
+    {
+        do throws(ControllerError) {
+            return try controller.check(list)
+        } catch {
+            log.error(
+                "recordValidationFailed", ["records": list.count, "cause": error.message ?? ""])
+            metrics.recordValidationError()
+            lastValidationError = error
+            throw error
+        }
+    }
+}
+
+// MARK: - Requests
+
+extension ControllerDriver {
+    package typealias Operation<Value: Sendable> =
+        (inout Controller, Instant) throws(ControllerError) -> ControllerResult<Value>
+
+    /// Runs a controller operation and calls `completion` once its records are committed.
+    ///
+    /// - Parameters:
+    ///   - commitTimeout: How long to wait for the commit.
+    ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a
+    ///     timeout fails the whole request.
+    package func execute<Value>(
+        commitTimeout: Duration = commitTimeout,
+        onTimeout: ((Value, ControllerError) -> Value)? = nil,
+        _ operation: Operation<Value>,
+        completion: @escaping (Result<Value, ControllerError>) -> Void
+    ) {
+        guard controller.isActive else {
+            completion(.failure(Self.notController))
+            return
+        }
+        guard !deferred.isFull else {
+            completion(.failure(ControllerError(.requestTimedOut, "The controller is overloaded")))
+            return
+        }
+        let began = loop.now
+        metrics.operationBegan()
+        do throws(ControllerError) {
+            let result = try operation(&controller, began)
+            try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
+            try append(result.records)
+            metrics.recordAppend(result.records, controller)
+            scheduleDeadline()
+            let response = result.response
+            complete(after: commitTimeout) { error in
+                guard let error else { return completion(.success(response)) }
+                guard let onTimeout, error.code == .requestTimedOut else {
+                    return completion(.failure(error))
+                }
+                completion(.success(onTimeout(response, error)))
+            }
+        } catch {
+            completion(.failure(error))
+        }
+    }
+
+    /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit.
+    package func heartbeat(
+        _ heartbeatRequest: BrokerHeartbeat,
+        completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
+    ) {
+        let needsNoOp =
+            confirmsLeadershipOnDemand && controller.lastPendingOffset == nil
+            && records?.hasMajorityContact != true
+        var isComplete = false
+        var isDelayed = false
+        execute { controller, now throws(ControllerError) in
+            let result = try controller.heartbeat(heartbeatRequest, now: now)
+            guard needsNoOp, result.records.isEmpty else { return result }
+            return ControllerResult([.noOp(NoOpRecord())], result.response)
+        } completion: { [weak self] outcome in
+            isComplete = true
+            if isDelayed, let self {
+                self.controller.delayedHeartbeatResponseSent(
+                    to: heartbeatRequest.broker, now: self.loop.now)
+                self.scheduleDeadline()
+            }
+            completion(outcome)
+        }
+        guard !isComplete else { return }
+        isDelayed = true
+        controller.heartbeatResponseDelayed(to: heartbeatRequest.broker)
+    }
+
+    /// The offset that the next appended record will get.
+    package var nextOffset: Offset { records?.logEndOffset ?? .zero }
+
+    /// The quorum's voters and `kraft.version`. Empty while no metadata log is attached.
+    package var quorumMembership: QuorumMembership {
+        records?.quorumMembership ?? QuorumMembership(kraftVersion: 0, voters: [])
+    }
+
+    /// Upgrades `kraft.version` to `level` and calls `completion` once the change is committed.
+    package func raiseKRaftVersion(
+        to level: Int16, commitTimeout: Duration, completion: @escaping (ControllerError?) -> Void
+    ) {
+        guard controller.isActive, let records else { return completion(Self.notController) }
+        guard !deferred.isFull else {
+            return completion(
+                ControllerError(.requestTimedOut, "The controller is overloaded"))
+        }
+        switch records.raiseKRaftVersion(to: level) {
+        case .failure(let error): completion(error)
+        case .success(let offset):
+            deferResponse(until: offset, commitTimeout: commitTimeout, completion)
+        }
+    }
+
+    private func complete(
+        after commitTimeout: Duration, _ respond: @escaping (ControllerError?) -> Void
+    ) {
+        guard let offset = controller.lastPendingOffset else {
+            // A deposed controller normally finds out when its no-op record fails to commit. If it cannot write one, it
+            // must reject heartbeats, or its responses would keep extending broker leases (decision 0010).
+            let mayBeDeposed = isUnwritable && records?.hasMajorityContact != true
+            respond(mayBeDeposed ? Self.notController : nil)
+            return
+        }
+        deferResponse(until: offset, commitTimeout: commitTimeout, respond)
+    }
+
+    private func deferResponse(
+        until offset: Offset, commitTimeout: Duration,
+        _ respond: @escaping (ControllerError?) -> Void
+    ) {
+        let deadline = loop.now + min(commitTimeout, Self.commitTimeout)
+        deferred.add(until: offset, deadline: deadline, respond)
+        scheduleExpiry(at: deadline)
+    }
+
+    private func scheduleExpiry(at deadline: Instant) {
+        if let deferredTimer {
+            guard deadline < deferredTimer.at else { return }
+            loop.cancelTimer(deferredTimer.id)
+        }
+        let id = loop.scheduleTimer(at: deadline) { [weak self] in self?.expire() }
+        deferredTimer = (id, deadline)
+    }
+
+    private func expire() {
+        deferredTimer = nil
+        for respond in deferred.removeExpired(at: loop.now) {
+            metrics.operationTimedOut()
+            respond(
+                ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
+        }
+        if let next = deferred.nextDeadline { scheduleExpiry(at: next) }
+    }
+}
+
+// MARK: - Time
+
+extension ControllerDriver {
+    /// Handles the loss of the connection that carried the broker's last heartbeat.
+    ///
+    /// - Parameter wasClosed: True if the broker's side closed the connection gracefully.
+    package func connectionLost(by broker: BrokerID, wasClosed: Bool) {
+        guard controller.isActive else { return }
+        log.info(
+            "heartbeatConnectionLost", ["broker": broker.rawValue, "wasClosed": "\(wasClosed)"])
+        controller.connectionLost(by: broker, wasClosed: wasClosed, now: loop.now)
+        scheduleDeadline()
+    }
+
+    /// Arms the timer for the controller's next deadline. Heartbeats usually postpone that deadline, so an earlier
+    /// timer stays armed and is rescheduled when it fires.
+    private func scheduleDeadline() {
+        guard let next = controller.nextDeadline else { return }
+        if let deadlineTimer {
+            guard next < deadlineTimer.at else { return }
+            loop.cancelTimer(deadlineTimer.id)
+        }
+        arm(at: next)
+    }
+
+    private func arm(at next: Instant) {
+        let id = loop.scheduleTimer(at: next) { [weak self] in self?.deadlineReached() }
+        deadlineTimer = (id, next)
+    }
+
+    private func deadlineReached() {
+        deadlineTimer = nil
+        for _ in 0..<Self.roundsMax {
+            guard let due = controller.nextDeadline, due <= loop.now else { break }
+            let result = controller.deadlineReached(now: loop.now, date: loop.wallTime)
+            do throws(ControllerError) {
+                try append(result.records)
+            } catch {
+                guard controller.isActive else { return }
+                arm(at: loop.now + Self.retryBackoff)
+                return
+            }
+            metrics.recordAppend(result.records, controller)
+            report(result.response)
+        }
+        scheduleDeadline()
+    }
+
+    private func report(_ event: Controller.TimerTaskOutcome) {
+        switch event {
+        case .nothing, .noOp: break
+        case .fenced(let broker):
+            metrics.heartbeatTimedOut()
+            log.warn("brokerFenced", ["broker": broker.rawValue, "cause": "heartbeat timeout"])
+        case .balanced(let elections): log.info("leadersBalanced", ["elections": elections])
+        case .electedUncleanly(let elections):
+            log.warn("uncleanElections", ["elections": elections])
+        case .tokensExpired(let count): log.info("tokensExpired", ["count": count])
+        }
+    }
+}
