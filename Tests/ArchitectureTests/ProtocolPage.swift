@@ -12,7 +12,8 @@ enum ProtocolPage {
     static var text: String {
         var lines = [
             "# Protocol", "",
-            "Generated from `Sources/Server/KafkaAPIs/APITable+Served.swift` and `Sources/Core/Model/ErrorCode.swift`; a",
+            "Generated from `Sources/Server/KafkaAPIs/APITable+Supported.swift` and",
+            "`Sources/Core/Model/ErrorCode.swift`.",
             "Messages are defined in `Sources/Formats/WireMessages/Definitions`, using Martlet's",
             "[schema grammar](../Sources/Generators/WireSchema/Grammar.md).", "", "## APIs", "",
             "ApiVersions advertises these versions. Some APIs also accept lower versions, for clients that do not "

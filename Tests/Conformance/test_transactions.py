@@ -179,7 +179,7 @@ class Transactions(GroupCase):
         self.assertEqual([row["TransactionState"] for row in listed], ["Ongoing"])
         self.assertEqual([row for row in self.tool("list", "--duration-filter", "3600000")], [])
         self.assertEqual(
-            [row["TransactionalId"] for row in self.tool("list", "--transactional-id-pattern", "the_tool.*")], [self.name])
+            [row["TransactionalId"] for row in self.tool("list", "--transactional-id-pattern", self.name[:12] + ".*")], [self.name])
         described, = self.tool("describe", "--transactional-id", self.name)
         self.assertEqual(described["TopicPartitions"], f"{self.name}-1")
         self.assertEqual(described["ProducerId"], listed[0]["ProducerId"])

@@ -2,7 +2,7 @@ extension StructRenderer {
     func renderDecoder(_ code: inout CodeWriter) {
         let head = "init(from reader: inout ByteReader, version: Int16) throws(DecodeError)"
         code.line()
-        code.block("public \(head)") { code in
+        code.block("\(codecAttribute) public \(head)") { code in
             if isMessage { renderVersionGuard("Int(version)", &code) }
             if flexible == "flexible", let first = message.firstFlexible {
                 code.line("let flexible = version >= \(first)")

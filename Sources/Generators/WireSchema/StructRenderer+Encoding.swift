@@ -2,7 +2,7 @@ extension StructRenderer {
     func renderEncoder(_ code: inout CodeWriter) {
         let head = "func encode(to writer: inout ByteWriter, version: Int16) throws(EncodeError)"
         code.line()
-        code.block("public \(head)") { code in
+        code.block("\(codecAttribute) public \(head)") { code in
             if isMessage { renderVersionGuard("version", &code) }
             if flexible == "flexible", let first = message.firstFlexible {
                 code.line("let flexible = version >= \(first)")

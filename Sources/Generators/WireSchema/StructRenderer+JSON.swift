@@ -3,6 +3,7 @@ extension StructRenderer {
     /// the version lacks and tagged fields with their default value.
     func renderJSON(_ code: inout CodeWriter) {
         code.line()
+        code.line("@_optimize(none)")
         code.block("public func writeJSON(to json: inout JSONWriter, version: Int16)") { code in
             code.line("json.beginObject()")
             for field in fields {

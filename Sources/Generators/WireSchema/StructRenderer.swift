@@ -2,7 +2,7 @@
 /// for records, the JSON writer.
 ///
 /// The output is kept simple for fast compilation: one plain statement per field, and no closures, generics or large
-/// expressions. This lets fourteen thousand generated lines build in seconds.
+/// expressions.
 struct StructRenderer {
     let message: Message
     let name: String
@@ -13,6 +13,22 @@ struct StructRenderer {
     let isMessage: Bool
     let documentation: [String]
     let writesJSON: Bool
+
+    /// The keys of the APIs that clients and nodes send continuously: produce, fetch, metadata, offsets, group
+    /// membership, transactions, Raft, broker heartbeats and share state. All other APIs are administrative.
+    private static let frequentAPIKeys: [ClosedRange<Int16>] = [
+        0...3, 8...14, 18...18, 22...28, 52...54, 56...56, 63...63, 68...68, 76...76, 78...79,
+        83...88,
+    ]
+
+    /// The attribute of the decoder and the encoder. Release builds do not optimize the codecs of administrative APIs,
+    /// and do not inline the others. Both choices shorten the build (decision 0086).
+    var codecAttribute: String {
+        guard [.request, .response].contains(message.kind), let key = message.key,
+            !Self.frequentAPIKeys.contains(where: { $0.contains(key) })
+        else { return "@inline(never)" }
+        return "@_optimize(none)"
+    }
 
     /// The qualified type name used in error messages.
     var path: String { isMessage ? name : "\(message.name).\(name)" }

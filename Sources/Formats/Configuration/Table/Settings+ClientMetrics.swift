@@ -1,12 +1,14 @@
 extension Settings {
     /// The settings of a client metrics subscription (KIP-714).
-    static let clientMetricsTable: [Setting] = [
-        .int("interval.ms", 300_000, "How often a client pushes its metrics."),
-        .list(
-            "match", "",
-            "Selectors for the clients that match the subscription, as key=regex,…."),
-        .list(
-            "metrics", "",
-            "Name prefixes of the requested metrics, or * for all."),
-    ]
+    @_optimize(none) static var clientMetricsTable: [Setting] {
+        [
+            .int("interval.ms", 300_000, "How often a client pushes its metrics."),
+            .list(
+                "match", "",
+                "Selectors for the clients that match the subscription, as key=regex,…."),
+            .list(
+                "metrics", "",
+                "Name prefixes of the requested metrics, or * for all."),
+        ]
+    }
 }

@@ -1,115 +1,119 @@
 extension Settings {
     /// Tiered storage.
-    static let tiered: [Setting] = [
-        .long(
-            "log.local.retention.bytes", -2, valid: .atLeast(-2), update: .clusterWide,
-            "Local retention size of a tiered partition, or -2 to use retention.bytes."),
-        .long(
-            "log.local.retention.ms", -2, valid: .atLeast(-2), update: .clusterWide,
-            "Local retention time of a tiered partition, or -2 to use retention.ms."),
-        .long(
-            "log.remote.copy.lag.bytes", -1, valid: .atLeast(-1), update: .clusterWide,
-            "Lag in bytes after which a segment is copied to tiered storage."),
-        .long(
-            "log.remote.copy.lag.ms", 0, valid: .atLeast(-1), update: .clusterWide,
-            "Delay after which a segment is copied to tiered storage."),
-        .int(
-            "remote.fetch.max.wait.ms", 500, valid: .atLeast(1), update: .clusterWide,
-            "How long a fetch may wait for tiered storage."),
-        .long(
-            "remote.list.offsets.request.timeout.ms", 30_000, valid: .atLeast(1),
-            update: .clusterWide,
-            "Timeout for a ListOffsets lookup in tiered storage."),
-        .long(
-            "remote.log.index.file.cache.total.size.bytes", 1_073_741_824, valid: .atLeast(1),
-            update: .clusterWide,
-            "Size of the local cache of remote index files."),
-        .long(
-            "remote.log.index.file.cache.ttl.ms", 900_000, valid: .atLeast(-1), isInternal: true,
-            "How long an unused remote index file stays cached."),
-        .int(
-            "remote.log.manager.copier.thread.pool.size", 10, valid: .atLeast(1),
-            update: .clusterWide,
-            "Number of threads that copy segments to tiered storage."),
-        .long(
-            "remote.log.manager.copy.max.bytes.per.second", .max, valid: .atLeast(1),
-            update: .clusterWide,
-            "Maximum rate of copies to tiered storage."),
-        .int(
-            "remote.log.manager.copy.quota.window.num", 11, valid: .atLeast(1),
-            "Number of samples for the remote copy quota."),
-        .int(
-            "remote.log.manager.copy.quota.window.size.seconds", 1, valid: .atLeast(1),
-            "Time span of each sample for the remote copy quota."),
-        .int(
-            "remote.log.manager.expiration.thread.pool.size", 10, valid: .atLeast(1),
-            update: .clusterWide,
-            "Number of threads that delete old tiered segments."),
-        .long(
-            "remote.log.manager.fetch.max.bytes.per.second", .max, valid: .atLeast(1),
-            update: .clusterWide,
-            "Maximum rate of reads from tiered storage."),
-        .int(
-            "remote.log.manager.fetch.quota.window.num", 11, valid: .atLeast(1),
-            "Number of samples for the remote fetch quota."),
-        .int(
-            "remote.log.manager.fetch.quota.window.size.seconds", 1, valid: .atLeast(1),
-            "Time span of each sample for the remote fetch quota."),
-        .int(
-            "remote.log.manager.follower.thread.pool.size", 2, valid: .atLeast(1),
-            update: .clusterWide,
-            "Number of threads for tiered storage tasks on followers."),
-        .long(
-            "remote.log.manager.task.interval.ms", 30_000, valid: .atLeast(1),
-            "How often tiered storage tasks run."),
-        .long(
-            "remote.log.manager.task.retry.backoff.max.ms", 30_000, valid: .atLeast(1),
-            isInternal: true,
-            "Maximum backoff before a failed tiered storage task is retried."),
-        .long(
-            "remote.log.manager.task.retry.backoff.ms", 500, valid: .atLeast(1), isInternal: true,
-            "Initial backoff before a failed tiered storage task is retried."),
-        .double(
-            "remote.log.manager.task.retry.jitter", 0.2, valid: .fraction(0...0.5),
-            isInternal: true,
-            "Jitter of the retry backoff of tiered storage tasks."),
-        .int(
-            "remote.log.manager.thread.pool.size", 2, valid: .atLeast(1),
-            "Number of threads that schedule tiered storage tasks."),
-        .int(
-            "remote.log.metadata.custom.metadata.max.bytes", 128, valid: .atLeast(0),
-            "Maximum size of the custom metadata of a remote segment."),
-        .string(
-            "remote.log.metadata.manager.class.name",
-            "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
-            valid: .notBlank,
-            "RemoteLogMetadataManager implementation class."),
-        .string(
-            "remote.log.metadata.manager.class.path", nil,
-            "Class path of the RemoteLogMetadataManager."),
-        .string(
-            "remote.log.metadata.manager.impl.prefix", "rlmm.config.", valid: .notBlank,
-            "Prefix of the settings passed to the RemoteLogMetadataManager."),
-        .string(
-            "remote.log.metadata.manager.listener.name", nil, valid: .notBlank,
-            "Listener that the RemoteLogMetadataManager uses to connect to brokers."),
-        .int(
-            "remote.log.reader.max.pending.tasks", 100, valid: .atLeast(1),
-            "Maximum number of queued reads from tiered storage."),
-        .int(
-            "remote.log.reader.threads", 10, valid: .atLeast(1), update: .clusterWide,
-            "Number of threads that read from tiered storage."),
-        .string(
-            "remote.log.storage.manager.class.name", nil, valid: .notBlank,
-            "RemoteStorageManager implementation class."),
-        .string(
-            "remote.log.storage.manager.class.path", nil,
-            "Class path of the RemoteStorageManager."),
-        .string(
-            "remote.log.storage.manager.impl.prefix", "rsm.config.", valid: .notBlank,
-            "Prefix of the settings passed to the RemoteStorageManager."),
-        .boolean(
-            "remote.log.storage.system.enable", false,
-            "Whether tiered storage is enabled on the broker."),
-    ]
+    @_optimize(none) static var tiered: [Setting] {
+        [
+            .long(
+                "log.local.retention.bytes", -2, valid: .atLeast(-2), update: .clusterWide,
+                "Local retention size of a tiered partition, or -2 to use retention.bytes."),
+            .long(
+                "log.local.retention.ms", -2, valid: .atLeast(-2), update: .clusterWide,
+                "Local retention time of a tiered partition, or -2 to use retention.ms."),
+            .long(
+                "log.remote.copy.lag.bytes", -1, valid: .atLeast(-1), update: .clusterWide,
+                "Lag in bytes after which a segment is copied to tiered storage."),
+            .long(
+                "log.remote.copy.lag.ms", 0, valid: .atLeast(-1), update: .clusterWide,
+                "Delay after which a segment is copied to tiered storage."),
+            .int(
+                "remote.fetch.max.wait.ms", 500, valid: .atLeast(1), update: .clusterWide,
+                "How long a fetch may wait for tiered storage."),
+            .long(
+                "remote.list.offsets.request.timeout.ms", 30_000, valid: .atLeast(1),
+                update: .clusterWide,
+                "Timeout for a ListOffsets lookup in tiered storage."),
+            .long(
+                "remote.log.index.file.cache.total.size.bytes", 1_073_741_824, valid: .atLeast(1),
+                update: .clusterWide,
+                "Size of the local cache of remote index files."),
+            .long(
+                "remote.log.index.file.cache.ttl.ms", 900_000, valid: .atLeast(-1),
+                isInternal: true,
+                "How long an unused remote index file stays cached."),
+            .int(
+                "remote.log.manager.copier.thread.pool.size", 10, valid: .atLeast(1),
+                update: .clusterWide,
+                "Number of threads that copy segments to tiered storage."),
+            .long(
+                "remote.log.manager.copy.max.bytes.per.second", .max, valid: .atLeast(1),
+                update: .clusterWide,
+                "Maximum rate of copies to tiered storage."),
+            .int(
+                "remote.log.manager.copy.quota.window.num", 11, valid: .atLeast(1),
+                "Number of samples for the remote copy quota."),
+            .int(
+                "remote.log.manager.copy.quota.window.size.seconds", 1, valid: .atLeast(1),
+                "Time span of each sample for the remote copy quota."),
+            .int(
+                "remote.log.manager.expiration.thread.pool.size", 10, valid: .atLeast(1),
+                update: .clusterWide,
+                "Number of threads that delete old tiered segments."),
+            .long(
+                "remote.log.manager.fetch.max.bytes.per.second", .max, valid: .atLeast(1),
+                update: .clusterWide,
+                "Maximum rate of reads from tiered storage."),
+            .int(
+                "remote.log.manager.fetch.quota.window.num", 11, valid: .atLeast(1),
+                "Number of samples for the remote fetch quota."),
+            .int(
+                "remote.log.manager.fetch.quota.window.size.seconds", 1, valid: .atLeast(1),
+                "Time span of each sample for the remote fetch quota."),
+            .int(
+                "remote.log.manager.follower.thread.pool.size", 2, valid: .atLeast(1),
+                update: .clusterWide,
+                "Number of threads for tiered storage tasks on followers."),
+            .long(
+                "remote.log.manager.task.interval.ms", 30_000, valid: .atLeast(1),
+                "How often tiered storage tasks run."),
+            .long(
+                "remote.log.manager.task.retry.backoff.max.ms", 30_000, valid: .atLeast(1),
+                isInternal: true,
+                "Maximum backoff before a failed tiered storage task is retried."),
+            .long(
+                "remote.log.manager.task.retry.backoff.ms", 500, valid: .atLeast(1),
+                isInternal: true,
+                "Initial backoff before a failed tiered storage task is retried."),
+            .double(
+                "remote.log.manager.task.retry.jitter", 0.2, valid: .fraction(0...0.5),
+                isInternal: true,
+                "Jitter of the retry backoff of tiered storage tasks."),
+            .int(
+                "remote.log.manager.thread.pool.size", 2, valid: .atLeast(1),
+                "Number of threads that schedule tiered storage tasks."),
+            .int(
+                "remote.log.metadata.custom.metadata.max.bytes", 128, valid: .atLeast(0),
+                "Maximum size of the custom metadata of a remote segment."),
+            .string(
+                "remote.log.metadata.manager.class.name",
+                "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
+                valid: .notBlank,
+                "RemoteLogMetadataManager implementation class."),
+            .string(
+                "remote.log.metadata.manager.class.path", nil,
+                "Class path of the RemoteLogMetadataManager."),
+            .string(
+                "remote.log.metadata.manager.impl.prefix", "rlmm.config.", valid: .notBlank,
+                "Prefix of the settings passed to the RemoteLogMetadataManager."),
+            .string(
+                "remote.log.metadata.manager.listener.name", nil, valid: .notBlank,
+                "Listener that the RemoteLogMetadataManager uses to connect to brokers."),
+            .int(
+                "remote.log.reader.max.pending.tasks", 100, valid: .atLeast(1),
+                "Maximum number of queued reads from tiered storage."),
+            .int(
+                "remote.log.reader.threads", 10, valid: .atLeast(1), update: .clusterWide,
+                "Number of threads that read from tiered storage."),
+            .string(
+                "remote.log.storage.manager.class.name", nil, valid: .notBlank,
+                "RemoteStorageManager implementation class."),
+            .string(
+                "remote.log.storage.manager.class.path", nil,
+                "Class path of the RemoteStorageManager."),
+            .string(
+                "remote.log.storage.manager.impl.prefix", "rsm.config.", valid: .notBlank,
+                "Prefix of the settings passed to the RemoteStorageManager."),
+            .boolean(
+                "remote.log.storage.system.enable", false,
+                "Whether tiered storage is enabled on the broker."),
+        ]
+    }
 }
