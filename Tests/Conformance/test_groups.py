@@ -375,7 +375,7 @@ class StalledCoordinator(GroupCase):
     # The session timeout is long enough that the paused coordinator is not replaced.
     PROPERTIES = {**GroupCase.PROPERTIES, "broker_session_timeout_ms": 30_000}
 
-    def test_request_pending_during_a_coordinator_pause_succeeds_after_it_resumes(self):
+    def test_pending_group_request_succeeds_when_a_paused_coordinator_resumes(self):
         """A coordinator that resumes with an expired lease must not fail the request.
 
         librdkafka would report any error in the response to the application.

@@ -260,7 +260,7 @@ class Protocol(unittest.TestCase):
         self.assertGreater(len(self.parts(reply)[0].records), 2000)
         self.assertLess(time.monotonic() - began, 5)
 
-    def test_fetch_session_rotates_partitions_that_exceeded_max_bytes(self):
+    def test_fetch_session_rotates_its_partition_order_when_max_bytes_is_reached(self):
         name = "turns"
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
             "--replica-assignment", "1:2:3,1:2:3,1:2:3")
@@ -677,7 +677,7 @@ class Protocol(unittest.TestCase):
 
 
 class ReplicaSessions(unittest.TestCase):
-    def test_followers_log_no_error_when_the_leader_closes_their_empty_session(self):
+    def test_followers_log_no_error_when_the_leader_closes_their_empty_fetch_session(self):
         with Cluster(2) as cluster:
             cluster.start()
             client = AdminClient({"bootstrap.servers": cluster.bootstrap})

@@ -111,7 +111,7 @@ class RequestLimits(unittest.TestCase):
         partitions = decode("Fetch", 4, consumers[-1].receive())["Responses"][0]["Partitions"]
         self.assertEqual([partition["Records"][16:] for partition in partitions], [data[16:]] * count)
 
-    def test_many_compressed_batches_are_appended_in_order_over_several_event_loop_turns(self):
+    def test_many_compressed_batches_are_appended_in_order_over_several_event_loop_iterations(self):
         self.client.create_topic(self.name, 2)
         responses = self.client.produce(self.name, [(n % 2, bomb(3 << 20)) for n in range(200)])
         self.assertEqual([response["BaseOffset"] for response in responses], [n // 2 for n in range(200)])
@@ -139,7 +139,7 @@ class RequestLimits(unittest.TestCase):
             *topics, {"Name": "small", "NumPartitions": 1, "ReplicationFactor": 1}])["Topics"]
         self.assertEqual([result["ErrorCode"] for result in results], [POLICY_VIOLATION] * 2000 + [0])
 
-    def test_a_fetch_session_does_not_cache_many_unknown_partitions(self):
+    def test_a_fetch_session_limits_the_number_of_unknown_partitions_it_caches(self):
         def session(count):
             return self.client.call("Fetch", 7, SessionEpoch=0, Topics=[
                 {"Topic": "absent", "Partitions": [{"Partition": n} for n in range(count)]}])["SessionId"]

@@ -91,7 +91,7 @@ class SingleNode(unittest.TestCase):
         self.eventually(lambda: received.extend(m.value() for m in consumer.poll(0.5) or ()) or len(received) >= 3)
         self.assertEqual(received, values)
 
-    def test_reads_see_a_record_that_was_acknowledged_with_acks_1(self):
+    def test_a_record_acknowledged_with_acks_1_is_visible_to_subsequent_reads(self):
         self.create(3)
         readers = [self.connect() for _ in range(3)]
         for turn in range(12):
@@ -126,7 +126,7 @@ class SingleNode(unittest.TestCase):
             self.assertEqual(self.fetch(closer, {}, session, -1)["ErrorCode"], NONE)
             self.eventually(lambda: self.fetch(opener, {}, session, 99)["ErrorCode"] == SESSION_NOT_FOUND)
 
-    def test_next_request_completes_a_waiting_fetch_whose_session_was_opened_on_another_connection(self):
+    def test_waiting_fetch_completes_early_on_a_new_request_even_if_its_session_began_on_another_connection(self):
         self.create()
         session = self.fetch(self.connection, {0: 0}, epoch=0)["SessionId"]
         for epoch in range(1, 4):
@@ -144,7 +144,7 @@ class SingleNode(unittest.TestCase):
         stored = self.fetch(self.connection, {0: 0})["Responses"][0]["Partitions"][0]["Records"]
         self.assertEqual(list(stored[61 + 3::len(RECORD)]), [0, 2, 4], "the deltas 0, 1, 2 as varints")
 
-    def test_metadata_that_auto_creates_a_topic_returns_unknown_topic(self):
+    def test_metadata_request_that_auto_creates_a_topic_returns_unknown_topic(self):
         def error(creates):
             response = self.connection.ask(
                 "Metadata", 12, Topics=[{"Name": self.topic}], AllowAutoTopicCreation=creates)
@@ -192,7 +192,7 @@ class SingleNode(unittest.TestCase):
         limit(100)
         self.eventually(is_accepted)
 
-    def test_a_replica_is_created_in_the_directory_requested_before_it_was_assigned(self):
+    def test_a_new_replica_is_created_in_the_log_directory_that_was_requested_in_advance(self):
         path = os.path.join(self.cluster.nodes[1].directory, "other")
         self.connection.ask("AlterReplicaLogDirs", 2, Dirs=[{
             "Path": path, "Topics": [{"Name": self.topic, "Partitions": list(range(6))}]}])

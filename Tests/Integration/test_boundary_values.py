@@ -101,7 +101,7 @@ class BoundaryValues(unittest.TestCase):
         self.join(INVALID_BYTES)
         self.assertEqual(self.errors("ListGroups", 4), set())
 
-    def test_leave_reason_of_maximum_length_is_truncated_in_the_history(self):
+    def test_leave_group_reason_of_maximum_length_is_truncated_in_the_rebalance_history(self):
         member = self.join("leaving")["MemberId"]
         self.assertEqual(self.errors("SyncGroup", 3, GroupId="leaving", GenerationId=1, MemberId=member), set())
         self.assertEqual(
@@ -119,7 +119,7 @@ class BoundaryValues(unittest.TestCase):
         self.assertIn("a member left: " + "x" * 255, shown.stdout)
         self.assertNotIn("x" * 256, shown.stdout)
 
-    def test_client_id_of_maximum_length_can_join_a_group(self):
+    def test_client_with_a_maximum_length_client_id_can_join_a_group(self):
         joined = self.join("long-client-id", LONG_NAME)
         self.assertEqual((joined["ErrorCode"], len(joined["MemberId"])), (0, len(LONG_NAME)))
 
@@ -130,7 +130,7 @@ class BoundaryValues(unittest.TestCase):
         self.assertEqual(self.commit(group, [0]), set())
         self.assertEqual(self.committed(group), [0])
 
-    def test_coordinator_writes_a_large_batch_if_its_topic_allows_it(self):
+    def test_large_offset_commit_succeeds_if_max_message_bytes_of_the_offsets_topic_allows_it(self):
         group = "l" * 32_000
         self.assertEqual(self.alter_topic("__consumer_offsets", "max.message.bytes", str(2**31 - 1)), set())
         self.addCleanup(self.alter_topic, "__consumer_offsets", "max.message.bytes", None, operation=1)
@@ -138,14 +138,14 @@ class BoundaryValues(unittest.TestCase):
         self.assertEqual(self.commit(group, [1] * 70_000), {UNKNOWN_SERVER_ERROR})
         self.assertEqual(self.committed(group), [0])
 
-    def test_group_whose_tombstones_exceed_a_batch_is_deleted(self):
+    def test_group_deletion_succeeds_when_its_tombstones_do_not_fit_in_one_batch(self):
         group = "d" * 32_000
         for first in 0, 25:
             self.assertEqual(self.commit(group, range(first, first + 25)), set())
         self.assertEqual(self.errors("DeleteGroups", 2, GroupsNames=[group]), set())
         self.assertEqual(self.committed(group), [])
 
-    def test_tiny_mutation_quota_throttles_create_topics(self):
+    def test_near_zero_controller_mutation_quota_throttles_create_topics(self):
         self.assertEqual(
             self.errors(
                 "AlterClientQuotas",
@@ -172,10 +172,10 @@ class BoundaryValues(unittest.TestCase):
         self.assertEqual([schemas.error_codes(each) for each in responses], [set(), {THROTTLING_QUOTA_EXCEEDED}])
         self.assertEqual(responses[1]["ThrottleTimeMs"], 2**31 - 1)
 
-    def test_error_message_that_quotes_a_name_of_maximum_length_is_delivered(self):
+    def test_altering_an_unknown_topic_with_a_maximum_length_name_returns_an_error_response(self):
         self.assertEqual(self.alter_topic(LONG_NAME, "retention.ms", "1"), {3})
 
-    def test_append_beyond_the_maximum_length_of_a_config_value_is_rejected(self):
+    def test_config_append_is_rejected_when_the_value_would_exceed_the_maximum_length(self):
         name, append = "leader.replication.throttled.replicas", 2
         first, second = (",".join(f"{partition}:{broker}" for partition in range(3_000)) for broker in (1, 2))
         self.assertEqual(self.alter_topic("orders", name, first, append), set())
@@ -205,13 +205,13 @@ class Authenticated(unittest.TestCase):
         response = self.call("mallory", "ElectLeaders", 0, TopicPartitions=[dict(Topic="orders", Partitions=[0])])
         self.assertEqual(schemas.error_codes(response), {CLUSTER_AUTHORIZATION_FAILED})
 
-    def test_token_owner_type_with_a_colon_is_rejected_as_a_type(self):
+    def test_delegation_token_owner_type_with_a_colon_fails_with_invalid_principal_type(self):
         response = self.call(
             "admin", "CreateDelegationToken", 3, OwnerPrincipalType="User:", OwnerPrincipalName=LONG_NAME
         )
         self.assertEqual((response["ErrorCode"], response["PrincipalType"]), (INVALID_PRINCIPAL_TYPE, "User:"))
 
-    def test_principal_too_long_to_forward_closes_the_connection(self):
+    def test_connection_is_closed_when_its_principal_is_too_long_to_forward_to_the_controller(self):
         parts = [{"alg": "none"}, {"sub": LONG_NAME + "x", "exp": 4e9}]
         token = "".join(in_base64(json.dumps(part).encode()) + "." for part in parts)
         self.call(None, "SaslHandshake", 1, Mechanism="OAUTHBEARER")

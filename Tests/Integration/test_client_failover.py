@@ -69,7 +69,7 @@ class BrokersDuringAFailure(unittest.TestCase):
 
 
 class Harness(unittest.TestCase):
-    def test_ongoing_acknowledgement_gap_is_measured_until_the_end_of_the_run(self):
+    def test_longest_gap_between_acks_includes_an_outage_that_lasts_until_the_end_of_the_test(self):
         self.assertEqual(longest_gap([1, 11, 14], since=10, until=15), 3)
         self.assertEqual(longest_gap([1, 11], since=10, until=70), 59)
 

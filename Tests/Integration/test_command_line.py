@@ -17,7 +17,7 @@ TIMEOUT = 60
 
 
 class UsageErrors(unittest.TestCase):
-    def test_a_typo_prints_a_suggestion_instead_of_the_usage(self):
+    def test_tools_print_a_suggestion_instead_of_the_usage_for_a_command_line_typo(self):
         for words, suggestion in [
                 (["topics", "--boostrap-server", "h:1", "--list"], "--bootstrap-server"),
                 (["topcs", "--list"], "topics"), (["help", "topcs"], "topics"),

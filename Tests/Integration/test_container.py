@@ -199,7 +199,7 @@ class Container(unittest.TestCase):
         self.assertRegex(described, r"Topic: a\s.*PartitionCount: 3")
         self.assertRegex(described, r"Topic: b\s.*cleanup.policy=compact")
 
-    def test_only_the_first_broker_starts_when_several_share_a_zookeeper(self):
+    def test_only_the_first_broker_starts_when_several_are_configured_with_the_same_zookeeper(self):
         zookeeper = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), ZooKeeperHandler))
         zookeeper.znodes = {}
         threading.Thread(target=zookeeper.serve_forever).start()

@@ -162,7 +162,7 @@ class Background(unittest.TestCase):
 
 
 class Terminal(unittest.TestCase):
-    def test_node_with_a_piped_config_shuts_down_gracefully_on_sighup(self):
+    def test_node_that_read_its_config_from_a_pipe_shuts_down_gracefully_on_sighup(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
         cluster.format()

@@ -111,7 +111,7 @@ class FileDescriptors(unittest.TestCase):
         self.start(TOO_FEW, log_flush_before_ack="false")
         self.assert_recovers_from_kill_and_stop()
 
-    def test_followers_replicate_more_logs_than_they_have_file_descriptors(self):
+    def test_followers_replicate_all_logs_when_logs_outnumber_their_file_descriptors(self):
         self.start(TOO_FEW, nodes=3)
         self.write(b"first")
         self.write(b"second")

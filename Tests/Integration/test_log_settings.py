@@ -113,7 +113,7 @@ class LogSettings(unittest.TestCase):
 
         self.wait_until("the descriptors are closed", lambda: opened() == 0)
 
-    def test_idle_producer_state_expires_after_a_dynamic_producer_id_expiration_ms(self):
+    def test_idle_producer_state_expires_when_producer_id_expiration_ms_is_set_dynamically(self):
         self.begin(producer_id_expiration_check_interval_ms=100)
         self.cluster.create_topic("orders", 1, 1)
         self.write("orders", 1, producer=self.producer(**{"enable.idempotence": True}))

@@ -119,7 +119,7 @@ class Addresses(ClusterTest):
         return values
 
     @in_namespaces
-    def test_a_stateful_set_forms_a_cluster_and_recovers_from_swapped_addresses(self):
+    def test_a_kubernetes_style_cluster_forms_and_recovers_when_nodes_swap_ip_addresses(self):
         nodes = self.create(3, controller_quorum_voters=",".join(f"{n}@{self.name(n)}:9093" for n in (1, 2, 3)))
         for number, host in {1: "", 2: "0.0.0.0", 3: "[::]"}.items():
             nodes[number].write_config(listeners=f"PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093")

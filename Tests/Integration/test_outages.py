@@ -112,7 +112,7 @@ class Outages(unittest.TestCase):
         waiting.wait_for("The cluster has recovered.")
         self.assertEqual(waiting.stdout, "")
 
-    def test_the_console_producer_limits_its_flush_after_sigterm_and_reports_unacknowledged_records(self):
+    def test_console_producer_stops_flushing_after_a_timeout_on_sigterm_and_reports_unacknowledged_records(self):
         self.start(Cluster(1))
         self.cluster.create_topic("t")
         producer = self.tool("console-producer", "--topic", "t")
@@ -127,7 +127,7 @@ class Outages(unittest.TestCase):
         # The broker may have been killed before it acknowledged the first record.
         self.assertRegex(producer.stderr, "[23] records were not acknowledged")
 
-    def test_status_reports_a_frozen_node_and_its_partitions_but_no_problem_on_a_healthy_cluster(self):
+    def test_status_tool_reports_a_healthy_cluster_and_detects_a_frozen_node_and_its_partitions(self):
         self.start(Cluster(3))
         create = ["topics", *self.server, "--create", "--topic"]
         run(*create, "single", "--replica-assignment", "3", "--config", "min.insync.replicas=1")

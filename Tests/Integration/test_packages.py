@@ -58,7 +58,7 @@ class PackageTests(Page):
             f"{tools}/kafka-console-consumer.sh {topic} --from-beginning --max-messages 1\n")
         self.assertEqual(consumed, "Created topic events.\nhello\n")
 
-    def test_checksums_match_both_files(self):
+    def test_sha256_checksums_match_the_tarball_and_the_debian_package(self):
         self.assertEqual(
             output_of("sha256sum", "--check", "SHA256SUMS", cwd=self.dist).splitlines(),
             [f"{os.path.basename(path)}: OK" for path in (self.tarball, self.package)])
@@ -105,7 +105,7 @@ class PackageTests(Page):
         self.assert_broker_serves_records(f"{self.root}{program} {tool} server.properties", f"{self.root}/usr/bin")
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd is not installed")
-    def test_systemd_accepts_the_service(self):
+    def test_systemd_unit_file_passes_systemd_analyze_verify(self):
         unit = os.path.join(self.directory, "martlet.service")
         with open(unit, "w") as file:
             # systemd-analyze checks that the program exists.

@@ -115,7 +115,7 @@ class Reassignment(unittest.TestCase):
         load.stop()
         check(self.cluster.bootstrap, [load])
 
-    def test_reassigned_empty_log_keeps_its_end_offset(self):
+    def test_empty_partition_keeps_its_log_end_offset_after_reassignment(self):
         self.begin(2)
         self.create("orders", [(1,)])
         self.fill("orders", 1)

@@ -138,7 +138,7 @@ class Isolated(unittest.TestCase):
         self.assertIn("Feature: metadata.version", run("features", *at, "describe").stdout)
         self.assertIn("LeaderId:", run("metadata-quorum", *at, "describe", "--status").stdout)
 
-    def test_a_controlled_shutdown_of_each_role_exits_0(self):
+    def test_broker_and_controller_exit_with_status_0_after_a_controlled_shutdown(self):
         broker = self.cluster.nodes[4]
         self.assertEqual(broker.terminate(), 0)
         controller = self.cluster.nodes[self.cluster.controller()]
@@ -293,7 +293,7 @@ class Tools(unittest.TestCase):
         self.assertIn("KRaft bootstrap snapshot", shown)
         self.assertIn('"featureLevel":30', shown)
 
-    def test_dump_log_names_a_file_it_cannot_read(self):
+    def test_dump_log_reports_the_name_of_an_unreadable_file(self):
         failed = run("dump-log", "--files", "/nowhere/0.log", check=False)
         self.assertEqual(failed.returncode, 1)
         self.assertIn("/nowhere/0.log", failed.stderr)

@@ -126,7 +126,7 @@ class Slowness(unittest.TestCase):
             node.wait_ready()
             self.assertEqual(metric(node, "kafka_log_logmanager_offlinelogdirectorycount"), 0)
 
-    def test_node_is_not_live_after_its_only_log_directory_has_failed(self):
+    def test_liveness_probe_fails_after_the_only_log_directory_has_failed(self):
         self.prepare(1, replica_high_watermark_checkpoint_interval_ms=200)
         node = self.nodes[0]
         node.write_config(metadata_log_dir=os.path.join(node.directory, "metadata"))
@@ -146,7 +146,7 @@ class Slowness(unittest.TestCase):
         self.send("orders", 3)()
         self.send("orders", 3, acks="1")()
 
-    def test_cluster_forms_with_a_slow_name_server_and_slow_links(self):
+    def test_cluster_forms_with_slow_dns_and_a_slow_network(self):
         self.prepare(3)
         proxy_ports = {n: self.cluster.controller_port(n) + 10 for n in self.cluster.nodes}
         proxy = DelayingProxy({port: self.cluster.controller_port(n) for n, port in proxy_ports.items()}, 0.2)
@@ -161,7 +161,7 @@ class Slowness(unittest.TestCase):
         self.cluster.create_topic("orders", 3)
         self.send("orders", 3)()
 
-    def test_heartbeats_and_probes_are_served_while_the_data_loops_are_blocked(self):
+    def test_heartbeats_and_health_probes_are_served_while_the_data_event_loops_are_blocked(self):
         self.prepare(1)
         node = self.nodes[0]
         self.cluster.start()
@@ -196,7 +196,7 @@ class BlockedLog(unittest.TestCase):
         os.close(writing)
         self.node.wait_ready()
 
-    def test_node_serves_and_exits_while_standard_error_is_full(self):
+    def test_node_serves_requests_and_shuts_down_while_its_stderr_pipe_is_full(self):
         self.cluster.create_topic("orders")
         self.assertEqual(self.node.terminate(), 0)
 

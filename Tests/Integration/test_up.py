@@ -30,7 +30,7 @@ class Playground(Page):
         self.wait_for(pattern, process, output, search)
         return search()
 
-    def test_a_killed_node_restarts_with_the_printed_command_and_leads_again(self):
+    def test_a_killed_node_restarts_with_the_command_that_martlet_up_prints_and_regains_leadership(self):
         process = self.up(BASE, directory="my data")
         self.printed(process, r"(?m)^\d +localhost:\d+ +\d+ +up, controller ")
         self.printed(process, rf"export MARTLET_BOOTSTRAP_SERVER=localhost:{BASE},localhost:{BASE + 1},")
@@ -52,7 +52,7 @@ class Playground(Page):
         with self.assertRaises(ProcessLookupError, msg="the restarted node is stopped too"):
             os.killpg(process.pid, 0)
 
-    def test_the_commands_that_stop_orphaned_nodes_and_restart_the_cluster_are_printed(self):
+    def test_martlet_up_prints_the_commands_to_stop_orphaned_nodes_and_restart_the_cluster(self):
         directory = os.path.join(self.directory, "data")
         process = self.up(BASE, "--nodes", "1", directory=directory)
         node = self.printed(process, r"(?m)^1 +localhost:\d+ +(\d+) ")[1]
@@ -64,7 +64,7 @@ class Playground(Page):
         self.assertIn(f"with: kill {node}\n", failed.stderr)
         self.assertIn(f"martlet up --dir {directory} {layout}\n", failed.stderr)
 
-    def test_up_kill_option_fails_for_a_node_that_was_started_manually(self):
+    def test_martlet_up_kill_fails_for_a_node_that_was_started_manually(self):
         self.up(BASE, "--nodes", "1", directory="data")
         directory = os.path.join(self.directory, "data")
         run("up", "--dir", directory, "--kill", "1")
@@ -78,7 +78,7 @@ class Playground(Page):
         self.assertEqual((failed.returncode, failed.stdout), (1, ""))
         self.assertIn("Node 1 is still running", failed.stderr)
 
-    def test_up_keyboard_shortcuts_restart_a_node_and_a_moved_directory_keeps_its_data(self):
+    def test_martlet_up_restarts_a_node_on_a_key_press_and_keeps_data_when_its_directory_is_moved(self):
         terminal, follower = pty.openpty()
         for descriptor in terminal, follower:
             self.addCleanup(os.close, descriptor)

@@ -61,19 +61,19 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
 
     private(set) var directories: [String: Directory] = ["/": Directory()]
     private var random: PRNG
-    /// Decremented by each write. At zero, a write stores half of its bytes and fails with `noSpace`.
+    /// The number of writes until the disk is full. At zero, a write stores half of its bytes and fails with `noSpace`.
     public var writesUntilFull = Int.max
     /// The order in which unsynced directory changes reach the disk.
     public var entryChangeOrder = EntryChangeOrder.any
-    /// Decremented by each directory change, write, truncation and sync. At zero they all fail, which simulates a crash
-    /// at that step.
+    /// The number of remaining directory changes, writes, truncations and syncs. At zero they all fail, which simulates
+    /// a crash at that step.
     public var stepsUntilCrash = Int.max
     public var descriptorPressure = FileDescriptorPressure.ample
     /// Injects an error into an operation, selected by its name (such as `rename` or `sync`) and path.
     public var fault: (_ operation: String, _ path: String) -> FileError.Kind? = { _, _ in nil }
     /// If true, renames fail with `noSpace`.
     public var failsRenamesWithNoSpace = false
-    /// The time at which files are written.
+    /// The simulated wall-clock time, used as the modification time of written files.
     public var now = Timestamp(0)
     /// The reported free space in bytes.
     public var free: Int64 = 1 << 40

@@ -180,7 +180,7 @@ extension Consumer {
         try await withDriver { driver throws(ClientError) in try driver.subscribe(subscription) }
     }
 
-    /// Commits, gives up all partitions and leaves the group. The consumer may subscribe again.
+    /// Commits offsets, gives up all partitions and leaves the group. The consumer may subscribe again.
     public func unsubscribe() async {
         let unread = unread.takeFirstOffsets()
         await withCheckedContinuation { continuation in
@@ -191,10 +191,10 @@ extension Consumer {
         }
     }
 
-    /// The assigned partitions, in ascending order.
+    /// The partitions assigned to this consumer, in ascending order.
     public var assignment: [TopicPartition] { get async { await onLoop { $0.driver.assignment } } }
 
-    /// This member's id and its generation or member epoch; nil without a group.
+    /// The consumer's member ID and its generation or member epoch, or nil if it has no group.
     public var membership: (memberID: Identifier, epoch: Int32)? {
         get async { await onLoop { $0.driver.membership } }
     }

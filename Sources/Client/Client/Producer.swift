@@ -7,7 +7,7 @@ internal import Synchronization
 /// to Kafka's `KafkaProducer`. With idempotence enabled (the default), retries cause no loss, duplicates or reordering.
 ///
 ///     let producer = Producer(configuration, runtime: runtime)
-///     let place = try await producer.send(ProducerRecord(topic: "orders", value: bytes))
+///     let metadata = try await producer.send(ProducerRecord(topic: "orders", value: bytes))
 ///
 /// Any task may call the producer. Records that one task sends in sequence are written to their partition in that
 /// order.

@@ -81,7 +81,7 @@ public final class ShareConsumer: Sendable {
         }
     }
 
-    /// Like `commit`, but does not wait. `takeOutcomes` returns the results.
+    /// Sends the pending acknowledgements without waiting for their results, which `takeOutcomes` returns later.
     public func commitAsync() {
         shareRuntime.post {
             $0.driver.commitAcknowledgements(within: Consumer.defaultOperationTimeout) { _ in }

@@ -6,7 +6,7 @@ internal import Synchronization
 /// so their offsets must not be committed.
 final class UnreadRecords: Sendable {
     private struct State {
-        /// One non-empty array of records per fetched chunk. Each array belongs to a single partition.
+        /// The buffered records, as one non-empty array per fetched chunk. Each array belongs to a single partition.
         var runs: [[ConsumerRecord]] = []
         var run = 0
         var index = 0
@@ -35,7 +35,7 @@ final class UnreadRecords: Sendable {
     /// The offset of the first buffered record of each partition.
     var firstOffsets: [TopicPartition: Offset] { state.withLock { Self.firstOffsets($0) } }
 
-    /// Returns `firstOffsets` and empties the buffer.
+    /// Returns the offset of each partition's first buffered record, and empties the buffer.
     func takeFirstOffsets() -> [TopicPartition: Offset] {
         state.withLock { state in
             defer { state = State() }

@@ -22,7 +22,8 @@ public struct LogDirectoryDescription: Hashable, Sendable {
     /// The size of the directory's file system in bytes, or nil if the broker does not report it.
     public let totalBytes: Int64?
     public let usableBytes: Int64?
-    /// The replicas, by topic and partition. A replica that is moving between directories appears in both.
+    /// The replicas in this log directory, sorted by topic and partition. A replica that is moving between directories
+    /// appears in both.
     public let replicas: [DirectoryReplica]
 }
 

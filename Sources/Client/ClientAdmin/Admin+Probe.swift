@@ -6,7 +6,7 @@ internal import WireMessages
 /// The identity of the server at a probed address.
 public struct ProbeResult: Hashable, Sendable {
     public let clusterID: String
-    /// True if the server is the expected broker.
+    /// True if the server at the probed address is the expected broker.
     public let isExpected: Bool
 }
 

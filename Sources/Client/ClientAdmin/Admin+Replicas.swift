@@ -7,7 +7,7 @@ internal import WireMessages
 
 /// The result of fetching from one replica.
 public struct ReplicaFetchResult: Sendable {
-    /// The complete batches, with verified checksums.
+    /// The complete record batches that the replica returned, with verified checksums.
     public let batches: [RecordBatchView]
     /// The high watermark as this replica knows it.
     public let highWatermark: Offset

@@ -59,8 +59,8 @@ extension Admin {
         }
     }
 
-    /// Reads the initial state of the topics into `changes`, unless an earlier attempt has done so. Returns the part of
-    /// `limit` that remains.
+    /// Records in `changes` whether each topic exists and how many partitions it has, unless an earlier attempt has
+    /// done so. Returns the part of `limit` that remains.
     private func track(
         _ kind: TopicChange.Kind, of names: [Identifier],
         in changes: inout [Identifier: TopicChange], within limit: Duration

@@ -1,6 +1,6 @@
 internal import Model
 
-/// The attempts of one operation to change one topic. It decides whether an error may be the result of an earlier
+/// The retry state of an admin operation on one topic. It decides whether an error may be the result of an earlier
 /// attempt that succeeded without the client's knowledge.
 ///
 /// CreateTopics, DeleteTopics and CreatePartitions are not idempotent: the retry of a successful request fails, for
@@ -15,7 +15,7 @@ struct TopicChange {
 
     /// The state of a topic in the metadata of a broker.
     enum TopicState: Equatable {
-        /// The state could not be read, for example because the client may not describe the topic.
+        /// The topic's state could not be read, for example because the client may not describe the topic.
         case unknown
         case absent
         /// The topic existed with this number of partitions.

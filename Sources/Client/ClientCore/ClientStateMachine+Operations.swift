@@ -3,7 +3,7 @@ public import Model
 // Operations that the application invokes. The driver calls `advance` after each operation.
 
 extension ClientStateMachine {
-    /// Queues a single request. The result is an `responded` or `failed` effect with the returned ID.
+    /// Queues a single request. The result is a `responded` or `failed` effect with the returned ID.
     public mutating func call(
         _ request: OutgoingRequest, to destination: RequestDestination,
         within limit: Duration? = nil,

@@ -8,14 +8,14 @@ internal import WireMessages
 ///
 /// The driver passes network events and application operations to its methods. After one or more of them, the driver
 /// calls `advance` to run all components, `takeEffects` to get the I/O to perform, and `nextDeadline` to set a timer.
-/// The core reads no clock and uses a seeded random generator, so the same sequence of events always produces the same
-/// effects.
+/// The state machine reads no clock and uses a seeded random generator, so the same sequence of events always produces
+/// the same effects.
 public struct ClientStateMachine {
     let configuration: ClientConfiguration
     var network: NetworkClient
     var metadata: MetadataCache
-    /// The server of the last Metadata request, until it responds. A retry prefers another server, because an
-    /// isolated leader closes the connection in order to send the client elsewhere (decision 0066).
+    /// The server that has not yet responded to the last Metadata request, if any. A retry prefers another server,
+    /// because an isolated leader closes the connection in order to send the client elsewhere (decision 0066).
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?
@@ -32,7 +32,7 @@ public struct ClientStateMachine {
     /// The wall-clock time of the current loop iteration, used to resolve time-based start positions.
     public var wallTime = Timestamp(0)
 
-    /// - Parameter seed: The seed for backoff jitter and for choosing the partitions of records without a key.
+    /// Creates the state machine. `seed` determines the backoff jitter and the partitions of records without a key.
     public init(
         _ configuration: ClientConfiguration, producer: ProducerConfiguration? = nil,
         consumer: ConsumerConfiguration? = nil, share: ShareConfiguration? = nil, seed: UInt64

@@ -1,9 +1,9 @@
 internal import Bytes
 public import Model
 
-/// The node to which a call is sent.
+/// The node to which a one-off request, such as an admin request, is sent.
 public enum RequestDestination: Hashable, Sendable {
-    /// Any server.
+    /// Any available server in the cluster.
     case any
     /// The active controller. When the client is bootstrapped from brokers, this is the broker that the metadata names
     /// as the controller.

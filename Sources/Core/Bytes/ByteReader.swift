@@ -1,20 +1,20 @@
 /// An error from decoding bytes. Decoders throw it for any malformed input and never trap.
 public enum DecodeError: Error, Hashable, Sendable {
-    /// The input ended early.
+    /// The input ended before the value was complete.
     case truncated(needed: Int, available: Int)
-    /// A length or count that no valid input has.
+    /// A length prefix or element count is out of range.
     case invalidLength(Int)
     /// A varint longer than its type allows.
     case invalidVarint
     /// A string that is not UTF-8.
     case invalidUTF8
-    /// A null where the schema has none, named by the field.
+    /// A non-nullable field is null. The payload is the field name.
     case unexpectedNull(String)
-    /// A value outside its field's range, named by the field.
+    /// A field's value is out of range. The payload is the field name.
     case invalidValue(String)
     /// More array elements than `ByteReader.elementBudget` in one input.
     case tooManyElements
-    /// A version that this build does not support.
+    /// The message version is not supported by this build.
     case unsupportedVersion(Int)
     /// Bytes left over after a complete value.
     case trailingBytes(Int)
@@ -29,7 +29,7 @@ extension DecodeError: CustomStringConvertible {
         case .invalidVarint: "a varint is too long"
         case .invalidUTF8: "a string is not valid UTF-8"
         case .unexpectedNull(let field): "\(field) must not be null"
-        case .invalidValue(let field): "invalid value of \(field)"
+        case .invalidValue(let field): "invalid value for \(field)"
         case .tooManyElements: "too many array elements"
         case .unsupportedVersion(let version): "unsupported version \(version)"
         case .trailingBytes(let count): "\(count) unexpected bytes at the end"
@@ -54,7 +54,8 @@ public struct ByteReader {
     /// The length in bytes of the longest protocol string that has been read.
     public var longestString = 0
 
-    /// The budget that protocol strings are charged to. Nil for trusted input, such as a stored record.
+    /// The limit on the Unicode normalization cost of the decoded strings. Nil for trusted input, such as a stored
+    /// record.
     public var normalizationBudget: NormalizationBudget?
 
     /// The default `elementBudget`, which is more than any legitimate request needs.
@@ -68,10 +69,10 @@ public struct ByteReader {
         self.elementBudget = elementBudget
     }
 
-    /// Bytes consumed so far.
+    /// The number of bytes that have been read.
     @inlinable public var position: Int { cursor }
 
-    /// Bytes not yet consumed.
+    /// The number of bytes that remain to be read.
     @inlinable public var remaining: Int { end - cursor }
 
     @inlinable
@@ -84,7 +85,7 @@ public struct ByteReader {
         return cursor
     }
 
-    /// A fixed-width big-endian integer.
+    /// Reads a fixed-width big-endian integer.
     @inlinable
     public mutating func integer<T: FixedWidthInteger>(
         _ type: T.Type = T.self
@@ -101,12 +102,12 @@ public struct ByteReader {
     @inlinable public mutating func int64() throws(DecodeError) -> Int64 { try integer() }
     @inlinable public mutating func uint64() throws(DecodeError) -> UInt64 { try integer() }
 
-    /// One byte; anything but 0 is true.
+    /// Reads a one-byte Boolean. Any nonzero value is true.
     @inlinable public mutating func bool() throws(DecodeError) -> Bool {
         try integer(UInt8.self) != 0
     }
 
-    /// IEEE-754, 8 bytes.
+    /// Reads an 8-byte IEEE 754 floating-point number.
     @inlinable
     public mutating func float64() throws(DecodeError) -> Double {
         Double(bitPattern: try integer(UInt64.self))
@@ -158,14 +159,14 @@ public struct ByteReader {
         return low & 0x7f | high << 7
     }
 
-    /// A zigzag varint, as records use.
+    /// Reads a zigzag-encoded varint, as used in records.
     @inlinable @inline(__always)
     public mutating func varint() throws(DecodeError) -> Int32 {
         let raw = if let short = shortVarint() { short } else { try unsignedVarint() }
         return Int32(bitPattern: raw >> 1) ^ -Int32(bitPattern: raw & 1)
     }
 
-    /// A zigzag varlong, as records use.
+    /// Reads a zigzag-encoded varlong, as used in records.
     @inlinable @inline(__always)
     public mutating func varlong() throws(DecodeError) -> Int64 {
         let raw = if let short = shortVarint() { UInt64(short) } else { try unsignedVarlong() }
@@ -181,7 +182,7 @@ public struct ByteReader {
             littleEndian: base.loadUnaligned(fromByteOffset: cursor + distance, as: UInt64.self))
     }
 
-    /// The next `count` bytes as a slice of the same block: no copy.
+    /// Reads the next `count` bytes as a slice of the input buffer, without copying them.
     @inlinable
     public mutating func bytes(_ count: Int) throws(DecodeError) -> SharedBytes {
         let at = try advance(count)
@@ -193,7 +194,7 @@ public struct ByteReader {
     @inlinable
     public mutating func skip(_ count: Int) throws(DecodeError) { _ = try advance(count) }
 
-    /// The next `count` bytes as text. Throws if they are not UTF-8.
+    /// Reads the next `count` bytes as a string. Throws if they are not valid UTF-8.
     @inlinable
     public mutating func string(_ count: Int) throws(DecodeError) -> String {
         let at = try advance(count)
@@ -224,7 +225,7 @@ public struct ByteReader {
         elementBudget -= count
     }
 
-    /// Throws unless everything was consumed.
+    /// Throws if the input has unread bytes.
     @inlinable
     public func finish() throws(DecodeError) {
         if remaining > 0 { throw .trailingBytes(remaining) }

@@ -17,23 +17,23 @@ public struct ByteStorage: @unchecked Sendable {
         @inlinable init(capacity: Int) { self.capacity = capacity }
     }
 
-    /// A block of `capacity` bytes whose contents are undefined until written.
+    /// Allocates a buffer of `capacity` uninitialized bytes.
     @inlinable
     public init(capacity: Int) {
         buffer = .create(minimumCapacity: capacity) { _ in Header(capacity: capacity) }
     }
 
-    /// Bytes in the block.
+    /// The size of the buffer in bytes.
     @inlinable public var capacity: Int { buffer.header.capacity }
 
     @inlinable var base: UnsafeMutableRawPointer {
         unsafe buffer.withUnsafeMutablePointerToElements { UnsafeMutableRawPointer($0) }
     }
 
-    /// Returns true if this is the only reference to the block.
+    /// Returns true if this is the only reference to the buffer.
     public mutating func isUnshared() -> Bool { isKnownUniquelyReferenced(&buffer) }
 
-    /// The whole block, for modules that call the kernel or a compression library.
+    /// The raw memory of the whole buffer, for modules that call the kernel or a compression library.
     @inlinable
     public var unsafeMutableBytes: UnsafeMutableRawBufferPointer {
         unsafe UnsafeMutableRawBufferPointer(start: base, count: capacity)

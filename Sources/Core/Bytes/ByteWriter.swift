@@ -7,7 +7,7 @@ public struct ByteWriter: ~Copyable {
     @usableFromInline var base: UnsafeMutableRawPointer
     @usableFromInline var capacity: Int
 
-    /// Bytes written so far.
+    /// The number of bytes written so far.
     public private(set) var count: Int {
         @inlinable get { written }
         set { written = newValue }
@@ -17,7 +17,7 @@ public struct ByteWriter: ~Copyable {
     /// The size beyond which the writer only counts bytes instead of growing its buffer. Once
     /// `discardedCount` is positive the contents are meaningless, and only `measuredCount` is valid.
     public var retainedMax = Int.max
-    /// The size at which encoders give up, so that measuring an oversized message takes bounded time.
+    /// The size in bytes at which encoders abort, so that measuring an oversized message takes bounded time.
     public var measuredMax = Int.max
     /// The number of bytes that were counted but not kept because of `retainedMax`.
     public private(set) var discardedCount = 0
@@ -28,7 +28,7 @@ public struct ByteWriter: ~Copyable {
     /// Counts `count` bytes without storing them.
     public mutating func discard(_ count: Int) { discardedCount += count }
 
-    /// An empty writer with an initial capacity of `capacity` bytes.
+    /// Creates an empty writer with an initial capacity of `capacity` bytes.
     @inlinable
     public init(capacity: Int = 256) {
         let initialCapacity = max(capacity, 16)
@@ -64,7 +64,7 @@ public struct ByteWriter: ~Copyable {
         capacity = size
     }
 
-    /// A fixed-width big-endian integer.
+    /// Writes a fixed-width big-endian integer.
     @inlinable
     public mutating func integer<T: FixedWidthInteger>(_ value: T) {
         unsafe writePointer(for: MemoryLayout<T>.size).storeBytes(of: value.bigEndian, as: T.self)
@@ -103,13 +103,13 @@ public struct ByteWriter: ~Copyable {
         integer(UInt8(truncatingIfNeeded: rest))
     }
 
-    /// A zigzag varint, as records use.
+    /// Writes a zigzag-encoded varint, as used in records.
     @inlinable
     public mutating func varint(_ value: Int32) {
         unsignedVarint(UInt32(bitPattern: (value << 1) ^ (value >> 31)))
     }
 
-    /// A zigzag varlong, as records use.
+    /// Writes a zigzag-encoded varlong, as used in records.
     @inlinable
     public mutating func varlong(_ value: Int64) {
         unsignedVarlong(UInt64(bitPattern: (value << 1) ^ (value >> 63)))
@@ -137,21 +137,21 @@ public struct ByteWriter: ~Copyable {
         written += source.count
     }
 
-    /// The UTF-8 bytes of `text`, without a length.
+    /// Writes the UTF-8 bytes of `text` without a length prefix.
     @inlinable
     public mutating func utf8(_ text: String) {
         var text = text
         text.withUTF8 { unsafe raw(UnsafeRawBufferPointer($0)) }
     }
 
-    /// `count` zero bytes, often to be overwritten once a length is known.
+    /// Writes `count` zero bytes, usually as a placeholder for a length that is not known yet.
     @inlinable
     public mutating func zeros(_ count: Int) {
         unsafe writePointer(for: count).initializeMemory(as: UInt8.self, repeating: 0, count: count)
         written += count
     }
 
-    /// Overwrites an integer written earlier. Traps outside what was written.
+    /// Overwrites an integer written earlier. Traps if the position is outside the written bytes.
     @inlinable
     public mutating func overwrite<T: FixedWidthInteger>(_ value: T, at index: Int) {
         precondition(
@@ -167,7 +167,7 @@ public struct ByteWriter: ~Copyable {
         written = count
     }
 
-    /// CRC-32C of the bytes `range` written so far.
+    /// Returns the CRC-32C of the written bytes in `range`.
     public func crc32c(_ range: Range<Int>) -> UInt32 {
         precondition(range.upperBound <= written, "out of bounds of the written bytes")
         return unsafe CRC32C.checksum(

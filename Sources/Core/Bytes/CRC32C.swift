@@ -22,7 +22,7 @@ public enum CRC32C {
         return unsafe martlet_crc32c_using(Int32(implementation), from, base, bytes.count)
     }
 
-    /// The checksum of an array's bytes.
+    /// Returns the CRC-32C of a byte array.
     public static func checksum(_ bytes: [UInt8]) -> UInt32 {
         unsafe bytes.withUnsafeBytes { unsafe checksum($0) }
     }

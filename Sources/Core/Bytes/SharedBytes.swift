@@ -6,7 +6,7 @@ public struct SharedBytes: Sendable {
     @usableFromInline let storage: ByteStorage
     @usableFromInline let start: Int
 
-    /// Number of bytes.
+    /// The length of the slice in bytes.
     public let count: Int
 
     @inlinable
@@ -16,7 +16,7 @@ public struct SharedBytes: Sendable {
         self.count = count
     }
 
-    /// The bytes `range` of a block. Traps if the range leaves the block.
+    /// Creates a slice of the bytes in `range` of a buffer. Traps if the range is out of bounds.
     @inlinable
     public init(_ storage: ByteStorage, _ range: Range<Int>) {
         precondition(range.lowerBound >= 0, "slice start is out of bounds")
@@ -27,7 +27,7 @@ public struct SharedBytes: Sendable {
     /// The empty slice.
     public static let empty = SharedBytes(storage: ByteStorage(capacity: 0), start: 0, count: 0)
 
-    /// A copy of `bytes` in a block of its own.
+    /// Copies `bytes` into a new buffer.
     public init(_ bytes: some Collection<UInt8>) {
         let storage = ByteStorage(capacity: bytes.count)
         _ = unsafe storage.unsafeMutableBytes.initializeMemory(as: UInt8.self, from: bytes)
@@ -41,7 +41,7 @@ public struct SharedBytes: Sendable {
         self.init(storage: storage, start: 0, count: source.count)
     }
 
-    /// The UTF-8 bytes of `text`.
+    /// Copies the UTF-8 bytes of `text` into a new buffer.
     public init(utf8 text: String) {
         var text = text
         self = text.withUTF8 { unsafe SharedBytes(copying: UnsafeRawBufferPointer($0)) }
@@ -65,7 +65,7 @@ public struct SharedBytes: Sendable {
             storage: storage, start: start + range.lowerBound, count: range.count)
     }
 
-    /// Everything from `index` on.
+    /// Returns the sub-slice from `index` to the end.
     @inlinable
     public func suffix(from index: Int) -> SharedBytes { self[index..<count] }
 
@@ -98,10 +98,10 @@ public struct SharedBytes: Sendable {
         try unsafe body(UnsafeRawBufferPointer(start: storage.base + start, count: count))
     }
 
-    /// A copy as an array.
+    /// A copy of the bytes as an array.
     public var array: [UInt8] { unsafe withUnsafeBytes { unsafe [UInt8]($0) } }
 
-    /// CRC-32C of the bytes `range` of this slice.
+    /// Returns the CRC-32C of the bytes in `range`.
     public func crc32c(_ range: Range<Int>) -> UInt32 {
         unsafe self[range].withUnsafeBytes { unsafe CRC32C.checksum($0) }
     }
@@ -113,7 +113,7 @@ public struct SharedBytes: Sendable {
         }
     }
 
-    /// A private copy, so that a small slice does not keep a large block alive.
+    /// Returns a copy in a new buffer, so that a small slice does not keep a large buffer alive.
     public func detached() -> SharedBytes {
         unsafe withUnsafeBytes { unsafe SharedBytes(copying: $0) }
     }

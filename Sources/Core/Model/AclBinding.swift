@@ -56,7 +56,8 @@ public struct AclBinding: Hashable, Sendable {
     public let pattern: PatternType
     /// The principal, such as `User:ann`. `User:*` matches all users.
     public let principal: Identifier
-    /// The address of a client, or a network such as `10.0.0.0/8` (KIP-1276); `*` is every address.
+    /// The client IP address or network (such as `10.0.0.0/8`, KIP-1276) to which the ACL applies. `*` matches all
+    /// hosts.
     public let host: Identifier
     public let operation: AclOperation
     public let permission: AclPermissionType

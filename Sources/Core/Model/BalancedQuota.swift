@@ -4,6 +4,8 @@ public struct BalancedQuota: Equatable, Sendable {
     /// The number of members that may still receive one item more than `each`.
     private var extra: Int
 
+    /// Creates the quotas for dividing `total` items among the members.
+    ///
     /// - Parameters:
     ///   - total: the number of items, including those that are already assigned.
     ///   - counts: the number of items that each member already has, which may exceed its quota.

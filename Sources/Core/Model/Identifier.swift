@@ -33,7 +33,8 @@ public struct Identifier: Sendable {
 }
 
 extension Identifier: Hashable, Comparable {
-    /// For ASCII, the operators of `String` compare bytes and are faster. Both counts take constant time for ASCII.
+    /// Returns true, in constant time, if `text` is ASCII. For ASCII, the faster operators of `String` also compare
+    /// bytes.
     private static func isASCII(_ text: String) -> Bool { text.utf8.count == text.utf16.count }
 
     public static func == (a: Self, b: Self) -> Bool {
@@ -64,11 +65,11 @@ extension Identifier: CustomStringConvertible, CustomDebugStringConvertible, Tex
 }
 
 extension Sequence<Identifier> {
-    /// The identifiers as one text, with `separator` between them.
+    /// Concatenates the identifiers into one string, with `separator` between them.
     public func joined(separator: String) -> String { map(\.text).joined(separator: separator) }
 }
 
-/// A principal is written as its type and its name with a colon between them, as in `User:ann`.
+/// Accessors for a principal of the form `type:name`, such as `User:ann`.
 extension Identifier {
     /// The part of a principal before the first colon, or all of it if there is no colon.
     public var principalType: Identifier {
@@ -83,6 +84,6 @@ extension Identifier {
 }
 
 extension Identifier {
-    /// The name under which a node's dynamic configuration is stored: its id in decimal.
+    /// Creates the config resource name of a node, which is its id in decimal.
     public init(node: BrokerID) { self.init(String(node.rawValue)) }
 }

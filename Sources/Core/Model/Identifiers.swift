@@ -5,7 +5,7 @@ public struct BrokerID: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public init(_ rawValue: Int32) { self.rawValue = rawValue }
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
-    /// -1, which means "no node" on the wire.
+    /// The node id -1, which means "no node" in the protocol.
     public static let none = BrokerID(-1)
 }
 
@@ -21,7 +21,7 @@ public struct Offset: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public var next: Self { Self(rawValue + 1) }
 
     public static let zero = Offset(0)
-    /// -1, which the wire uses for "unknown".
+    /// The offset -1, which means "unknown" in the protocol.
     public static let none = Offset(-1)
 }
 
@@ -34,7 +34,7 @@ public struct LeaderEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public var next: Self { Self(rawValue + 1) }
 
     public static let zero = LeaderEpoch(0)
-    /// -1: the epoch is unknown, or the request skips the epoch check.
+    /// The leader epoch -1, which means that the epoch is unknown or that a request skips the epoch check.
     public static let none = LeaderEpoch(-1)
 }
 
@@ -49,7 +49,7 @@ public struct Term: Hashable, Comparable, Sendable, RawRepresentable {
     public static let zero = Term(0)
 }
 
-/// Version of a partition's state at the controller; every change raises it by one.
+/// The version of a partition's state at the controller. Every change increments it.
 public struct PartitionEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int32
     @inlinable public init(rawValue: Int32) { self.rawValue = rawValue }
@@ -67,7 +67,7 @@ public struct BrokerEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public init(_ rawValue: Int64) { self.rawValue = rawValue }
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
-    /// -1: unknown, or from a sender that has none.
+    /// The broker epoch -1, which means that the epoch is unknown or that the sender has none.
     public static let none = BrokerEpoch(-1)
 }
 
@@ -78,6 +78,6 @@ public struct ProducerID: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public init(_ rawValue: Int64) { self.rawValue = rawValue }
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
-    /// -1: the batch has no producer id.
+    /// The producer id -1, which means that a batch has no producer id.
     public static let none = ProducerID(-1)
 }

@@ -3,7 +3,7 @@
 public struct PRNG: RandomNumberGenerator, Sendable {
     private var state: (UInt64, UInt64, UInt64, UInt64)
 
-    /// Spreads `seed` over the state with SplitMix64, as the authors advise.
+    /// Creates a generator, expanding `seed` into its state with SplitMix64 as the authors of xoshiro recommend.
     public init(seed: UInt64) {
         var mix = seed
         func split() -> UInt64 {
@@ -29,7 +29,7 @@ public struct PRNG: RandomNumberGenerator, Sendable {
         return result
     }
 
-    /// A number in `0..<bound`. `bound` must be positive.
+    /// Returns a random integer in `0..<bound`. `bound` must be positive.
     public mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
 
     /// Returns a random duration in `[base, 2 × base)`, as Raft uses for election timeouts.

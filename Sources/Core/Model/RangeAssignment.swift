@@ -1,4 +1,4 @@
-/// The range assignment of the partitions of topics that are consumed together.
+/// The range assignment algorithm, which divides the partitions of co-partitioned topics among the members of a group.
 public enum RangeAssignment {
     /// Returns the sorted partition numbers for each of `memberCount` members. Each member gets a contiguous range, and
     /// the first members get one extra partition each. With rack awareness (KIP-881), partitions in a member's rack are

@@ -1,10 +1,10 @@
 /// A supported SASL authentication mechanism (RFC 4422).
 public enum SASLMechanism: Hashable, Sendable {
-    /// Name and password (RFC 4616).
+    /// Authentication with a user name and password (RFC 4616).
     case plain
     /// A challenge-response proof of the password, which is never sent (RFC 5802).
     case scram(ScramMechanism)
-    /// A signed token of a third party (RFC 7628).
+    /// Authentication with a signed OAuth 2 bearer token from an identity provider (RFC 7628).
     case oauthBearer
 
     /// All mechanisms, in the order in which they are advertised.

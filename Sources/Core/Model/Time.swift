@@ -1,4 +1,4 @@
-/// A point on the monotonic clock, in nanoseconds since an arbitrary start. Never shown, only compared.
+/// A point on the monotonic clock, in nanoseconds since an arbitrary start. It is only compared, and never displayed.
 public struct Instant: Hashable, Comparable, Sendable {
     public let nanoseconds: Int64
 
@@ -41,18 +41,19 @@ public struct Timestamp: Hashable, Comparable, Sendable, RawRepresentable {
         let (sum, isTooLarge) = a.rawValue.addingReportingOverflow(length)
         return Self(isTooLarge ? (length < 0 ? .min : .max) : sum)
     }
-    /// Returns the exact difference. It cannot overflow, because timestamps from records may have any value.
+    /// Returns the exact duration between two timestamps. It does not overflow, even for extreme timestamps from
+    /// records.
     @inlinable
     public static func - (a: Self, b: Self) -> Duration {
         .milliseconds(a.rawValue) - .milliseconds(b.rawValue)
     }
 
-    /// -1: no timestamp.
+    /// The value -1, which means "no timestamp".
     public static let none = Timestamp(-1)
 }
 
 extension Duration {
-    /// The length in whole nanoseconds; lengths of over 292 years count as 292 years.
+    /// The duration in whole nanoseconds, saturating at about 292 years.
     @inlinable
     public var inNanoseconds: Int64 {
         // Fast path: durations of up to nine seconds need only a 64-bit division.
@@ -60,7 +61,7 @@ extension Duration {
         return Int64(clamping: attoseconds / 1_000_000_000)
     }
 
-    /// The length in whole milliseconds.
+    /// The duration in whole milliseconds.
     @inlinable
     public var inMilliseconds: Int64 {
         if let short = Int64(exactly: attoseconds) { return short / 1_000_000_000_000_000 }

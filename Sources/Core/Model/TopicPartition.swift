@@ -37,7 +37,7 @@ public struct PartitionKey: Hashable, Sendable, CustomStringConvertible {
 /// The identity of a quorum voter or observer. A node with a wiped directory is a different replica (KIP-853).
 public struct ReplicaKey: Hashable, Sendable, CustomStringConvertible {
     public let id: BrokerID
-    /// `.unassigned` where it is not known (static voters).
+    /// The id of the replica's log directory, or `.unassigned` if it is unknown, as for static voters.
     public let directoryID: DirectoryID
 
     @inlinable
@@ -60,7 +60,7 @@ public struct OffsetAndEpoch: Hashable, Comparable, Sendable {
         self.epoch = epoch
     }
 
-    /// Epoch first, then offset: the order "at least as up to date" of Raft §5.4.1.
+    /// Compares by epoch and then by offset, which is how Raft decides which log is more up to date (§5.4.1).
     @inlinable
     public static func < (a: Self, b: Self) -> Bool {
         (a.epoch, a.offset) < (b.epoch, b.offset)
@@ -69,7 +69,7 @@ public struct OffsetAndEpoch: Hashable, Comparable, Sendable {
 
 /// The advertised address of a listener.
 public struct Endpoint: Hashable, Sendable, CustomStringConvertible {
-    /// Name of the listener, upper case.
+    /// The listener name in uppercase.
     public let listener: String
     public let host: String
     public let port: UInt16

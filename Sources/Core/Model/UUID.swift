@@ -11,10 +11,10 @@ public struct UUID: Hashable, Sendable {
         self.low = low
     }
 
-    /// All zero, which stands for "none".
+    /// The all-zero UUID, which means "no id".
     public static let zero = UUID(high: 0, low: 0)
 
-    /// Whether this stands for "none".
+    /// Whether this is the all-zero UUID, which means "no id".
     @inlinable public var isZero: Bool { high == 0 && low == 0 }
 
     /// Generates a random version 4 UUID. It is never a reserved value, and its text never starts with a dash, which
@@ -31,7 +31,7 @@ public struct UUID: Hashable, Sendable {
     /// True for the first hundred values, which are never generated (KIP-516, KIP-858).
     public var isReserved: Bool { high == 0 && low < 100 }
 
-    /// Parses 22 characters of url-safe base64; nil if they are anything else.
+    /// Parses a UUID from 22 characters of URL-safe base64. Returns nil for any other text.
     public init?(_ text: String) {
         guard text.utf8.count == 22, let bytes = SharedBytes(base64URL: text) else { return nil }
         self.init(
@@ -66,10 +66,10 @@ public struct DirectoryID: Hashable, Sendable, CustomStringConvertible {
     @inlinable public init(_ uuid: UUID) { self.uuid = uuid }
     public var description: String { uuid.description }
 
-    /// The replica is not assigned to a directory yet.
+    /// The placeholder id for a replica that is not assigned to a log directory yet.
     public static let unassigned = DirectoryID(.zero)
-    /// The replica's directory is offline.
+    /// The placeholder id for a replica whose log directory is offline.
     public static let lost = DirectoryID(UUID(high: 0, low: 1))
-    /// Written by a version without directory ids.
+    /// The placeholder id for a replica whose metadata was written by a version without directory ids.
     public static let migrating = DirectoryID(UUID(high: 0, low: 2))
 }

@@ -19,41 +19,43 @@ public struct LoopTask {
 /// An event loop. It runs posted work serially and in order, so the state that it owns needs no locks.
 ///
 /// On Linux a loop is a thread that waits on epoll. In the simulator all loops share one thread and virtual time. Each
-/// iteration ("turn") reads events, runs posted work and due timers, runs the end-of-turn work, and then sleeps.
+/// iteration reads events, runs posted work and due timers, runs the end-of-iteration work, and then sleeps.
 public protocol EventLoop: AnyObject, Sendable {
-    /// The monotonic time, cached once per turn. Use it only on this loop.
+    /// The monotonic time, cached once per event loop iteration. Read it only on this loop.
     var now: Instant { get }
 
-    /// The current, uncached monotonic time, for measuring durations within a turn.
+    /// The current, uncached monotonic time, for measuring durations within one event loop iteration.
     var clock: Instant { get }
 
-    /// The wall-clock time, cached once per turn. Use it only on this loop.
+    /// The wall-clock time, cached once per event loop iteration. Read it only on this loop.
     var wallTime: Timestamp { get }
 
     /// Whether the caller runs on this loop.
     var isCurrent: Bool { get }
 
-    /// Runs `work` on this loop, later. From any thread; never blocks. Work posted by one caller runs in
-    /// the order of posting.
+    /// Enqueues `work` to run on this event loop. It is thread-safe and never blocks. Work posted by one caller runs in
+    /// order.
     func post(_ work: @escaping @Sendable () -> Void)
 
-    /// Like `post`, for short tasks. Tasks that one loop posts in quick succession share a wake-up, or need none.
+    /// Enqueues a short task on this event loop. Unlike with `post`, tasks that one loop posts in quick succession
+    /// share one wake-up, or need none.
     func postCoalesced(_ work: @escaping @Sendable () -> Void)
 
-    /// Runs `work` on this loop at the first turn at or after `deadline`. Only on this loop.
+    /// Schedules `work` for the first event loop iteration at or after `deadline`. Call it only on this loop.
     @discardableResult
     func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID
 
     /// Cancels a timer. A timer that has already fired or is unknown is ignored. Call it only on this loop.
     func cancelTimer(_ timer: TimerID)
 
-    /// Runs `work` once at the end of this turn, before the loop sleeps. Use it to flush writes that were batched
-    /// during the turn. Call it only on this loop.
+    /// Runs `work` once at the end of the current event loop iteration, before the loop sleeps. Use it to flush writes
+    /// that were batched during the iteration. Call it only on this loop.
     func atEndOfTurn(_ work: @escaping () -> Void)
 }
 
 extension EventLoop {
-    /// The default for loops with virtual time, which does not advance during a turn.
+    /// The current time. The default implementation returns `now`, because virtual time does not advance during an
+    /// event loop iteration.
     public var clock: Instant { now }
 
     public func postCoalesced(_ work: @escaping @Sendable () -> Void) { post(work) }
@@ -61,6 +63,6 @@ extension EventLoop {
 
 /// A source of randomness: the kernel's on Linux, and a seeded generator in the simulator.
 public protocol RandomSource: AnyObject, Sendable {
-    /// Sixty-four random bits. From any thread.
+    /// Returns 64 random bits. Thread-safe.
     func next() -> UInt64
 }

@@ -2,14 +2,15 @@
 /// level includes the measures of the previous ones.
 public enum FileDescriptorPressure: Comparable, Sendable {
     case ample
-    /// At least 81 % are in use: logs release the descriptors that they do not need.
+    /// At least 81 % of the file descriptors are in use: logs release the descriptors that they do not need.
     case low
-    /// At least 88 % are in use: new client connections are rejected.
+    /// At least 88 % of the file descriptors are in use: new client connections are rejected.
     case rejectingClients
-    /// At least 91 % are in use: connections from other nodes and from probes are rejected too.
+    /// At least 91 % of the file descriptors are in use: connections from other nodes and from health probes are
+    /// rejected too.
     case rejectingAllConnections
-    /// At least 94 % are in use: records are neither written nor read. The remaining descriptors are reserved for
-    /// syncs, checkpoints and the metadata log.
+    /// At least 94 % of the file descriptors are in use: records are neither written nor read. The remaining
+    /// descriptors are reserved for syncs, checkpoints and the metadata log.
     case exhausted
 
     @inlinable

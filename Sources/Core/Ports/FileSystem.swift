@@ -41,9 +41,9 @@ public struct FileError: Error, Hashable, Sendable, CustomStringConvertible {
 
 /// How a file is opened.
 public enum OpenMode: Sendable {
-    /// Must exist.
+    /// Opens an existing file for reading.
     case read
-    /// Must exist.
+    /// Opens an existing file for reading and writing.
     case readWrite
     /// Creates the file if it is missing, and keeps its contents otherwise.
     case create
@@ -74,7 +74,7 @@ public enum SyncPath: Hashable, Sendable {
 /// The file system interface, which uses absolute paths. Every method is thread-safe and may block on disk I/O.
 public protocol FileSystem: AnyObject, Sendable {
     func open(_ path: String, _ mode: OpenMode) throws(FileError) -> any File
-    /// Entries without `.` and `..`, sorted by name.
+    /// Returns the entries of a directory, sorted by name and excluding `.` and `..`.
     func list(_ directory: String) throws(FileError) -> [DirectoryEntry]
     func exists(_ path: String) -> Bool
     /// Creates the directory and, with `withParents`, its missing parents. Succeeds if the directory already exists.
@@ -88,9 +88,10 @@ public protocol FileSystem: AnyObject, Sendable {
     func rename(_ from: String, to: String) throws(FileError)
     /// Makes creations, renames and removals in `path` durable.
     func syncDirectory(_ path: String) throws(FileError)
-    /// Locks a directory for this process by a file `.lock` in it, until the lock is released.
+    /// Acquires an exclusive lock on a directory, using a `.lock` file in it. The process holds the lock until it
+    /// releases it.
     func lock(_ directory: String) throws(FileError) -> any DirectoryLock
-    /// When a file was last written, by the wall clock.
+    /// Returns the wall-clock time at which a file was last modified.
     func modificationTime(_ path: String) throws(FileError) -> Timestamp
     /// Returns the number of bytes available to this process on the file system that contains `path`.
     func freeBytes(at path: String) throws(FileError) -> Int64
@@ -104,7 +105,7 @@ public protocol FileSystem: AnyObject, Sendable {
     var descriptorPressure: FileDescriptorPressure { get }
 }
 
-/// Held while a process uses a log directory.
+/// An exclusive lock on a log directory, which prevents another process from using the directory.
 public protocol DirectoryLock: AnyObject, Sendable {
     func release()
 }
@@ -112,12 +113,12 @@ public protocol DirectoryLock: AnyObject, Sendable {
 /// An open file. Reads and writes carry their own offset, so several loops may read while one writes.
 public protocol File: AnyObject, Sendable {
     var path: String { get }
-    /// Current length in bytes.
+    /// Returns the current size of the file in bytes.
     func size() throws(FileError) -> Int64
-    /// Up to `count` bytes from `offset`; fewer only at the end of the file.
+    /// Reads `count` bytes at `offset`. Returns fewer bytes only at the end of the file.
     func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes
-    /// Writes all parts consecutively at `offset`, in as few system calls as possible. After a failure, an unknown
-    /// portion of them may have been written.
+    /// Writes the given buffers consecutively at `offset`, in as few system calls as possible. After a failure, an
+    /// unknown portion of them may have been written.
     func write(_ parts: [SharedBytes], at offset: Int64) throws(FileError)
     /// Truncates or extends the file to `size` bytes.
     func truncate(to size: Int64) throws(FileError)
@@ -125,7 +126,7 @@ public protocol File: AnyObject, Sendable {
     func preallocate(upTo size: Int64) throws(FileError)
     /// Blocks until the written data and the file length are durable.
     func sync() throws(FileError)
-    /// Whether the range is in memory, so that sending it will not wait for the disk.
+    /// Returns true if the byte range is in the page cache, so that sending it will not wait for the disk.
     func isResident(at offset: Int64, count: Int) -> Bool
     /// Disables read-ahead and starts to track the ranges that were read from disk but not verified. `isResident`
     /// returns false for such a range until `markVerified` is called. Simulated files may ignore this.
@@ -177,13 +178,13 @@ public protocol Flusher: AnyObject, Sendable {
     /// requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// When the oldest running sync began, or the work that queued syncs wait for. Nil if no sync is pending. From any
-    /// thread.
+    /// The start time of the oldest running sync, or of the work that blocks the queued syncs. Nil if no sync is
+    /// pending. Thread-safe.
     var busySince: Instant? { get }
 }
 
 extension Flusher {
-    /// Syncs files whose directory entries are durable already.
+    /// Syncs the data of `files` without syncing their directories, whose entries must already be durable.
     public func sync(
         _ files: [any File], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void

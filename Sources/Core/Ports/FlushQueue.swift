@@ -32,7 +32,7 @@ public struct FlushQueue: Sendable {
     private var requests: [Request] = []
     private var requestedCount = 0
     private var work: [@Sendable () -> Void] = []
-    /// Oldest first.
+    /// The sync batches in progress, oldest first.
     private var running: [SyncBatch] = []
     private var batchCount: UInt64 = 0
 
@@ -41,7 +41,8 @@ public struct FlushQueue: Sendable {
     /// The start time of the oldest running sync.
     public var busySince: Instant? { running.first?.syncingSince }
 
-    /// When the batch began that pending syncs depend on: a running sync, or other work with syncs queued behind it.
+    /// The start time of the running batch that pending syncs wait for, or nil if no sync is pending. The batch may be
+    /// syncing or running other blocking work.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.began)
     }
@@ -73,7 +74,8 @@ public struct FlushQueue: Sendable {
         return batch
     }
 
-    /// Records that the only running batch has completed its sync requests and starts its other work.
+    /// Records that the running batch has finished its syncs, so that its remaining work does not count as sync time.
+    /// Exactly one batch must be running.
     public mutating func markSyncsComplete() {
         precondition(running.count == 1, "other work must not overlap another batch")
         running[0].syncingSince = nil
@@ -81,8 +83,9 @@ public struct FlushQueue: Sendable {
 
     public mutating func end(_ batch: SyncBatch) { running.removeAll { $0.number == batch.number } }
 
-    /// True if the queued requests may start next to the running batches. A file is never synced twice concurrently,
-    /// because the kernel reports a lost write only once per descriptor, so one of the syncs would wrongly succeed.
+    /// True if the queued requests may run concurrently with the running batches. A file is never synced twice
+    /// concurrently, because the kernel reports a lost write only once per descriptor, so one of the syncs would
+    /// wrongly succeed.
     private var fitsBesideRunning: Bool {
         guard work.isEmpty, running.allSatisfy({ $0.work == nil }),
             running.reduce(requestedCount, { $0 + $1.count }) <= Self.maxConcurrentSyncs

@@ -34,7 +34,8 @@ public struct LoopBound<Value>: @unchecked Sendable {
         }
     }
 
-    /// Like `run`, for a short `body`. See `EventLoop.postCoalesced`.
+    /// Runs a short `body` with the value on the owning event loop, like `run`, but coalesces wake-ups of that loop.
+    /// See `EventLoop.postCoalesced`.
     @inlinable
     public func runCoalesced(_ body: @escaping @Sendable (Value) -> Void) {
         if loop.isCurrent {
@@ -50,7 +51,8 @@ public struct LoopBound<Value>: @unchecked Sendable {
         loop.post { body(take()) }
     }
 
-    /// Like `post`, for a short `body`. See `EventLoop.postCoalesced`.
+    /// Posts a short `body` to the owning event loop, like `post`, but coalesces wake-ups of that loop. See
+    /// `EventLoop.postCoalesced`.
     @inlinable
     public func postCoalesced(_ body: @escaping @Sendable (Value) -> Void) {
         loop.postCoalesced { body(take()) }

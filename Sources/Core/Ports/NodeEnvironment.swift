@@ -4,7 +4,7 @@ public struct NodeEnvironment: Sendable {
     public let fileSystem: any FileSystem
     public let transport: any Transport
     public let entropy: any RandomSource
-    /// Loops that own connections and partitions, at least one.
+    /// The event loops that own connections and partitions. There is at least one.
     public let dataLoops: [any EventLoop]
     /// The loop that owns Raft and the controller.
     public let metadataLoop: any EventLoop

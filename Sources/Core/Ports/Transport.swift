@@ -18,7 +18,7 @@ public struct NetworkError: Error, Hashable, Sendable, CustomStringConvertible {
 
     public let kind: Kind
     public let operation: String
-    /// `host:port`.
+    /// The address of the failed operation, as `host:port`.
     public let address: String
     public let reason: String
 
@@ -38,7 +38,7 @@ public enum CloseReason: Hashable, Sendable {
     case closedByPeer
     /// The connection broke: reset, host unreachable, connect failed.
     case failed(NetworkError)
-    /// This side called `close`.
+    /// The connection was closed locally with `close`.
     case closedLocally
     /// A frame's length was negative or above the limit.
     case invalidFrame(length: Int64)
@@ -65,7 +65,7 @@ public enum Framing: Hashable, Sendable {
     /// No framing: the bytes of each read are delivered as they arrive.
     case none
 
-    /// The size above which the handler is notified of a frame's start (`ConnectionHandler.frameStarted`).
+    /// The frame size in bytes above which `ConnectionHandler.frameStarted` is called before the frame is complete.
     public static let largeMin = 16 << 10
 }
 
@@ -88,7 +88,7 @@ public enum OutgoingChunk: Sendable {
     /// that has to be read from disk.
     case file(any File, offset: Int64, count: Int, check: FileRegionVerifier? = nil)
 
-    /// Length on the wire.
+    /// The number of bytes that this chunk sends.
     public var count: Int {
         switch self {
         case .bytes(let bytes): bytes.count
@@ -106,15 +106,16 @@ public protocol Connection: AnyObject {
     /// The subject of the peer's verified TLS certificate, in the format of Java's X500Principal (RFC 2253):
     /// `CN=ann,O=Example`. It is available before the first frame is received.
     var peerSubject: String? { get }
-    /// Bytes given to `send` that the kernel has not taken yet.
+    /// The number of bytes queued by `send` that have not been written to the socket yet.
     var unsentByteCount: Int { get }
     /// Returns when bytes last arrived from the peer, including those of an incomplete frame, or nil if unknown.
     /// May cost a system call, so callers use it only when a timeout expires.
     func lastReceiveTime() -> Instant?
-    /// Queues `pieces` in order. All data queued in one loop turn is written in as few system calls as possible. With
-    /// length-prefixed framing, the caller includes the length. Does nothing after the connection is closed.
+    /// Queues the chunks for sending, in order. All data queued in one event loop iteration is written in as few system
+    /// calls as possible. With length-prefixed framing, the caller includes the length. Does nothing after the
+    /// connection is closed.
     func send(_ pieces: [OutgoingChunk])
-    /// Stops or resumes reading: back-pressure to the peer.
+    /// Pauses or resumes reading from the socket, to apply backpressure to the peer.
     func setReading(_ isReading: Bool)
     /// Sets the maximum frame size, starting with the next frame. A longer frame closes the connection. Applies only to
     /// length-prefixed framing.
@@ -134,7 +135,7 @@ public protocol Connection: AnyObject {
 
 extension Connection {
     public var peerSubject: String? { nil }
-    /// By default a connection does not track partial frames.
+    /// Returns nil by default, for connections that do not track when bytes last arrived.
     public func lastReceiveTime() -> Instant? { nil }
     /// Does nothing by default. For trusted peers, the limit in the socket options is sufficient.
     public func setFrameLimit(_ limit: Int) {}
@@ -248,14 +249,14 @@ public protocol Transport: AnyObject, Sendable {
     /// Blocks while the name server responds.
     func addresses(of host: String) throws(NetworkError) -> [String]
 
-    /// How scarce descriptors are for new connections.
+    /// The current file descriptor pressure, which determines whether new connections are accepted.
     var descriptorPressure: FileDescriptorPressure { get }
 }
 
 extension Transport {
-    /// In a network without a resolver, each name is its own address.
+    /// Returns `host` itself by default, for transports without DNS resolution.
     public func addresses(of host: String) throws(NetworkError) -> [String] { [host] }
 
-    /// A network without descriptors never runs short of them.
+    /// The file descriptor pressure. It defaults to `ample`, for transports that use no file descriptors.
     public var descriptorPressure: FileDescriptorPressure { .ample }
 }

@@ -131,6 +131,8 @@ enum ServerStart {
     /// The exit code of the process. The first code that is set wins.
     private static let status = Mutex<Int32?>(nil)
 
+    /// Returns the resource usage statistics of this process.
+    ///
     /// - Parameter startTime: The process start time in seconds since the Unix epoch.
     private static func processStats(since startTime: Double) -> ProcessStats? {
         do {

@@ -2,11 +2,11 @@
 public enum CompressionError: Error, Hashable, Sendable {
     /// The input is not valid for the codec, or fails its checksum.
     case corrupt(CompressionCodec)
-    /// The input ends early.
+    /// The compressed data is truncated.
     case truncated(CompressionCodec)
     /// The decompressed size would exceed the limit: the input is a decompression bomb, or the limit is too low.
     case limitExceeded(CompressionCodec, limit: Int)
-    /// A level that the codec does not have.
+    /// The compression level is outside the codec's valid range.
     case invalidLevel(CompressionCodec, level: Int)
     /// The library failed for an internal reason, such as lack of memory.
     case libraryFailed(CompressionCodec, code: Int)

@@ -58,7 +58,7 @@ struct DecompressionBuffer {
         return unsafe base + count
     }
 
-    /// Counts bytes that a codec wrote at `cursor`.
+    /// Advances the write position past the bytes that a codec wrote at `cursor`.
     mutating func wrote(_ bytes: Int) {
         precondition(bytes >= 0 && bytes <= storage.capacity - count, "write exceeds the buffer")
         count += bytes

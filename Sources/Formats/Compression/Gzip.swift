@@ -3,7 +3,7 @@ internal import CZlib
 
 /// The gzip codec (RFC 1952), implemented with zlib. As in Java, concatenated members are read as one stream.
 enum Gzip {
-    /// 15 bits of window, plus 16 for the gzip wrapper.
+    /// zlib's window size parameter: a 15-bit window, plus 16 to select the gzip format.
     private static let windowBits: Int32 = 15 + 16
     private static let memoryLevel: Int32 = 8
 

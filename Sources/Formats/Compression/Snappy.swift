@@ -5,7 +5,7 @@ internal import CSnappy
 /// blocks. Decompression also accepts a single raw block, which some clients send.
 enum Snappy {
     private static let magic: [UInt8] = [0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00]
-    /// Magic, int32 version, int32 lowest compatible version.
+    /// The size in bytes of the xerial header: the magic, an int32 version and an int32 lowest compatible version.
     private static let headerSize = 16
     /// The number of input bytes per block.
     private static let blockSize = 32 << 10

@@ -6,9 +6,9 @@ public struct ConfigProvider: Hashable, Sendable {
     /// The provider type. The raw value is the name of Kafka's provider class.
     public enum ProviderType: String, CaseIterable, Sendable {
         case environment = "EnvVarConfigProvider"
-        /// A properties file.
+        /// The provider that reads values from a properties file.
         case file = "FileConfigProvider"
-        /// A directory with a file for each value.
+        /// The provider that reads each value from its own file in a directory.
         case directory = "DirectoryConfigProvider"
     }
 

@@ -4,7 +4,7 @@
 /// has the entry's own broker-level name, so `retention.ms` has none while only `log.retention.hours` is set.
 public struct DescribedConfigEntry: Sendable {
     public let name: String
-    /// The row of the settings table; nil for an unknown key.
+    /// The definition of the setting, or nil for an unknown key.
     public let setting: Setting?
     /// The value before sensitive values are hidden; nil if it is not set.
     public let value: String?
@@ -13,20 +13,21 @@ public struct DescribedConfigEntry: Sendable {
     /// True unless the name is that of a dynamic setting.
     public let isReadOnly: Bool
 
-    /// The source that the response reports.
+    /// The config source that the DescribeConfigs response reports.
     public var source: SettingSource { synonyms.first?.source ?? .defaultConfig }
 
     /// True if the response must not contain the value. An unknown key may hold a password.
     public var isSensitive: Bool { setting?.isSensitive ?? true }
 
-    /// The entries of a client metrics subscription with `overrides`.
+    /// Returns the DescribeConfigs entries of a client metrics subscription with `overrides`.
     public static func clientMetrics(_ overrides: [String: String]) -> [DescribedConfigEntry] {
         ResolvedSetting.clientMetrics(overrides).map {
             DescribedConfigEntry($0, brokerSynonyms: [])
         }
     }
 
-    /// An entry of a topic, group or subscription: its own override, if any, followed by `brokerSynonyms`.
+    /// Creates the entry for a topic, group or client metrics setting. Its synonyms are the resource's own override, if
+    /// any, followed by `brokerSynonyms`.
     fileprivate init(_ resolved: ResolvedSetting, brokerSynonyms: [ResolvedSetting.Synonym]) {
         let own = resolved.synonyms.filter { [.topic, .group, .clientMetrics].contains($0.source) }
         self.init(
@@ -47,7 +48,8 @@ public struct DescribedConfigEntry: Sendable {
 }
 
 extension BrokerSettings {
-    /// The entries of this broker: every known setting, then the listener-prefixed and unknown keys that are set.
+    /// The DescribeConfigs entries of this broker: every known setting, then the listener-prefixed and unknown keys
+    /// that are set.
     public var brokerEntries: [DescribedConfigEntry] {
         let others = Set([dynamicPerBroker, dynamicDefault, fromFile].joined().map(\.key))
             .filter { Settings.broker($0) == nil }
@@ -57,7 +59,7 @@ extension BrokerSettings {
         }
     }
 
-    /// The entries of the cluster-wide default: only the keys that were set dynamically.
+    /// The DescribeConfigs entries of the cluster-wide default: only the keys that were set dynamically.
     public var clusterDefaultEntries: [DescribedConfigEntry] {
         dynamicDefault.sorted { $0.key < $1.key }.map { name, value in
             let synonyms = describedSynonyms(of: name).filter { $0.source == .dynamicDefault }
@@ -65,7 +67,7 @@ extension BrokerSettings {
         }
     }
 
-    /// The entries of a topic with `overrides`.
+    /// Returns the DescribeConfigs entries of a topic with `overrides`.
     public func topicEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
         Settings.topic.compactMap { setting in
             TopicConfiguration.resolve(setting.name, overrides: overrides, broker: self).map {
@@ -75,7 +77,7 @@ extension BrokerSettings {
         }
     }
 
-    /// The entries of a group with `overrides`.
+    /// Returns the DescribeConfigs entries of a group with `overrides`.
     public func groupEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
         Settings.group.compactMap { setting in
             GroupOverrides.resolve(setting.name, overrides: overrides, broker: self).map {
@@ -99,7 +101,8 @@ extension BrokerSettings {
         ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
     ]
 
-    /// The values of `name` and its synonyms, ordered by source and then by name, from the first value of `name` on.
+    /// Returns the values of `name` and its synonyms, ordered by source and then by name. Values that precede the first
+    /// value of `name` itself are omitted.
     private func describedSynonyms(of name: String) -> [ResolvedSetting.Synonym] {
         var names = Self.synonymGroups.first { $0.contains(name) } ?? [name]
         if let base = Settings.broker(withListenerPrefix: name), base.name != name {

@@ -95,6 +95,7 @@ public enum GroupOverrides {
         return String(number)
     }
 
+    /// Returns the name of the broker setting that is a group setting's minimum or maximum. For example,
     /// `consumer.session.timeout.ms` is bounded by `group.consumer.min.session.timeout.ms`, and
     /// `streams.num.standby.replicas` by `group.streams.max.standby.replicas`.
     private static func bound(_ side: String, of name: String) -> String? {

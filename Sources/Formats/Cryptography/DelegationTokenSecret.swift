@@ -26,7 +26,8 @@ public struct DelegationTokenSecret: Sendable {
         return try mechanism.keys(ofSaltedPassword: salted)
     }
 
-    /// The lowest iteration count that clients accept. More would add nothing, because an HMAC cannot be guessed.
+    /// The SCRAM iteration count for delegation tokens, which is the lowest that clients accept. More would add
+    /// nothing, because an HMAC cannot be guessed.
     public static let iterations = ScramMechanism.iterations.lowerBound
 
     /// Returns the token's SCRAM salt, which is unique per token and the same on every broker.

@@ -15,7 +15,7 @@ enum Digest {
     case sha256
     case sha512
 
-    /// Length of a hash, in bytes.
+    /// The length of the hash output in bytes.
     var count: Int {
         switch self {
         case .sha256: 32

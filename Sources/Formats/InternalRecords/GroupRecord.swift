@@ -7,7 +7,7 @@ public enum GroupRecord: Equatable, Sendable {
     case offset(OffsetCommitKey, OffsetCommitValue?)
     case classicGroup(GroupMetadataKey, GroupMetadataValue?)
     case consumerGroup(ConsumerGroupMetadataKey, ConsumerGroupMetadataValue?)
-    /// Written by brokers before 4.1 only.
+    /// The partition metadata of a consumer group's subscribed topics. Only brokers before Kafka 4.1 write this record.
     case consumerTopics(ConsumerGroupPartitionMetadataKey, ConsumerGroupPartitionMetadataValue?)
     case consumerMember(ConsumerGroupMemberMetadataKey, ConsumerGroupMemberMetadataValue?)
     case consumerTarget(

@@ -5,11 +5,11 @@ public import Wire
 /// A record in `__share_group_state`, which stores the delivery state of a share partition (KIP-932).
 public struct ShareStateRecord: Equatable, Sendable {
     public enum Content: Equatable, Sendable {
-        /// The complete state.
+        /// A snapshot of the share partition's complete state.
         case snapshot(ShareSnapshotValue)
         /// An incremental change since the last snapshot.
         case update(ShareUpdateValue)
-        /// The deletion of the state.
+        /// A tombstone, which deletes the share partition's state.
         case tombstone
     }
 

@@ -15,7 +15,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
     case inconsistentCount(records: Int32, lastOffsetDelta: Int32)
     /// The batch is a control batch, which only brokers may write.
     case controlBatch
-    /// A producer id without an epoch or without a sequence number.
+    /// The batch has a producer id but no valid producer epoch or sequence number.
     case incompleteProducer(epoch: Int16, sequence: Int32)
     /// The batch uses zstd, which the request version does not support.
     case zstdNotAllowed
@@ -55,7 +55,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
         switch self {
         case .noBatch: "the request holds no record batch for the partition"
         case .moreThanOneBatch: "the request holds more than one record batch for the partition"
-        case .malformed(let error): "not a valid record batch: \(error)"
+        case .malformed(let error): "the record batch is invalid: \(error)"
         case .baseOffsetNotZero(let offset): "the base offset is \(offset.rawValue), but must be 0"
         case .inconsistentCount(let records, let delta):
             "the batch header declares \(records) records, but a last offset delta of \(delta)"

@@ -100,7 +100,8 @@ public enum BatchValidator {
         }
     }
 
-    /// The batch as the log stores it: `batch` itself, unless its codec, offset deltas or attributes must change.
+    /// Returns the batch to append to the log. It is `batch` itself, unless a change of codec, offset deltas or
+    /// attributes requires rebuilding it.
     private static func stored(
         _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool,
         rules: BatchValidationConfig
@@ -131,7 +132,7 @@ public enum BatchValidator {
         }
     }
 
-    /// A copy of `records`, which `RecordValidationPass` has checked, with the offset deltas 0, 1, 2 ….
+    /// Returns a copy of the validated `records` with consecutive offset deltas that start at 0.
     private static func renumbered(_ records: SharedBytes, count: Int32) -> SharedBytes {
         var reader = ByteReader(records)
         var writer = ByteWriter(capacity: records.count + Int(count))

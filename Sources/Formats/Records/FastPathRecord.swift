@@ -6,7 +6,7 @@ internal import Bytes
 struct FastPathRecord {
     let timestampDelta: Int64
     let offsetDelta: Int32
-    /// -1 without a key.
+    /// The length of the record's key in bytes, or -1 for a null key.
     let keyCount: Int
 
     /// Parses a record and advances the reader past it. Returns nil without advancing if the record does not fit the

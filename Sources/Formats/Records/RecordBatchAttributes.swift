@@ -15,7 +15,7 @@ public struct RecordBatchAttributes: Hashable, Sendable, RawRepresentable {
 
     @inlinable public init(rawValue: Int16) { self.rawValue = rawValue }
 
-    /// Attributes of a batch that is being written.
+    /// Creates the attributes for a new batch.
     @inlinable
     public init(
         compression: CompressionCodec = .none, timestampType: TimestampType = .createTime,
@@ -34,7 +34,7 @@ public struct RecordBatchAttributes: Hashable, Sendable, RawRepresentable {
         CompressionCodec(rawValue: UInt8(truncatingIfNeeded: rawValue & 7))
     }
 
-    /// Bit 3: the timestamp type.
+    /// The timestamp type of the batch (bit 3).
     @inlinable
     public var timestampType: TimestampType {
         get { rawValue & (1 << 3) == 0 ? .createTime : .logAppendTime }
@@ -44,10 +44,11 @@ public struct RecordBatchAttributes: Hashable, Sendable, RawRepresentable {
         }
     }
 
-    /// Bit 4: part of a transaction.
+    /// True if the batch is part of a transaction (bit 4).
     @inlinable public var isTransactional: Bool { rawValue & (1 << 4) != 0 }
-    /// Bit 5: a control batch, which consumers skip.
+    /// True for a control batch, which consumers skip (bit 5).
     @inlinable public var isControl: Bool { rawValue & (1 << 5) != 0 }
-    /// Bit 6: the base timestamp is the delete horizon, after which tombstones or markers may be removed (KIP-534).
+    /// True if the base timestamp is the delete horizon, after which compaction may remove tombstones and transaction
+    /// markers (bit 6, KIP-534).
     @inlinable public var hasDeleteHorizon: Bool { rawValue & (1 << 6) != 0 }
 }

@@ -13,7 +13,7 @@ public struct RecordBatchBuilder: ~Copyable {
         public var baseOffset = Offset.zero
         public var partitionLeaderEpoch = LeaderEpoch.none
         public var compression = CompressionCodec.none
-        /// Nil for the codec's default.
+        /// The compression level, or nil for the codec's default.
         public var level: Int?
         public var timestampType = TimestampType.createTime
         public var isTransactional = false
@@ -31,7 +31,7 @@ public struct RecordBatchBuilder: ~Copyable {
 
     /// The header fields of the batch.
     public let options: Options
-    /// Records so far.
+    /// The number of records appended so far.
     public private(set) var recordCount: Int32 = 0
 
     private var writer: ByteWriter
@@ -39,7 +39,7 @@ public struct RecordBatchBuilder: ~Copyable {
     private var baseTimestamp: Timestamp?
     private var maxTimestamp = Timestamp.none
 
-    /// An empty batch with an initial capacity of `capacity` bytes.
+    /// Creates an empty batch builder with an initial capacity of `capacity` bytes.
     public init(_ options: Options = Options(), capacity: Int = 1024) {
         self.options = options
         writer = ByteWriter(capacity: capacity)
@@ -188,7 +188,7 @@ extension RecordBatchBuilder {
         ).batch(with: .empty)
     }
 
-    /// A batch with one control record.
+    /// Builds a batch that contains one control record.
     public static func control(
         _ type: ControlRecordType, value: SharedBytes, timestamp: Timestamp,
         options: Options = Options()
@@ -204,7 +204,8 @@ extension RecordBatchBuilder {
         }
     }
 
-    /// The marker that ends a producer's transaction on a partition (KIP-98). It has no sequence.
+    /// Builds the commit or abort marker that ends a producer's transaction on a partition (KIP-98). It has no sequence
+    /// number.
     public static func endTransaction(
         _ marker: EndTransactionMarker, producerID: ProducerID, producerEpoch: Int16,
         timestamp: Timestamp

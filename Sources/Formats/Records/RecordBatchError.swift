@@ -6,7 +6,7 @@ public enum RecordBatchError: Error, Hashable, Sendable {
     case truncated(needed: Int, available: Int)
     /// The batch length is smaller than the header.
     case tooSmall(size: Int)
-    /// A magic other than 2. Formats 0 and 1 are neither written nor read.
+    /// The magic byte is not 2. Message formats 0 and 1 are neither written nor read.
     case unsupportedMagic(Int8)
     /// The compression codec id is unassigned.
     case unknownCodec(UInt8)
@@ -16,7 +16,7 @@ public enum RecordBatchError: Error, Hashable, Sendable {
     case invalidOffsets(base: Int64, lastDelta: Int32)
     /// The record count is negative or does not match the records.
     case invalidRecordCount(Int32)
-    /// A record that does not follow the format; `index` counts from 0.
+    /// The record at the zero-based `index` is malformed.
     case malformedRecord(index: Int, RecordFormatError)
     /// Bytes left over after the last record.
     case trailingBytes(Int)

@@ -35,29 +35,29 @@ public struct RecordBatchHeader: Hashable, Sendable {
         public static let recordCount = 57
     }
 
-    /// Offset of the first record the batch was written with.
+    /// The offset of the batch's first record. It is kept even if compaction removes that record.
     public var baseOffset: Offset
     /// The size of the batch in bytes, including the header.
     public var sizeInBytes: Int
     /// The epoch of the leader that appended the batch, or -1 before it is appended.
     public var partitionLeaderEpoch: LeaderEpoch
-    /// CRC-32C of everything from the attributes on.
+    /// The CRC-32C of the batch from the attributes field to the end.
     public var crc: UInt32
     /// The compression codec, the timestamp type and the flags.
     public var attributes: RecordBatchAttributes
-    /// Distance from the first offset to the last, kept through compaction.
+    /// The difference between the batch's last offset and its base offset. Compaction preserves it.
     public var lastOffsetDelta: Int32
     /// The base for the records' timestamp deltas. See also `deleteHorizon`.
     public var baseTimestamp: Timestamp
     /// The largest timestamp of the batch.
     public var maxTimestamp: Timestamp
-    /// The producer id, or -1.
+    /// The producer id, or -1 if the producer is not idempotent.
     public var producerID: ProducerID
-    /// Epoch of the producer, or -1.
+    /// The producer epoch, or -1 if the batch has no producer id.
     public var producerEpoch: Int16
-    /// Sequence number of the first record, or -1.
+    /// The sequence number of the first record, or -1 if the batch has none.
     public var baseSequence: Int32
-    /// Records in the batch; compaction may leave none.
+    /// The number of records in the batch. It can be 0 after compaction.
     public var recordCount: Int32
 
     /// Decodes the header of the batch that starts at `index`. `bytes` need not contain the records.
@@ -111,9 +111,9 @@ public struct RecordBatchHeader: Hashable, Sendable {
 }
 
 extension RecordBatchHeader {
-    /// Always 2, the only supported message format.
+    /// The magic byte. It is always 2, the only supported message format.
     @inlinable public var magic: Int8 { 2 }
-    /// Offset of the last record the batch was written with.
+    /// The offset of the batch's last record. It is kept even if compaction removes that record.
     @inlinable public var lastOffset: Offset { baseOffset + Int64(lastOffsetDelta) }
     /// The offset after the batch.
     @inlinable public var nextOffset: Offset { lastOffset.next }
@@ -129,15 +129,16 @@ extension RecordBatchHeader {
     @inlinable public var isTransactional: Bool { attributes.isTransactional }
     @inlinable public var isControl: Bool { attributes.isControl }
     @inlinable public var hasDeleteHorizon: Bool { attributes.hasDeleteHorizon }
-    /// After this time compaction may drop the batch's tombstones or markers (KIP-534).
+    /// The time after which compaction may remove the batch's tombstones or transaction markers, if one is set
+    /// (KIP-534).
     @inlinable
     public var deleteHorizon: Timestamp? { hasDeleteHorizon ? baseTimestamp : nil }
     /// True if the batch shows no sign of compaction: it has a record for every offset and no delete horizon.
     @inlinable
     public var hasAllRecords: Bool { recordCount == lastOffsetDelta &+ 1 && !hasDeleteHorizon }
-    /// Whether an idempotent or transactional producer wrote it.
+    /// Whether an idempotent or transactional producer wrote the batch.
     @inlinable public var hasProducerID: Bool { producerID > .none }
-    /// Sequence number of the last record, or -1.
+    /// The sequence number of the last record, or -1 if the batch has none.
     @inlinable
     public var lastSequence: Int32 {
         guard baseSequence >= 0 else { return -1 }

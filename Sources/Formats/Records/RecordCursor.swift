@@ -20,7 +20,7 @@ public struct RecordCursor {
         reader = ByteReader(decompressed)
     }
 
-    /// The next record, or nil after the last.
+    /// Returns the next record, or nil at the end of the batch.
     public mutating func next() throws(RecordBatchError) -> Record? {
         guard !hasEnded else { return nil }
         hasEnded = true

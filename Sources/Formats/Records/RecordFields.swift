@@ -5,10 +5,10 @@ struct RecordFields {
     var attributes: Int8 = 0
     var timestampDelta: Int64 = 0
     var offsetDelta: Int32 = 0
-    /// -1 without a key.
+    /// The length of the record's key in bytes, or -1 for a null key.
     var keyCount = -1
     var keyStart = 0
-    /// -1 without a value.
+    /// The length of the record's value in bytes, or -1 for a null value.
     var valueCount = -1
     var valueStart = 0
     var headerCount = 0

@@ -147,7 +147,7 @@ public struct SASLClientAuthenticator: Sendable {
 
 /// The generator of nonces for SASL exchanges.
 public enum SASLNonce {
-    /// 192 random bits as text.
+    /// Returns a nonce of 192 random bits, encoded as text.
     public static func make(_ random: () -> UInt64) -> String {
         var writer = ByteWriter(capacity: 24)
         for _ in 0..<3 { writer.uint64(random()) }

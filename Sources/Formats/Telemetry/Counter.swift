@@ -15,7 +15,7 @@ public final class Counter: Sendable {
         cell.store(cell.load(ordering: .relaxed) &+ amount, ordering: .relaxed)
     }
 
-    /// The count so far.
+    /// The current value of the counter.
     public var value: Int64 { cell.load(ordering: .relaxed) }
 }
 

@@ -18,7 +18,7 @@ public final class Log: Sendable {
         set { threshold.store(newValue.rawValue, ordering: .relaxed) }
     }
 
-    /// Whether a line of that level would be written.
+    /// Returns true if the logger writes events at `level`.
     public func isEnabled(_ level: LogLevel) -> Bool {
         level.rawValue >= threshold.load(ordering: .relaxed)
     }

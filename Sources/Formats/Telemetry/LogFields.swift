@@ -8,7 +8,7 @@ public struct LogFields: Sendable, ExpressibleByDictionaryLiteral {
         pairs = elements.map { (key: $0.0, value: Self.text(of: $0.1)) }
     }
 
-    /// Adds a field at the end.
+    /// Appends a key-value field to the log event.
     public mutating func append(_ key: String, _ value: any CustomStringConvertible) {
         pairs.append((key: key, value: Self.text(of: value)))
     }

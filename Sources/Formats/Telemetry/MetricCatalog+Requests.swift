@@ -1,5 +1,6 @@
 extension MetricCatalog {
-    /// A fetch request is counted under `Fetch` and also under either `FetchConsumer` or `FetchFollower`.
+    /// The request count per API. A fetch request is counted under `Fetch` and also under either `FetchConsumer` or
+    /// `FetchFollower`.
     public static let requests = MetricDefinition(
         "kafka_network_requestmetrics_requests_total", .counter, labels: ["request", "version"],
         "Requests by API and version.")

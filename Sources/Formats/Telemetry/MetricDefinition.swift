@@ -3,14 +3,14 @@ public struct MetricDefinition: Sendable {
     public enum Kind: Sendable {
         /// A value that only increases during the lifetime of the process.
         case counter
-        /// A value that can increase or decrease. The per-loop cells of a series are summed.
+        /// A value that can increase or decrease. The values from all event loops are summed.
         case gauge
-        /// A gauge that reports the maximum of its cells instead of the sum, as used for lag.
+        /// A gauge that reports the maximum over all event loops instead of the sum, as used for lag.
         case maximum
         /// A count, a sum and quantiles of recent values. The sum and quantiles are multiplied by `scale`.
         case summary(scale: Double)
 
-        /// The type of cell that records this kind of metric.
+        /// The kind of instrument (counter, gauge or histogram) that records this kind of metric.
         var cell: Cell {
             switch self {
             case .counter: .counter

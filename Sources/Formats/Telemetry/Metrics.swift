@@ -7,7 +7,7 @@ private import Synchronization
 /// Cells with the same metric and labels form one series. Registering, retiring and reading take the registry's lock,
 /// but updating a cell does not.
 public final class Metrics: Sendable {
-    /// The maximum number of series per node. Cells of further series still work but are not exported.
+    /// The maximum number of series per node. Further series can still be updated but are not exported.
     public static let seriesMax = 200_000
 
     private struct Key: Hashable {
@@ -18,7 +18,7 @@ public final class Metrics: Sendable {
     private struct Series {
         let metric: MetricDefinition
         let labels: [String]
-        /// The total of the retired counters, kept so that the series never decreases.
+        /// The total of the unregistered counters, kept so that the series never decreases.
         var retired: Int64 = 0
         var counters: [Counter] = []
         var gauges: [Gauge] = []
@@ -85,7 +85,7 @@ public final class Metrics: Sendable {
         series.withLock { if $0[key]?.gauges.isEmpty == true { $0[key] = nil } }
     }
 
-    /// Removes a series and all its cells, for example when its topic or listener is deleted.
+    /// Removes a series and all its counters, gauges and histograms, for example when its topic or listener is deleted.
     public func remove(_ metric: MetricDefinition, _ labels: String...) {
         let key = Key(name: metric.name, labels: labels)
         series.withLock { $0[key] = nil }

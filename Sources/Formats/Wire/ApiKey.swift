@@ -14,7 +14,7 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
         public let key: ApiKey
         /// The API's name as Kafka prints it, such as `Produce`.
         public let name: String
-        /// Every version this build can read and write.
+        /// The versions of the API that this build can decode and encode.
         public let versions: ClosedRange<Int16>
         /// The first version with compact lengths, tagged sections and the flexible headers.
         public let firstFlexibleVersion: Int16?
@@ -66,6 +66,6 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
 }
 
 extension ApiKey: CustomStringConvertible {
-    /// Kafka's name, or `UNKNOWN(n)`.
+    /// Kafka's name for the API, or `UNKNOWN(n)` for an unknown key.
     public var description: String { descriptor?.name ?? "UNKNOWN(\(rawValue))" }
 }

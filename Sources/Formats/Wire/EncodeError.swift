@@ -24,7 +24,7 @@ extension EncodeError: CustomStringConvertible {
         case .fieldNotInVersion(let field, let version): "version \(version) has no field \(field)"
         case .unexpectedNull(let field): "\(field) must not be null"
         case .stringTooLong(let field, let count): "\(field) is too long: \(count) bytes"
-        case .tooLarge(let count): "\(count) bytes do not fit the length field"
+        case .tooLarge(let count): "a size of \(count) bytes overflows the length prefix"
         case .taggedFieldsNotInVersion(let version): "version \(version) has no tagged fields"
         case .duplicateTag(let tag): "duplicate tag \(tag)"
         }

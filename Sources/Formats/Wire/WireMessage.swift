@@ -3,9 +3,9 @@ public import TextFormats
 
 /// A message that is defined by a schema and is encoded and decoded as a whole at one version.
 public protocol WireMessage: Sendable, Equatable {
-    /// The name in the schema, for errors and dumps.
+    /// The name of the message in its schema, used in errors and dumps.
     static var schemaName: String { get }
-    /// The versions this build reads and writes.
+    /// The versions of the message that this build can decode and encode.
     static var validVersions: ClosedRange<Int16> { get }
     /// The first version with compact lengths and tagged sections, nil if there is none.
     static var firstFlexibleVersion: Int16? { get }

@@ -7,7 +7,7 @@ public import Wire
 /// A node or client compares the identity with the one it expects, because stale DNS entries can lead a connection to
 /// the wrong node. ApiVersions precedes authentication, so the field holds a hash of the cluster id and not the id.
 public struct NodeIdentity: Hashable, Sendable {
-    /// Far above the tags that Kafka assigns.
+    /// The tag number of the node identity field, chosen far above the tags that Kafka assigns.
     public static let tag: UInt32 = 0x4d4e
 
     public let nodeID: BrokerID
@@ -18,7 +18,8 @@ public struct NodeIdentity: Hashable, Sendable {
         clusterHash = Self.hash(clusterID)
     }
 
-    /// Returns nil if the fields hold no identity, as in responses from Apache Kafka and from older versions.
+    /// Decodes the node identity from the tagged fields of an ApiVersions response. Returns nil if it is absent, as in
+    /// responses from Apache Kafka and from older versions.
     public init?(in fields: [RawTaggedField]) {
         guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= 8 else {
             return nil
@@ -27,7 +28,7 @@ public struct NodeIdentity: Hashable, Sendable {
         clusterHash = data.integer(at: 4, as: UInt32.self)
     }
 
-    /// The node id and the cluster hash, four bytes each.
+    /// The identity as a tagged field: the node id and the hash of the cluster id, four bytes each.
     public var field: RawTaggedField {
         var writer = ByteWriter(capacity: 8)
         writer.int32(nodeID.rawValue)
@@ -42,9 +43,9 @@ public struct NodeIdentity: Hashable, Sendable {
 
         public var description: String {
             switch self {
-            case .cluster: "the address leads to a node of another cluster"
+            case .cluster: "the address belongs to a node of another cluster"
             case .node(let expected, let found):
-                "the address of node \(expected.rawValue) leads to node \(found.rawValue)"
+                "expected node \(expected.rawValue) at this address, but found node \(found.rawValue)"
             }
         }
     }
@@ -56,7 +57,7 @@ public struct NodeIdentity: Hashable, Sendable {
         return .node(expected: expected, found: nodeID)
     }
 
-    /// 32-bit FNV-1a.
+    /// Returns the 32-bit FNV-1a hash of a cluster id.
     private static func hash(_ clusterID: String) -> UInt32 {
         clusterID.utf8.reduce(0x811c_9dc5) { ($0 ^ UInt32($1)) &* 0x0100_0193 }
     }

@@ -52,7 +52,7 @@ public struct Message: Sendable {
     /// The first version with compact lengths and tagged sections, or nil if no version is flexible.
     public let firstFlexible: Int16?
     public let fields: [Field]
-    /// Structs that several fields share.
+    /// The struct definitions that several fields of the message share.
     public let commonStructs: [Structure]
     public let documentation: [String]
     public let location: SourceLocation
@@ -131,7 +131,8 @@ public enum DefaultValue: Hashable, Sendable {
 /// The type of a field.
 public indirect enum FieldType: Hashable, Sendable {
     case bool, int8, int16, uint16, int32, uint32, int64, float64, uuid, string, bytes, records
-    /// A string on the wire that names something. It decodes to `Identifier`, which compares bytes.
+    /// A name, such as a topic name or group id. It is a string on the wire and decodes to `Identifier`, which compares
+    /// by bytes.
     case identifier
     case structure(String)
     case array(FieldType)

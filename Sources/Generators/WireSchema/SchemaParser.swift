@@ -50,7 +50,7 @@ public struct SchemaParser {
         _ line: SchemaLine, _ path: WritableKeyPath<API, Bool>
     ) throws(SchemaError) {
         guard api != nil else {
-            throw SchemaError(line.location, "\(line.tokens[0]) without an API")
+            throw SchemaError(line.location, "\(line.tokens[0]) requires an api line")
         }
         api?[keyPath: path] = true
     }
@@ -58,7 +58,7 @@ public struct SchemaParser {
     private mutating func listeners(
         _ tokens: inout TokenCursor, _ line: SchemaLine
     ) throws(SchemaError) {
-        guard api != nil else { throw SchemaError(line.location, "listeners without an API") }
+        guard api != nil else { throw SchemaError(line.location, "listeners need an api line") }
         while !tokens.isEmpty {
             let word = try tokens.next("a listener")
             guard let listener = API.Listener(rawValue: String(word)) else {
@@ -76,7 +76,7 @@ public struct SchemaParser {
         switch kind {
         case .request, .response:
             guard let api else {
-                throw SchemaError(line.location, "\(kind.rawValue) without an API")
+                throw SchemaError(line.location, "\(kind.rawValue) requires an api line")
             }
             key = api.key
             name = api.name + (kind == .request ? "Request" : "Response")
@@ -149,7 +149,7 @@ public struct SchemaParser {
                 throw SchemaError(line.location, "nullability is declared twice")
             }
             guard let range = try tokens.versions(within: versions) else {
-                throw SchemaError(line.location, "null needs the versions in which it is allowed")
+                throw SchemaError(line.location, "‘null’ must be followed by a version range")
             }
             nullable = range
         }

@@ -33,7 +33,8 @@ enum SwiftNames {
         name.prefix(1).lowercased() + name.dropFirst()
     }
 
-    /// `PartitionRecord` → `PARTITION_RECORD`, as Kafka's dump tools print record types.
+    /// Converts a type name to upper snake case, as Kafka's dump tools print record types. `PartitionRecord` becomes
+    /// `PARTITION_RECORD`.
     static func snake(_ name: String) -> String {
         var text = ""
         var wasCapital = true

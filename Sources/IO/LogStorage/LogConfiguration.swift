@@ -13,11 +13,12 @@ public struct LogConfiguration: Hashable, Sendable {
     public var indexIntervalBytes: Int = 4096
     /// `segment.index.bytes`: the maximum size of an offset or time index. The log rolls when either is full.
     public var segmentIndexBytes: Int = 10 << 20
-    /// `retention.ms`. Nil means no time limit.
+    /// `retention.ms`: the age after which a segment is deleted. Nil means no time limit.
     public var retentionAge: Duration? = .hours(168)
-    /// `retention.bytes`. Nil means no size limit.
+    /// `retention.bytes`: the log size above which the oldest segments are deleted. Nil means no size limit.
     public var retentionBytes: Int64?
-    /// `max.compaction.lag.ms`, set only for a compacted log.
+    /// `max.compaction.lag.ms`: the maximum time for which a record stays uncompacted. It is set only for a compacted
+    /// log.
     public var compactionLagMax: Duration?
     /// `preallocate`: reserves disk blocks for the full segment size when a segment is started.
     public var preallocates = false
@@ -36,7 +37,7 @@ public struct LogConfiguration: Hashable, Sendable {
 
 /// The limits on this module's memory use and read sizes.
 enum LogLimits {
-    /// Index entries kept in memory before they are written to their file.
+    /// The number of index entries that are buffered in memory before they are written to their file.
     static let pendingIndexEntries = 128
     /// The read size in bytes for scanning batch headers.
     static let headerWindow = 4 << 10
@@ -54,7 +55,7 @@ enum LogLimits {
     static let reserveStepMax = 16 << 20
     /// The segment size at which preallocation starts, so that idle partitions stay small.
     static let reserveFrom = 1 << 20
-    /// Largest checkpoint or properties file that is read.
+    /// The maximum size in bytes of a checkpoint or properties file that can be read.
     static let textFile = 64 << 20
     /// The number of bytes scanned below a producer snapshot to restore duplicate detection. It covers five batches
     /// each for a few producers at typical batch sizes.

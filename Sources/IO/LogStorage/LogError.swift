@@ -9,7 +9,7 @@ public enum LogError: Error, Hashable, Sendable {
     case offsetOutOfRange(requested: Offset, start: Offset, end: Offset)
     /// Replicated batches do not start at the expected offset. Nothing was written.
     case unexpectedOffset(expected: Offset, found: Offset)
-    /// A batch from an epoch older than the last one of the log. Nothing was written.
+    /// The batch's leader epoch is older than the log's latest leader epoch. Nothing was written.
     case staleLeaderEpoch(last: LeaderEpoch, found: LeaderEpoch)
     /// A batch's leader epoch does not match the local leader epoch cache at that offset.
     case unexpectedEpoch(LeaderEpoch, at: Offset)

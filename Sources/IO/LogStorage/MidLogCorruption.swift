@@ -2,8 +2,8 @@
 public struct MidLogCorruption: Hashable, Sendable {
     /// The segment file in which the valid batches end.
     public let path: String
-    /// The byte position in that file at which the valid batches end.
+    /// The byte position in the corrupt segment file at which the valid batches end.
     public let position: Int
-    /// The number of segments after that file.
+    /// The number of segments that follow the corrupt segment.
     public let newerSegments: Int
 }

@@ -8,7 +8,7 @@ final class ConnectAttempt {
     let host: String
     let port: UInt16
     let deadline: Instant
-    /// Addresses not yet tried, in order.
+    /// The resolved addresses that have not been tried yet, in the order in which to try them.
     var addresses: ArraySlice<SocketAddress> = []
     /// Whether the host resolved to more than one address.
     var hasAlternatives = false

@@ -2,8 +2,8 @@ internal import Bytes
 internal import Glibc
 internal import Platform
 
-/// The state shared by all connections on one event loop: the read arena, the `iovec` list, and the connections to
-/// flush at the end of the iteration. Because it is shared, an idle connection needs no I/O buffers.
+/// The state shared by all connections on one event loop: the shared read buffer, the `iovec` list, and the connections
+/// to flush at the end of the iteration. Because it is shared, an idle connection needs no I/O buffers.
 @safe
 final class EventLoopNetworkState: @unchecked Sendable {
     // SAFETY: everything but `loop` is used on that loop only. `parts` is valid from `init` to
@@ -55,7 +55,8 @@ final class EventLoopNetworkState: @unchecked Sendable {
     private func runHandshakeSteps() {
         let some = handshakeQueue.prefix(Self.handshakesPerTurnMax)
         handshakeQueue.removeFirst(some.count)
-        // Post the next batch before running this one, so that connections queued meanwhile find it already scheduled.
+        // Post the next batch of handshake steps before running this one, so that connections queued meanwhile find it
+        // already scheduled.
         if !handshakeQueue.isEmpty { loop.post { self.runHandshakeSteps() } }
         for connection in some {
             connection.isQueuedForHandshake = false

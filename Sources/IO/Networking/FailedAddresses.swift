@@ -6,7 +6,7 @@ final class FailedAddresses: Sendable {
     /// The number of addresses that are remembered. The oldest failure is dropped first.
     static let countMax = 256
 
-    /// `address:port`, oldest failure first.
+    /// The addresses that recently failed, as `address:port`, with the oldest failure first.
     private let failed = Mutex<[String]>([])
 
     func recordFailure(of address: String) {

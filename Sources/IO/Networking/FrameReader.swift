@@ -6,16 +6,17 @@ internal import Ports
 /// equivalent is `NetworkReceive`.
 ///
 /// An incomplete frame gets a dedicated buffer, and subsequent reads fill that buffer directly. Only the part that was
-/// already read into the shared arena is copied. The length prefix is untrusted, so the buffer grows in proportion to
-/// the bytes actually received, for this frame or for the longest earlier one.
+/// already read into the shared read buffer is copied. The length prefix is untrusted, so the buffer grows in
+/// proportion to the bytes actually received, for this frame or for the longest earlier one.
 struct FrameReader {
     /// The cap on a dedicated buffer's initial size, regardless of the declared frame length. Most produce requests
     /// fit. Pages that are never written consume no memory.
     static let firstBlockMax = 1 << 20
     /// A full buffer grows by this factor, up to the frame length.
     static let growth = 4
-    /// While at least this many bytes of a frame are missing, a read uses only `arenaShareOfLarge` bytes of the arena.
-    /// The next frame is probably large too, and the part read into the arena would have to be copied.
+    /// While at least this many bytes of a frame are missing, a read uses only `arenaShareOfLarge` bytes of the shared
+    /// read buffer. The next frame is probably large too, and the part read into the shared buffer would have to be
+    /// copied.
     static let largeRest = 64 << 10
     static let arenaShareOfLarge = 16 << 10
     static let prefixLength = 4
@@ -24,12 +25,12 @@ struct FrameReader {
     /// The bytes of an incomplete length prefix.
     private var prefix: UInt32 = 0
     private var prefixCount = 0
-    /// The incomplete frame, if its length is known.
+    /// The dedicated buffer of the incomplete frame, or nil until its length prefix has been read.
     private var storage: ByteStorage?
     private var filled = 0
     private var length = 0
     private var startedFrameLength: Int?
-    /// Whether the last frame was larger than the arena, in which case the next one probably is too.
+    /// Whether the last frame was larger than the shared read buffer, in which case the next one probably is too.
     private var wasLong = false
     /// The length of the longest frame completed in a dedicated buffer. Fetch responses tend to have similar sizes, and
     /// growing the buffer each time would copy most of each response.
@@ -45,7 +46,7 @@ struct FrameReader {
     /// Returns the length of a large, incomplete frame that started since the previous call, if any.
     mutating func takeStartedFrameLength() -> Int? { startedFrameLength.take() }
 
-    /// Bytes of memory held for an incomplete frame.
+    /// The number of bytes of memory held for an incomplete frame.
     var heldByteCount: Int { storage?.capacity ?? 0 }
 
     /// The number of bytes that the next read can add to the incomplete frame.
@@ -81,7 +82,7 @@ struct FrameReader {
                 iov_len: freeSpace)
             count = 1
             size = freeSpace
-            // Read into the arena only if the dedicated buffer can hold the rest of the frame.
+            // Read into the shared buffer only if the dedicated buffer can hold the rest of the frame.
             if storage.capacity < length { share = 0 }
             if freeSpace >= Self.largeRest { share = min(share, Self.arenaShareOfLarge) }
         }

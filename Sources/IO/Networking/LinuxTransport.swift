@@ -53,7 +53,7 @@ public final class LinuxTransport: Transport {
         host: String, port: UInt16, options: SocketOptions, loops: [any EventLoop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener {
-        precondition(!loops.isEmpty, "a listener needs a loop")
+        precondition(!loops.isEmpty, "a listener requires at least one event loop")
         let networks = loops.map(services.network(of:))
         let sockets = try bind(host: host, port: port, options)
         guard let chosen = sockets[0].port else {

@@ -141,7 +141,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         )
     }
 
-    /// Returns the result of `ctls_set_cipher_suites`.
+    /// Sets the enabled cipher suites in OpenSSL and returns the result of `ctls_set_cipher_suites`.
     private func setCipherSuites(_ suites: [String]) -> Int {
         // SAFETY: the name copies are freed only after the call returns.
         let names = unsafe suites.map { unsafe strdup($0) }
@@ -210,7 +210,7 @@ private struct StoreSource {
             (isPEM, self.password) = (false, password)
             guard !bytes.starts(with: Array("-----BEGIN".utf8)) else {
                 throw TLSError(
-                    "\(path) is PEM. Set ssl.keystore.type or ssl.truststore.type to PEM.")
+                    "\(path) is in PEM format. Set ssl.keystore.type or ssl.truststore.type to PEM.")
             }
             guard !Self.oldFormats.contains(Array(bytes.prefix(4))) else {
                 throw TLSError(

@@ -5,7 +5,7 @@ internal import Platform
 internal import Ports
 
 extension OwnedDescriptor {
-    /// Takes and clears the socket's pending error; 0 if there is none.
+    /// The socket's pending error (`SO_ERROR`), or 0 if there is none. Reading it clears the error.
     var pendingError: Int32 { martlet_socket_error(raw) }
 
     /// Applies the options for all stream sockets: TCP_NODELAY, keep-alive, the dead-peer timeout and the buffer sizes.

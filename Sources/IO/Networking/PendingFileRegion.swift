@@ -4,14 +4,16 @@ internal import Ports
 /// The region of a file that has not been sent yet. A unit is the smallest span that `check` can verify, such as a
 /// record batch.
 struct PendingFileRegion {
-    /// The maximum number of already sent bytes that one read includes in order to find a unit boundary.
+    /// The maximum number of already sent bytes that one read includes in order to start verification at a record batch
+    /// boundary.
     static let leadMax = 1 << 20
 
     let offset: Int64
     let count: Int
-    /// Verifies the bytes that are read from disk.
+    /// The verifier for bytes that are read from disk, or nil if they are sent unverified.
     let check: FileRegionVerifier?
-    /// The last known unit boundary, at or before `offset`.
+    /// The last known file position at which verification can start, such as a record batch boundary, at or before
+    /// `offset`.
     let unit: Int64
 
     /// Returns the range that remains after `taken` bytes, or nil if nothing remains.

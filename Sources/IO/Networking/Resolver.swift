@@ -10,7 +10,8 @@ final class Resolver: Sendable {
 
     private let pool = WorkerPool(name: "resolver", threadsMax: Resolver.threadsMax)
 
-    /// Callers that may wait for one lookup. Beyond it the oldest, which has usually given up, receives an error.
+    /// The maximum number of callers that wait for one DNS lookup. Beyond it, the oldest caller, which has usually
+    /// given up, receives an error.
     static let waitersMax = 1_000
 
     typealias Outcome = Result<[SocketAddress], NetworkError>
@@ -20,7 +21,7 @@ final class Resolver: Sendable {
     private let waiters = Mutex<[[UInt8]: [Waiter]]>([:])
     private let lookUp: @Sendable (_ host: String, _ port: UInt16) -> Outcome
 
-    /// - Parameter lookUp: Resolves a name and may block. The default calls `getaddrinfo`.
+    /// Creates a resolver. `lookUp` resolves a name and may block; by default it calls `getaddrinfo`.
     init(lookUp: @escaping @Sendable (String, UInt16) -> Outcome = Resolver.lookUpName) {
         self.lookUp = lookUp
     }
@@ -40,7 +41,7 @@ final class Resolver: Sendable {
         case names
     }
 
-    /// The addresses of `host`, in the order to try them.
+    /// Resolves `host` and returns its addresses in the order in which to try them.
     static func addresses(
         of host: String, port: UInt16, _ mode: Mode, operation: String
     ) throws(NetworkError) -> [SocketAddress] {

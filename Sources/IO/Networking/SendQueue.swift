@@ -23,7 +23,7 @@ struct SendQueue {
         case other(any File, PendingFileRegion)
     }
 
-    /// Sent items are set to nil to release their resources immediately.
+    /// The queued buffers and file regions. Sent items are set to nil to release their resources immediately.
     private var items: [Item?] = []
     private var head = 0
     /// The number of bytes of the head item that were already written, if it is a buffer.
@@ -112,7 +112,7 @@ struct SendQueue {
     }
 
     /// Replaces the start of the head file region with the bytes read from it. If they were verified, the remaining
-    /// region starts at a unit boundary.
+    /// region starts at a verification boundary, such as the start of a record batch.
     mutating func replaceFile(by bytes: SharedBytes, wereChecked: Bool) {
         shortenFile(by: bytes.count, toUnit: wereChecked)
         if head > 0 {

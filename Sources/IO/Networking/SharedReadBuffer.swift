@@ -25,7 +25,7 @@ struct SharedReadBuffer {
     /// The number of free bytes after the used part.
     var freeSpace: Int { Self.blockSize - used }
 
-    /// Marks the next `count` bytes as handed out.
+    /// Marks the next `count` bytes of the buffer as used by received frames.
     mutating func use(_ count: Int) {
         precondition(count <= freeSpace, "the byte count exceeds the buffer's free space")
         used += count

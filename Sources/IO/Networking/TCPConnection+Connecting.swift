@@ -122,14 +122,15 @@ extension TCPConnection {
         return (local, remote)
     }
 
-    /// Moves the current address behind the other addresses of its name, unless it has proven to work.
+    /// Records that the current IP address failed, so that later connections try the host's other addresses first. Does
+    /// nothing if the address has been confirmed to work.
     func recordAddressFailure() {
         guard let address = unconfirmedAddress.take() else { return }
         services.failedAddresses.recordFailure(of: address)
     }
 
-    /// An address has proven to work when it delivers a second frame. The first frame is the ApiVersions response,
-    /// which the wrong node also sends.
+    /// Counts received frames. The IP address is confirmed to work once it delivers a second frame. The first frame is
+    /// the ApiVersions response, which the wrong node also sends.
     func countTowardsConfirmation(frames count: Int) {
         unconfirmedFrameCount += count
         if unconfirmedFrameCount > 1 { unconfirmedAddress = nil }

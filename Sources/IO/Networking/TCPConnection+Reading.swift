@@ -7,7 +7,8 @@ internal import Ports
 extension TCPConnection {
     /// The maximum number of reads per connection in one loop iteration, for fairness between connections.
     static let readsPerTurnMax = 4
-    /// The time budget for those reads. Handling the frames of a single read can be expensive.
+    /// The time budget for one connection's reads in one event loop iteration. Handling the frames of a single read can
+    /// be expensive.
     static let readingMax = Duration.milliseconds(2)
     /// The bounds for `SO_RCVLOWAT`. If at least the lower bound is missing from a frame, the loop wakes only when the
     /// rest of the frame, or the upper bound, has arrived.
@@ -79,8 +80,8 @@ extension TCPConnection {
     }
 
     private func readOnce() {
-        guard let raw = socket?.raw else { preconditionFailure("an open connection has a socket") }
-        // SAFETY: `prepare` returns pointers into the unshared parts of buffers that the reader and the arena own. The
+        guard let raw = socket?.raw else { preconditionFailure("the open connection has no socket") }
+        // SAFETY: `prepare` returns pointers into the unshared parts of buffers that the reader and the loop own. The
         // kernel writes only within those parts.
         let parts = unsafe network.parts
         let (count, size) = unsafe reader.prepare(parts, &network.arena)

@@ -24,7 +24,7 @@ extension TCPConnection {
         NetworkError(kind, operation: "TLS handshake with", address: peer, reason: reason)
     }
 
-    /// Takes the next step of the handshake.
+    /// Runs the next step of the TLS handshake.
     func continueHandshake() {
         guard case .handshaking = phase, let tls else { return }
         switch tls.continueHandshake(with: peer) {

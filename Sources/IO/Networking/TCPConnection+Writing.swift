@@ -7,10 +7,11 @@ internal import Ports
 extension TCPConnection {
     /// The maximum number of file bytes sent per step. Each step first checks that the bytes are in the page cache.
     static let fileStepMax = 1 << 20
-    /// The maximum step size with TLS, where file bytes must be read into memory to be encrypted.
+    /// The maximum number of file bytes sent per step with TLS, where file bytes must be read into memory to be
+    /// encrypted.
     static let encryptedStepMax = 256 << 10
-    /// The step size for a socket that appears full. A write must fail with EAGAIN before epoll reports writability
-    /// again.
+    /// The number of file bytes sent per step to a socket that appears full. A write must fail with EAGAIN before epoll
+    /// reports writability again.
     static let fileStepMin = 32 << 10
     /// Above this queue size the socket is corked (TCP_CORK), so a step's partial packet waits for the next step.
     static let corkMin = 256 << 10
@@ -113,7 +114,7 @@ extension TCPConnection {
     }
 
     private func sendBytes() -> Int {
-        guard let raw = socket?.raw else { preconditionFailure("an open connection has a socket") }
+        guard let raw = socket?.raw else { preconditionFailure("the open connection has no socket") }
         // SAFETY: the queue holds the blocks until `advance`; the kernel only reads.
         let parts = unsafe network.parts
         let (count, size, moreFollows) = unsafe queue.gather(

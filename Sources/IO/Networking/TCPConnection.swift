@@ -6,10 +6,10 @@ internal import Ports
 
 /// A non-blocking TCP connection that belongs to one event loop. Kafka's equivalent is `KafkaChannel`.
 ///
-/// Legal transitions: connecting → shakingHands → open → finishing → closed, and from any state to closed. Only TLS
+/// Legal transitions: connecting → handshaking → open → finishing → closed, and from any state to closed. Only TLS
 /// connections enter `handshaking`. Accepted connections skip `connecting`.
 /// - *connecting*: The host is being resolved and its addresses are being tried. Sends are queued.
-/// - *shakingHands*: The TLS handshake is in progress. Sends are queued.
+/// - *handshaking*: The TLS handshake is in progress. Sends are queued.
 /// - *open*: Frames are sent and received.
 /// - *finishing*: `close` was called. The send queue is draining, and reading has stopped.
 /// - *closed*: The descriptor is closed. The handler is notified by the end of the current loop iteration.
@@ -38,7 +38,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     let options: SocketOptions
     var peer: String
     var handler: (any ConnectionHandler)?
-    /// The address of an outgoing connection to a name with several addresses, until the address has proven to work.
+    /// The IP address in use if the host name has several, until received frames confirm that the address works.
     var unconfirmedAddress: String?
     var unconfirmedFrameCount = 0
 
@@ -76,7 +76,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var hasBacklog = false
 
     private var lastActivity = Instant.zero
-    /// When a read last returned bytes.
+    /// The time at which a read from the socket last returned data.
     var lastRead: Instant?
     private var idleTimer: TimerID?
     private var lingerTimer: TimerID?

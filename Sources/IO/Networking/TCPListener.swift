@@ -139,7 +139,7 @@ final class TCPListener: Listener, @unchecked Sendable {
         reportRateLimited { .outOfDescriptors(port: port, rejectedCount: rejectedCount) }
     }
 
-    /// Whether accepting can go on after an error.
+    /// Returns true if the listener can continue to accept connections after `error`.
     private func canContinue(after error: Errno, at listening: ListeningSocket) -> Bool {
         switch error.code {
         case ECONNABORTED, EPROTO, ENETDOWN, ENETUNREACH, EHOSTDOWN, EHOSTUNREACH, EPERM:

@@ -25,7 +25,7 @@ final class TLSStream: @unchecked Sendable {
 
     private let stream: OpaquePointer
     let isServer: Bool
-    /// See `Connection.peerSubject`.
+    /// The subject of the peer's certificate, or nil if the peer presented none.
     private(set) var peerSubject: String?
 
     /// Creates a session. Returns nil if OpenSSL cannot allocate it.

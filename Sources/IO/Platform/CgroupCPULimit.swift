@@ -2,7 +2,7 @@ internal import Ports
 
 /// The CPU quota of this process's control group (cgroup v1 or v2), rounded up to whole CPUs.
 enum CgroupCPULimit {
-    /// The limit of the running process, or nil if there is none.
+    /// The CPU limit of the running process, or nil if there is none.
     static var current: Int? {
         read { path in
             do throws(FileError) {

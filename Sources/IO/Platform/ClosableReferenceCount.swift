@@ -3,22 +3,23 @@ internal import Synchronization
 /// An atomic reference count that lets one thread close a resource while others use it. The resource is released when
 /// it is both closed and unused.
 ///
-/// Legal transitions: open → closed (uses still running) → ended. No use begins after `close`.
+/// Legal transitions: open → closed (references remain) → released. No reference is acquired after `close`.
 struct ClosableReferenceCount: ~Copyable, Sendable {
     private static let closed = 1 << 61
     private static let ended = 1 << 62
 
-    /// The number of active uses, combined with the flags above.
+    /// The number of references, combined with flag bits for the closed and released states.
     private let state = Atomic<Int>(0)
 
-    /// Begins a use. Returns false if the resource is closed, in which case the caller must not use it.
+    /// Acquires a reference to the resource. Returns false if the resource is closed, in which case the caller must not
+    /// use it.
     func begin() -> Bool {
         let before = state.wrappingAdd(1, ordering: .acquiring).oldValue
         return before < Self.closed
     }
 
-    /// Ends a use, including one for which `begin` returned false. Returns true if the caller must release the
-    /// resource.
+    /// Releases a reference. It must be called even if `begin` returned false. Returns true if the caller must release
+    /// the resource.
     func end() -> Bool {
         let after = state.wrappingSubtract(1, ordering: .acquiringAndReleasing).newValue
         return after == Self.closed && claim()

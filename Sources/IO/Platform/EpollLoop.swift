@@ -5,26 +5,26 @@ internal import Synchronization
 
 /// An event loop for Linux: a thread that blocks in epoll and runs all other work without blocking.
 ///
-/// Each iteration (a turn) handles descriptor events, then the tasks posted so far, then expired timers in deadline
-/// order, then the end-of-turn tasks. The loop then sleeps until the next deadline or event. It reads the clocks once,
-/// after waking. Tasks and timers scheduled for "now" during an iteration run in the next one, so every iteration
+/// Each iteration handles descriptor events, then the tasks posted so far, then expired timers in deadline
+/// order, then the end-of-iteration tasks. The loop then sleeps until the next deadline or event. It reads the clocks
+/// once, after waking. Tasks and timers scheduled for "now" during an iteration run in the next one, so every iteration
 /// terminates. A trap in a task terminates the process, because a loop with corrupt state must not serve requests.
 ///
-/// **Loops in a team run each other's tasks.** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
+/// **Loops can share threads (`isInTeam`).** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
 /// that task on its own thread while acting as the target loop. This is cheaper than switching between two threads. If
 /// the sender has more work, it wakes the target and both loops run in parallel.
 public final class EpollLoop: EventLoop, @unchecked Sendable {
     // SAFETY: only the thread that holds the `turn` lock accesses the mutable state below (asserted by
     // `preconditionOnLoop`). The exceptions are `mailbox`, `owner` and `thread`, which have their own synchronization.
 
-    /// The maximum number of rounds of end-of-turn tasks before the loop polls for events again. These tasks can
-    /// schedule further end-of-turn tasks.
+    /// The maximum number of rounds of end-of-iteration tasks before the loop polls for events again. These tasks can
+    /// schedule further end-of-iteration tasks.
     static let endOfTurnRoundsMax = 16
 
     public let name: String
-    /// Whether this loop and the other loops in the team may run each other's tasks.
+    /// Whether this event loop shares threads with other such loops, which then may run each other's tasks.
     private let isInTeam: Bool
-    /// Held by the thread that runs an iteration, and released while the loop sleeps.
+    /// The lock that a thread holds while it runs an event loop iteration. It is released while the loop sleeps.
     private let turn = Mutex<Void>(())
     private let mailbox = EventLoopTaskQueue()
     private let wakeupDescriptor: Int32
@@ -39,15 +39,15 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     private var endOfTurn: [LoopTask] = []
     private var endOfTurnRound: [LoopTask] = []
     private var isStopping = false
-    /// Sleeping loops that this loop has posted tasks to but not yet woken, and the time of the first such post.
+    /// Sleeping loops that this loop has posted tasks to but has not woken yet.
     private var pendingWakeups: [EpollLoop] = []
     private var pendingWakeupsSince = Instant.zero
-    /// The maximum time by which this loop delays those wakeups while it posts more tasks.
+    /// The maximum time by which this loop delays waking other loops while it posts more tasks.
     private static let wakeupDelayMax = Duration.microseconds(100)
     /// The maximum number of times per iteration that this loop runs other loops' tasks and handles the replies before
     /// it polls for events again.
     private static let helpRoundsMax = 8
-    /// The loops from `pendingWakeups` that are being processed.
+    /// The sleeping loops that this loop is currently waking or running tasks for.
     private var wakeupsInProgress: [EpollLoop] = []
     /// The time at which the sleeping thread wakes up if no event arrives.
     private var sleepsUntil = Instant.zero
@@ -73,7 +73,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     // MARK: Lifecycle
 
-    /// Starts the thread. Call once.
+    /// Starts the event loop's thread. Call this method only once.
     public func start() throws(Errno) {
         let started = try SystemThread(name: name) { self.run() }
         thread.withLock { thread in
@@ -148,7 +148,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         wallTime = SystemClock.wall()
     }
 
-    /// Runs the tasks posted so far, then the expired timers, then the end-of-turn tasks.
+    /// Runs the tasks posted so far, then the expired timers, then the end-of-iteration tasks.
     private func runWork() {
         mailbox.take(into: &tasks)
         for task in tasks {
@@ -184,7 +184,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     }
 
     /// Runs this loop's pending tasks on the thread of `helper` while this loop's own thread stays asleep. Returns
-    /// false if this loop is already running, is stopping or is not in a team.
+    /// false if this loop is already running, is stopping or does not share threads.
     private func runTasks(onThreadOf helper: EpollLoop) -> Bool {
         guard isInTeam else { return false }
         return turn.withLockIfAvailable { _ in
@@ -259,7 +259,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     public func post(_ work: @escaping @Sendable () -> Void) {
         let task = EventLoopTaskQueue.PostedTask(work)
         if Self.current === self {
-            // No wakeup is needed, because the loop checks its mailbox before it sleeps.
+            // No wakeup is needed, because the loop checks its task queue before it sleeps.
             _ = mailbox.enqueueWithoutWakeup(task)
         } else if mailbox.enqueue(task) {
             wake()

@@ -114,8 +114,9 @@ final class FileGroupSyncer: Sendable {
             && dirtyBytes() <= dirtyBytesMax + Int64(count) * dirtyBytesMaxPerFile
     }
 
-    /// The dirty data limits for `syncfs`. The base is what a disk writes during a few journal commits. The allowance
-    /// per file is what it writes during one more commit, which takes 2 to 3 ms with concurrent writers.
+    /// The base limit on dirty page cache bytes for using `syncfs`. It is what a disk writes during a few journal
+    /// commits. `dirtyBytesMaxPerFile` is what it writes during one more commit, which takes 2 to 3 ms with
+    /// concurrent writers.
     private static let dirtyBytesMax: Int64 = 32 << 20
     private static let dirtyBytesMaxPerFile: Int64 = 1 << 20
 

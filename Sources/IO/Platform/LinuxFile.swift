@@ -24,7 +24,8 @@ public final class LinuxFile: File {
     /// Whether ranges read from disk are tracked until a caller has verified them.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// Whether `unchecked` is non-empty. It lets the zero-copy send path skip the lock.
+    /// Whether the file has ranges that were read from disk and are not verified yet. It lets the zero-copy send path
+    /// skip the lock.
     private let hasUnchecked = Atomic<Bool>(false)
 
     /// Takes ownership of an open descriptor.

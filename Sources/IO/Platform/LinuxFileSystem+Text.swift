@@ -31,7 +31,7 @@ extension LinuxFileSystem {
             guard bytes.count <= Self.textBytesMax else {
                 throw FileError(
                     .failed, operation: "read", path: path,
-                    reason: "larger than \(Self.textBytesMax) bytes")
+                    reason: "The file is larger than \(Self.textBytesMax) bytes")
             }
         }
         return bytes

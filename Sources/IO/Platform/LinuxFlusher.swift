@@ -32,7 +32,7 @@ public final class LinuxFlusher: Flusher {
 
     public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
-    /// Applies a change to the queue and returns the unit of work that can start as a result, if any.
+    /// Applies a change to the queue and returns the sync batch that can start as a result, if any.
     private func turn(after change: (inout FlushQueue) -> Void) -> FlushQueue.SyncBatch? {
         let now = SystemClock.monotonic()
         return queue.withLock { queue in
@@ -53,8 +53,8 @@ public final class LinuxFlusher: Flusher {
     }
 
     private func run(_ turn: FlushQueue.SyncBatch) {
-        // Post the completions before ending the turn, so that a failure is delivered before the success of a later
-        // sync of the same file.
+        // Post the completions before ending the sync batch, so that a failure is delivered before the success of a
+        // later sync of the same file.
         for (request, failure) in zip(turn.requests, group.sync(turn.requests)) {
             let completion = request.completion
             request.loop.post { completion(failure) }

@@ -13,7 +13,7 @@ public final class LogWriter: Sendable {
     private struct State {
         var lines: ArraySlice<String> = []
         var byteCount = 0
-        /// Lines dropped since the writer last took one.
+        /// The number of log lines dropped since the writer thread last dequeued a line.
         var droppedCount = 0
     }
 

@@ -15,15 +15,15 @@ public final class OpenFileReference: Sendable {
     /// The ID of the device that stores the file, used to attribute blocking reads to a disk.
     public var device: UInt64 { file.device }
 
-    /// See `File.isResident`.
+    /// Returns true if the byte range can be read without blocking on disk I/O. See `File.isResident`.
     public func isResident(at offset: Int64, count: Int) -> Bool {
         file.isResidentInUse(at: offset, count: count)
     }
 
-    /// See `File.noteChecked`.
+    /// Records that the byte range has been verified since it was read from disk.
     public func noteChecked(_ range: Range<Int64>) { file.markVerified(range) }
 
-    /// See `File.read`.
+    /// Reads up to `count` bytes at `offset`. May block on disk I/O.
     public func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes {
         try file.readInUse(at: offset, count: count)
     }

@@ -16,9 +16,9 @@ struct TimerHeap {
 
     private struct Slot {
         var work: LoopTask?
-        /// Index in `heap`; meaningless while `work` is nil.
+        /// The timer's index in the heap. It is valid only while the timer is scheduled.
         var heapIndex = 0
-        /// Incremented on each reuse, so that a stale ID cannot cancel a new timer.
+        /// A counter that each reuse of the timer slot increments, so that a stale ID cannot cancel a new timer.
         var generation: UInt32 = 0
     }
 
@@ -30,7 +30,7 @@ struct TimerHeap {
     /// The number of scheduled timers.
     var count: Int { heap.count }
 
-    /// The earliest deadline.
+    /// The deadline of the next timer to fire, or nil if no timer is scheduled.
     var earliest: Instant? { heap.first?.deadline }
 
     /// The sequence number of the next timer. It separates existing timers from those scheduled later.
@@ -58,7 +58,7 @@ struct TimerHeap {
         remove(at: slots[slot].heapIndex)
     }
 
-    /// Removes and returns the earliest timer's task if it has expired and was scheduled before `mark`.
+    /// Removes and returns the earliest timer's task if it has expired and its sequence number is below `mark`.
     mutating func popDue(at now: Instant, before mark: UInt64) -> LoopTask? {
         guard let first = heap.first, first.deadline <= now, first.sequence < mark else {
             return nil

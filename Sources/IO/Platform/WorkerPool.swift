@@ -18,7 +18,7 @@ public final class WorkerPool: Sendable {
         self.threadsMax = threadsMax
     }
 
-    /// The threads exit after they finish the queued tasks.
+    /// Stops the pool. Its threads exit after they finish the queued tasks.
     deinit { monitor.changeAndWakeAll { $0.isEnding = true } }
 
     /// Submits `work` to the pool. This method is thread-safe and does not block.

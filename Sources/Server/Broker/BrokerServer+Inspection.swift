@@ -25,7 +25,7 @@ public struct NodeQuorumStatus: Equatable, Sendable {
     /// The offset of the current voter set in the log, or `.none` if the log does not contain it.
     public let votersOffset: Offset
     public let logEnd: Offset
-    /// The time that the replica currently adds to its configured timeouts.
+    /// The time that this node currently adds to its configured Raft timeouts.
     public let timeoutExtension: Duration
 
     public init(
@@ -98,7 +98,8 @@ public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let key: PartitionKey
     public let isLeader: Bool
     fileprivate let leaderEpoch: LeaderEpoch
-    /// Stands in for the ISR, because every ISR change increments the partition epoch.
+    /// The partition epoch. It replaces the ISR in the fingerprint, because every ISR change increments the partition
+    /// epoch.
     fileprivate let partitionEpoch: PartitionEpoch
     fileprivate let logEndOffset: Offset
     fileprivate let highWatermark: Offset

@@ -156,7 +156,7 @@ public final class BrokerServer: Sendable {
         ]
     }
 
-    // MARK: Parts
+    // MARK: Components
 
     private static func makeControlPlane(
         _ node: Node, _ storage: NodeStorage, _ group: ShardGroup,

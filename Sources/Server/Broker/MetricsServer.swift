@@ -19,7 +19,7 @@ final class MetricsServer {
     struct ResponseProviders: Sendable {
         /// Returns nil if the node is ready, or else the reason why it is not.
         let readinessProblem: @Sendable (Instant) -> String?
-        /// Nil if the node works or will recover by itself, else why it needs a restart.
+        /// Returns the reason why the node needs a restart, or nil if it is healthy or will recover by itself.
         let livenessProblem: @Sendable (Instant) -> String?
         let metrics: @Sendable (Instant) -> SharedBytes
     }
@@ -117,7 +117,7 @@ private final class MetricsConnection: ConnectionHandler {
 }
 
 extension MetricsServer.ResponseProviders {
-    /// Returns the source that reports the health and metrics of `node`.
+    /// Returns the response providers that report the health and metrics of `node`.
     static func of(_ node: Node, _ storage: BrokerStorage) -> MetricsServer.ResponseProviders {
         let storageFailure: @Sendable () -> String? = {
             guard node.configuration.isBroker, storage.directories.allSatisfy(\.isOffline) else {

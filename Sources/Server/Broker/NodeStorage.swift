@@ -13,7 +13,7 @@ internal import Telemetry
 final class NodeStorage {
     let clusterID: String
     let metadata: MetadataStore
-    /// Identity of the directory that holds the metadata log.
+    /// The directory ID of the log directory that holds the metadata log.
     let metadataID: DirectoryID
     /// The bootstrap records that `storage format` wrote for a new cluster.
     let bootstrap: [MetadataRecord]

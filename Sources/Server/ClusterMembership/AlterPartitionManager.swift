@@ -9,7 +9,7 @@ internal import WireMessages
 /// The client that sends the leaders' ISR changes to the controller (KIP-497), like Kafka's `AlterPartitionManager`. It
 /// batches the changes of one loop iteration and has at most one request in flight. Confined to the metadata loop.
 final class AlterPartitionManager {
-    /// Version 3 carries broker epochs (KIP-903).
+    /// The supported AlterPartition versions. Version 3 carries broker epochs (KIP-903).
     static let versions: ClosedRange<Int16> = 3...3
     static let retryBackoff = Duration.milliseconds(50)
 

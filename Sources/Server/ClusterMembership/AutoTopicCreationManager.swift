@@ -8,7 +8,7 @@ internal import WireMessages
 /// The component that creates missing client topics and internal topics on demand, like Kafka's
 /// `AutoTopicCreationManager`. Confined to the metadata loop.
 package final class AutoTopicCreationManager {
-    /// The most topic creations in flight. Further topics are left for the client's next request.
+    /// The maximum number of topic creations in flight. Further topics are left for the client's next request.
     static let inFlightMax = 500
     /// How long a creation waits for a controller to become known. This covers an election, and limits the delay of the
     /// client's request and of the requests queued behind it.
@@ -31,8 +31,8 @@ package final class AutoTopicCreationManager {
             names.map { InternalTopics.request(to: $0, node.configuration.settings) }, completion)
     }
 
-    /// Starts to create the topics that a Metadata request named, unless that is in flight. No client receives the
-    /// result, so failures are logged.
+    /// Starts to create the topics that a Metadata request named, unless their creation is already in flight. No client
+    /// receives the result, so failures are logged.
     package func autoCreate(_ names: [Identifier]) {
         let new = names.filter { waiting[$0] == nil }.prefix(Self.inFlightMax - waiting.count)
         create(Array(new)) { [log = node.log] failures in
@@ -43,7 +43,8 @@ package final class AutoTopicCreationManager {
         }
     }
 
-    /// Like `create(_:_:)` for names, with the partition count, replication factor and configs given.
+    /// Creates topics with the given partition count, replication factor and configs. `completion` receives the errors
+    /// of those that failed.
     func create(
         _ topics: [CreateTopicsRequest.CreatableTopic],
         _ completion: @escaping ([Identifier: ErrorCode]) -> Void

@@ -48,9 +48,10 @@ package final class BrokerLifecycleManager {
         }
     }
 
-    /// Version 4 is the first that can report a feature whose minimum level is 0.
+    /// The supported BrokerRegistration versions. Version 4 is the first that can report a feature whose minimum level
+    /// is 0.
     static let registrationVersions: ClosedRange<Int16> = 4...4
-    /// Version 1 is the first that can report offline directories.
+    /// The supported BrokerHeartbeat versions. Version 1 is the first that can report offline directories.
     static let heartbeatVersions: ClosedRange<Int16> = 1...1
     /// The initial backoff after a rejected request. It doubles up to `retryBackoffMax`. The values are small because a
     /// newly elected controller becomes active within milliseconds.
@@ -60,8 +61,8 @@ package final class BrokerLifecycleManager {
     /// in the controller's grace period. The discovery of a new controller does not depend on these attempts.
     static let reconnectBackoff = Duration.milliseconds(20)
     static let reconnectBackoffMax = Duration.milliseconds(160)
-    /// The least timeout of a heartbeat. A timeout closes the connection, which the controller takes as a sign of a
-    /// crash, so it must not happen merely because a commit is slow. Failover does not depend on it.
+    /// The minimum timeout of a heartbeat request. A timeout closes the connection, which the controller takes as a
+    /// sign of a crash, so it must not happen merely because a commit is slow. Failover does not depend on it.
     static let heartbeatTimeoutMin = Duration.seconds(10)
 
     private var registration: Registration

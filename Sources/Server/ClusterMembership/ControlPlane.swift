@@ -25,9 +25,9 @@ package final class ControlPlane {
     package let quorum: RaftDriver
     package let publisher: MetadataPublisher
     let snapshots: SnapshotGenerator
-    /// Nil unless the node has the controller role.
+    /// The controller, or nil if the node does not have the controller role.
     package let controller: ControllerDriver?
-    /// Nil unless the node has the broker role.
+    /// The broker's lifecycle manager, or nil if the node does not have the broker role.
     package let lifecycle: BrokerLifecycleManager?
     /// The channel for all controller requests except broker registration and heartbeats.
     let channel: ControllerChannel

@@ -12,7 +12,7 @@ internal import WireMessages
 /// A request waits until a controller is known and is sent once. It fails if the connection breaks or the controller
 /// changes. The outcome is then unknown, and the caller decides whether to retry.
 final class ControllerChannel {
-    /// Requests that may wait for a controller to be known.
+    /// The maximum number of requests that can wait for a controller to become known.
     static let waitingMax = 1_000
 
     private let loop: any EventLoop

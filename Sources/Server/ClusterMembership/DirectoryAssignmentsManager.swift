@@ -11,7 +11,7 @@ internal import WireMessages
 ///
 /// The assignments of one loop iteration are batched, and at most one request is in flight.
 final class DirectoryAssignmentsManager {
-    /// The most assignments in one request, the same limit as in Kafka.
+    /// The maximum number of directory assignments in one request, the same limit as in Kafka.
     static let batchMax = 2_250
     static let retryBackoff = Duration.milliseconds(200)
 

@@ -16,7 +16,7 @@ internal import WireMessages
 /// a real conflict, so the broker closes the connection instead, which reports an unknown outcome. It does the same
 /// instead of resending CreateDelegationToken, which would create a second token.
 package final class ForwardingManager {
-    /// The most requests in flight. The broker closes the connection of any further request.
+    /// The maximum number of forwarded requests in flight. The broker closes the connection of any further request.
     static let inFlightMax = 1_000
     static let retryBackoff = Duration.milliseconds(50)
 

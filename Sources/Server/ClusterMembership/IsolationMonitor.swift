@@ -9,7 +9,8 @@ internal import Telemetry
 /// The driver of `LeaderIsolationDetector`. It runs on the metadata loop and publishes each new status to the shards.
 package final class IsolationMonitor {
     private static let checkInterval = Duration.milliseconds(200)
-    /// An idle follower fetches once per `replica.fetch.wait.max.ms`. The timeout is at least this many intervals.
+    /// The minimum isolation timeout, as a multiple of `replica.fetch.wait.max.ms`, the interval at which an idle
+    /// follower fetches.
     private static let fetchIntervalsMin = 3
 
     private let node: Node
@@ -17,7 +18,8 @@ package final class IsolationMonitor {
     private let shards: [LoopBound<any MetadataListener>]
     private let image: () -> MetadataImage
     private var detector: LeaderIsolationDetector
-    /// The result of `successors()` and the metadata offset for which it was computed.
+    /// The cached brokers that could replace this broker as a leader, and the metadata offset at which they were
+    /// computed.
     private var cached: (offset: Offset, brokers: Set<BrokerID>)?
 
     /// Returns nil if the node is not a broker, or if `leader.isolation.timeout.ms` disables the detection.

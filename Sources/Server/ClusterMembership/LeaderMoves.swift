@@ -2,9 +2,9 @@ internal import Metadata
 internal import Model
 internal import Telemetry
 
-/// The partitions that one metadata update moved away from one leader.
+/// A summary of the partitions whose leadership one metadata update moved away from one broker.
 struct LeaderMoves {
-    /// The most partitions that a log line lists by name.
+    /// The maximum number of partitions that a log line lists by name.
     static let listedMax = 10
 
     /// The previous leader, or nil for partitions that had none.

@@ -8,9 +8,9 @@ internal import Ports
 /// does not know it. The wait is best effort: it does not cover records that have not arrived. It runs on the metadata
 /// loop.
 package final class MetadataBarrier {
-    /// The longest wait. It applies when the quorum cannot commit the records.
+    /// The maximum time that a caller waits at the barrier. It is reached when the quorum cannot commit the records.
     static let timeout = Duration.milliseconds(100)
-    /// The most waiters. Further callers continue at once.
+    /// The maximum number of callers that can wait at the barrier. Further callers continue without waiting.
     static let waitersMax = 10_000
 
     private struct Waiter {

@@ -7,7 +7,7 @@ internal import WireMessages
 /// The allocator of producer IDs (KIP-98), like Kafka's `RPCProducerIdManager`. It obtains blocks of 1,000 IDs from the
 /// controller and prefetches the next block before the current one runs out. Confined to the metadata loop.
 package final class ProducerIDManager {
-    /// The most requests that can wait for a block.
+    /// The maximum number of requests that can wait for a block of producer IDs.
     static let waitingMax = 10_000
     /// The allocator prefetches the next block when fewer IDs than this remain.
     static let prefetchThreshold = 100

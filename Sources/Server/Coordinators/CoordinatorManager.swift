@@ -27,7 +27,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     /// The group coordinators of the `__consumer_offsets` partitions that this shard leads.
     package var groupCoordinators: [PartitionKey: GroupCoordinator] = [:]
     let groupMetrics: GroupMetrics
-    /// The transaction state of this shard.
+    /// The transaction coordinators and the marker sender of this shard.
     package private(set) lazy var transactions = ShardTransactions(self)
     /// Looks up the end offset of any partition in the cluster.
     private(set) lazy var endOffsets = EndOffsetClient(self)
@@ -35,7 +35,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     private(set) lazy var shareState = ShardShareCoordinators(self)
     /// Sends requests to the share coordinator of any share partition.
     package private(set) lazy var sharePersister = SharePersister(self)
-    /// The coordinator managers of all shards by index, this one included. Set before the loops serve.
+    /// The coordinator managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<CoordinatorManager>] = []
 
     package init(replicaManager: ReplicaManager, appender: RecordAppender, topicWaiter: TopicWaiter)
@@ -103,7 +103,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         notifyGroupCoordinators(image, delta)
     }
 
-    /// Has the clients of a broker reconnect after its registration has changed.
+    /// Updates the coordinators' connections to a broker whose registration has changed.
     package func brokerChanged(_ id: BrokerID) {
         transactions.brokerChanged(id)
         endOffsets.brokerChanged(id)
@@ -169,7 +169,8 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         }
     }
 
-    /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a transactional ID.
+    /// Runs `body` with the coordinator of a transactional ID, on the coordinator's loop. Calls `onRejection` instead
+    /// if that coordinator is not available on this broker.
     ///
     /// - Parameter waitsForLoad: Whether the request waits while the coordinator loads its log.
     package func withTransactionCoordinator(
@@ -184,7 +185,8 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         }
     }
 
-    /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a share partition.
+    /// Runs `body` with the coordinator of a share partition, on the coordinator's loop. Calls `onRejection` instead if
+    /// that coordinator is not available on this broker.
     func withShareCoordinator(
         _ key: ShareStateKey, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (ShareStateCoordinator) -> Void

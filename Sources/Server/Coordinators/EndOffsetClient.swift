@@ -10,7 +10,7 @@ internal import WireMessages
 /// A client that looks up the end offsets (high watermarks) of partitions from their local or remote leaders. Confined
 /// to one loop.
 final class EndOffsetClient {
-    /// The most attempts for a partition that fails with a retriable error.
+    /// The maximum number of attempts for a partition that fails with a retriable error.
     static let attemptsMax = 5
     static let backoffMin = Duration.milliseconds(20)
     static let backoffMax = Duration.milliseconds(500)

@@ -140,7 +140,7 @@ extension Optional<Authorizer> {
 
 /// The principal that last subscribed in each group, used to filter pattern matches by ACLs.
 struct PatternSubscribers {
-    /// The most groups to track. At the limit the table is cleared, and later heartbeats refill it.
+    /// The maximum number of groups to track. At the limit the table is cleared, and later heartbeats refill it.
     static let countMax = 10_000
 
     private var principals: [Identifier: Identifier] = [:]

@@ -118,7 +118,8 @@ package final class GroupCoordinator: Coordinator {
         if !isHeld { body(.none) }
     }
 
-    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
+    /// Passes a request to the state machine. `operation` receives a `RequestTicket`, which the state machine uses to
+    /// address its reply to `respond`.
     package func handle(
         _ group: Identifier, _ respond: @escaping (GroupReply) -> Void,
         _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) ->
@@ -228,6 +229,6 @@ package final class GroupCoordinator: Coordinator {
             ])
     }
 
-    /// Called by the partition.
+    /// Completes the requests whose writes are now committed. Called when the partition's high watermark advances.
     package func highWatermarkMoved() { runtime.commits.highWatermarkMoved() }
 }

@@ -18,7 +18,7 @@ final class ShardShareCoordinators {
         metrics = ShareStateMetrics(registry: coordinatorManager.context.node.metrics)
     }
 
-    /// Called once a second.
+    /// Recomputes the share coordinator gauges. Called once a second.
     func updateGauges() { metrics.updateGauges(inOrder) }
 
     private var inOrder: [ShareStateCoordinator] {

@@ -29,7 +29,7 @@ package final class ShardTransactions {
             context.brokerSettings, level: context.image.level(of: FeatureName.transactionVersion))
     }
 
-    /// Called once a second.
+    /// Recomputes the transaction coordinator gauges. Called once a second.
     func updateGauges() {
         metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount)
     }

@@ -11,7 +11,7 @@ internal import WireMessages
 /// Kafka's `DefaultStatePersister`. It routes requests to local or remote share coordinators and retries while a
 /// coordinator moves. Confined to one loop.
 package final class SharePersister {
-    /// The most requests that can be pending. Further requests are rejected.
+    /// The maximum number of persister requests that can be pending. Further requests are rejected.
     static let waitingMax = 10_000
     static let backoffMin = Duration.milliseconds(20)
     static let backoffMax = Duration.seconds(1)
@@ -58,7 +58,8 @@ package final class SharePersister {
 
     private var requestTimeout: Duration { context.brokerSettings.duration("request.timeout.ms") }
 
-    /// Sends the parts at `indices` to their coordinators. Creates `__share_group_state` first if it does not exist.
+    /// Sends the partitions at `indices` to their coordinators. Creates `__share_group_state` first if it does not
+    /// exist.
     private func dispatch<Request: ShareStateRequest>(
         _ indices: [Int], of pending: PersisterRequest<Request>, failures: Int
     ) {
@@ -146,10 +147,10 @@ package final class SharePersister {
 private final class PersisterRequest<Request: ShareStateRequest> {
     let group: Identifier
     let parts: [(key: ShareStateKey, part: Request.Topic.Part)]
-    /// Called just before the response is delivered.
+    /// A callback that runs just before the persister response is delivered.
     var finished: (() -> Void)?
     private(set) var isDone = false
-    /// The result of each part, or nil while it is outstanding.
+    /// The result of each partition, or nil while it is outstanding.
     private var results: [Request.Result?]
     private var missing: Int
     private let done: (Request.Response) -> Void
@@ -169,7 +170,7 @@ private final class PersisterRequest<Request: ShareStateRequest> {
         if missing == 0 { finish() }
     }
 
-    /// Completes the request. Outstanding parts fail with COORDINATOR_NOT_AVAILABLE.
+    /// Completes the request. Outstanding partitions fail with COORDINATOR_NOT_AVAILABLE.
     func expire() {
         if !isDone { finish() }
     }

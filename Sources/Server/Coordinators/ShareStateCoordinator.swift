@@ -69,7 +69,7 @@ final class ShareStateCoordinator: Coordinator {
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
     func close() { runtime.close() }
 
-    /// Called by the partition.
+    /// Completes the requests whose writes are now committed. Called when the partition's high watermark advances.
     func highWatermarkMoved() { runtime.commits.highWatermarkMoved() }
 
     /// Schedules the removal of the state of deleted partitions.
@@ -81,7 +81,8 @@ final class ShareStateCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
+    /// Passes a request to the state machine. `operation` receives a `RequestTicket`, which the state machine uses to
+    /// address its reply to `respond`.
     func handle(
         _ key: ShareStateKey, _ respond: @escaping (ShareStateReply) -> Void,
         _ operation: (inout ShareCoordinatorShard, RequestTicket, Timestamp) -> [ShareStateEffect]
@@ -112,7 +113,8 @@ final class ShareStateCoordinator: Coordinator {
         }
     }
 
-    /// Responds from memory. This requires the lease, because another broker may have become the coordinator.
+    /// Sends a response that is based on in-memory state. This requires the broker's lease, because another broker may
+    /// have become the coordinator.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: ShareStateReply) {
         guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
         whenLeaseIsValid { [weak self] error in

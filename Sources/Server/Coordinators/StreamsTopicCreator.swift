@@ -7,7 +7,8 @@ internal import WireMessages
 /// The creator of internal topics for Kafka Streams applications (KIP-1071). It keeps each group's last failure for the
 /// next heartbeat response. Confined to the group coordinator's loop.
 final class StreamsTopicCreator {
-    /// The most groups with a creation in flight or failed. Other groups try again on their next heartbeat.
+    /// The maximum number of groups with a topic creation that is in flight or has failed. Other groups try again on
+    /// their next heartbeat.
     static let groupsMax = 1_000
     /// The backoff before a failed creation is retried.
     static let retryBackoff = Duration.seconds(1)

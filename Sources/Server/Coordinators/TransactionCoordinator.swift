@@ -83,12 +83,13 @@ package final class TransactionCoordinator: Coordinator {
 
     func settingsChanged(_ settings: TransactionSettings) { stateMachine.settings = settings }
 
-    /// Called by the partition.
+    /// Completes the requests whose writes are now committed. Called when the partition's high watermark advances.
     package func highWatermarkMoved() { runtime.commits.highWatermarkMoved() }
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
+    /// Passes a request to the state machine. `operation` receives a `RequestTicket`, which the state machine uses to
+    /// address its reply to `respond`.
     ///
     /// - Parameter waitsForCompletion: Whether the request waits for a completing transaction to finish.
     func handle(
@@ -189,9 +190,10 @@ package final class TransactionCoordinator: Coordinator {
         }
     }
 
-    /// Responds from memory. If another coordinator has taken over and begun a new transaction, a "committed" response
-    /// could refer to the previous one. Without a lease, this method therefore rewrites the state first, which a
-    /// replaced coordinator cannot commit. Transactions thus keep working without a controller.
+    /// Sends a response that is based on in-memory state and needs no write. If another coordinator has taken over and
+    /// begun a new transaction, a "committed" response could refer to the previous one. Without a lease, this method
+    /// therefore rewrites the state first, which a replaced coordinator cannot commit. Transactions thus keep working
+    /// without a controller.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
         guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
         if let id = runtime.requestKey(of: ticket),
@@ -244,7 +246,7 @@ package final class TransactionCoordinator: Coordinator {
         }
     }
 
-    /// Reports that `partitions` have written the marker of `order` or have been deleted.
+    /// Reports that the transaction marker has been written to `partitions`, or that they have been deleted.
     func markersWritten(_ order: TransactionMarkerRequest, in partitions: [TopicPartition]) {
         guard runtime.isActive else { return }
         perform(stateMachine.markersWritten(order, in: partitions, time: context.loop.wallTime))

@@ -12,7 +12,7 @@ internal import WireMessages
 ///
 /// At most one request per broker is in flight. Markers queued in the meantime are batched into the next request.
 final class TransactionMarkerSender {
-    /// The most partitions in one request.
+    /// The maximum number of partitions in one WriteTxnMarkers request.
     static let requestMax = 1_000
     static let backoffMin = Duration.milliseconds(20)
     static let backoffMax = Duration.seconds(1)

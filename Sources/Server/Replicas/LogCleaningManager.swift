@@ -27,7 +27,7 @@ package final class LogCleaningManager: CorruptionListener {
         scrubber?.clearCorruption(key)
     }
 
-    /// Has the scrubber check a range in which a read found corrupt data.
+    /// Schedules a log scrubber check of an offset range in which a read found corrupt data.
     package func reportCorruption(in key: PartitionKey, _ range: Range<Offset>) {
         scrubber?.scheduleUrgentCheck(at: key, range)
     }

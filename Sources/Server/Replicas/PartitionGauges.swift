@@ -27,7 +27,7 @@ package final class PartitionGauges {
     private let responsesWaiting: Gauge
     private let registry: Metrics
     private var sizes: [PartitionKey: (name: TopicPartition, cell: Gauge)] = [:]
-    /// The number of rounds between log size updates, which are costly because they sum over all segments.
+    /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
 

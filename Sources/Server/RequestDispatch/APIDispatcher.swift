@@ -18,7 +18,7 @@ package final class APIDispatcher: RequestHandler {
         metrics = shard.context.metrics.network
     }
 
-    /// Runs the handler of an exchange's API.
+    /// Passes a request to the handler of its API.
     package func dispatch(_ context: RequestContext, connection: ClientConnection?)
         throws(RequestError)
     {

@@ -14,9 +14,10 @@ package import WireMessages
 /// - An isolated leader closes a connection that requests metadata repeatedly. Clients keep using a broker for as long
 ///   as it responds, and this broker cannot name its successor (decision 0066).
 package final class MetadataResponder {
-    /// The most responses that one shard holds. Further requests get their response at once.
+    /// The maximum number of Metadata responses that one shard delays for a leader election. Further requests get their
+    /// response immediately.
     static let heldMax = 10_000
-    /// How often held responses are checked.
+    /// The interval at which delayed Metadata responses are checked for a new leader.
     private static let checkInterval = Duration.milliseconds(10)
 
     private struct HeldResponse {
@@ -64,7 +65,7 @@ package final class MetadataResponder {
         held.append(HeldResponse(context: scope.context, leaders: leaders, build: build))
     }
 
-    /// Drops the held responses when a simulated process ends.
+    /// Drops the delayed Metadata responses when a simulated process ends.
     func removeAll() { held = [] }
 
     private func mustRedirect(_ connection: ClientConnection, _ response: MetadataResponse) -> Bool

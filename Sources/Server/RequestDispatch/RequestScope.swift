@@ -5,11 +5,11 @@ package import RequestPipeline
 internal import ServerCore
 package import Wire
 
-/// The context in which a handler starts a request. Valid only on the event loop of the connection.
+/// The context of one request that is passed to its API handler. Valid only on the connection's event loop.
 package struct RequestScope {
     package let context: RequestContext
     package let shard: Shard
-    /// Nil for a request that came inside an Envelope.
+    /// The connection on which the request arrived. Nil for a request that was forwarded in an Envelope.
     package let connection: ClientConnection?
     /// The decoded request after authorization has removed the entries that the client may not access.
     var authorizedRequest: (any RequestMessage)?
@@ -55,7 +55,7 @@ package struct RequestScope {
 extension RequestScope {
     /// Charges the memory of `count` entries to the connection and to the node until the request completes.
     package func charge(entries count: Int) {
-        // The connection subtracts the exchange's charge with the response, so both are raised or neither is.
+        // The connection releases the request's charge with the response, so increase both charges or neither.
         guard count > RequestEntryLimits.unchargedMax, let connection else { return }
         connection.inFlightBytes += context.raiseEntryBytes(
             to: count * RequestEntryLimits.memoryPerEntry)

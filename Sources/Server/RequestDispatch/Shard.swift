@@ -33,7 +33,7 @@ package final class Shard {
     package var kraftVersion: Int16 = 0
     /// The API versions of the active controller, or nil until this broker has received them.
     package var controllerVersions: PeerAPIVersions?
-    /// All shards of the node by index, this one included. Set before the loops serve.
+    /// All shards of the node by index, this one included. Set before the event loops serve requests.
     package private(set) var peers: [LoopBound<Shard>] = []
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
     package private(set) var controlPlane: LoopBound<ControlPlane>?
@@ -56,7 +56,7 @@ package final class Shard {
         replicaManager.transactionCoordinator = coordinatorManager
     }
 
-    /// Gives each component the references to its counterparts on all shards.
+    /// Connects each component of this shard to the same component on all shards.
     package func connect(to group: ShardGroup) {
         peers = group.shards
         replicaManager.peers = group.replicaManagers

@@ -18,7 +18,7 @@ package struct ShardGroup: Sendable {
     package let logOwners: [LoopBound<any LogOwner>]
     package let metadataListeners: [LoopBound<any MetadataListener>]
 
-    /// Creates the group. The shards must not be in use on their loops yet.
+    /// Creates a group from all shards of a node. The shards must not be in use on their loops yet.
     package init(_ all: [Shard]) {
         func bind<Component>(_ component: (Shard) -> Component) -> [LoopBound<Component>] {
             all.map { LoopBound(component($0), on: $0.context.loop) }

@@ -7,11 +7,11 @@ internal import Wire
 
 /// The state of a connection that is charged to the `ResponseBudget`.
 struct ResponseMemoryState {
-    /// How often a charged connection checks whether its client is reading.
+    /// How often a connection that holds response memory checks whether its client is reading.
     static let checkInterval = Duration.milliseconds(250)
     /// The number of consecutive checks without progress after which the connection may be closed.
     static let stalledChecksMax = 4
-    /// A client makes progress when it has read this fraction of the memory that it holds.
+    /// A client counts as making progress when it has read 1/`progressDivisor` of the response memory that it holds.
     static let progressDivisor = 8
     /// How long a request waits for response memory before its connection is closed.
     static let waitMax = Duration.seconds(30)
@@ -28,7 +28,7 @@ struct ResponseMemoryState {
 }
 
 extension ClientConnection {
-    /// Brings the connection's charge in line with the memory that its unread responses hold.
+    /// Updates the connection's `ResponseBudget` reservation to match the memory that its unread responses hold.
     func updateResponseCharge() {
         unread.update(unsent: connection.unsentByteCount)
         let held = unread.memory + waitingBytes
@@ -42,11 +42,11 @@ extension ClientConnection {
         withExtendedLifetime(old) {}
         guard hasGrown else { return }
         armProgressCheck()
-        // The transport does not report a queue that leaves in one write, so the next turn checks again.
+        // The transport does not report a queue that leaves in one write, so the next loop iteration checks again.
         LoopBound(self, on: connection.loop).post { $0.updateFlowControl() }
     }
 
-    /// Returns the connection's charge. Called when the transport has dropped the send queue.
+    /// Releases the connection's `ResponseBudget` reservation. Called when the transport has dropped the send queue.
     func releaseResponseMemory() {
         unread = UnreadResponses()
         waitingBytes = 0

@@ -29,7 +29,8 @@ package final class ClientConnection: ConnectionHandler {
     /// How long the requests from one read may occupy the event loop.
     private static let turnMax = Duration.milliseconds(2)
     private static let turnNanoseconds = turnMax.inMilliseconds * 1_000_000
-    /// The size up to which a request of `latencySensitive` starts even if the loop's time slice is used up.
+    /// The maximum frame size at which a request of a `latencySensitive` API starts even if the loop's time slice is
+    /// used up.
     private static let priorityFrameMax = 32 << 10
     private static let latencySensitive: Set<ApiKey> = [
         .produce, .fetch, .heartbeat, .consumerGroupHeartbeat, .apiVersions,
@@ -53,7 +54,7 @@ package final class ClientConnection: ConnectionHandler {
     /// The bytes that are charged to the `ResponseBudget`.
     var chargedBytes = 0
     var responseMemory = ResponseMemoryState()
-    /// Whether the last requests took `turnMax` or longer to start.
+    /// True if starting this connection's last requests occupied the event loop for `turnMax` or longer.
     private var isExpensive = false
     private var isReading = true
     /// True while the connection is queued for memory in the node's `RequestBudget`.
@@ -134,7 +135,7 @@ package final class ClientConnection: ConnectionHandler {
 
     /// Starts requests until a limit is reached, and holds the rest.
     ///
-    /// - Parameter isScheduled: True if the `TimeSliceScheduler` has already given this connection its turn.
+    /// - Parameter isScheduled: True if the `TimeSliceScheduler` is running this call.
     private func startRequests(_ frames: [SharedBytes], isScheduled: Bool = false) {
         let startedAt = connection.loop.clock
         if !isScheduled, server.scheduler.isSliceOver(at: startedAt), !hasPriority(frames) {
@@ -184,7 +185,7 @@ package final class ClientConnection: ConnectionHandler {
             || !server.responseBudget.isFull
     }
 
-    /// Schedules the held requests to start in a later turn of the event loop.
+    /// Schedules the held requests to start in a later event loop iteration.
     private func scheduleResume() {
         guard !isResumeScheduled else { return }
         isResumeScheduled = true

@@ -2,7 +2,8 @@ package import Model
 
 /// A summary of how a client has used one connection. It determines whether a failover concerns that client.
 package struct ConnectionUsage {
-    /// The most topics that are tracked. A connection that uses more counts as using all topics.
+    /// The maximum number of topics that are tracked per connection. A connection that uses more counts as using all
+    /// topics.
     static let topicsMax = 64
 
     /// The progress of a forced metadata refresh (`ClientMetadataRefresher`).

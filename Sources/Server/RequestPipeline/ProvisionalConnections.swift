@@ -13,9 +13,10 @@ internal import Wire
 ///
 /// Any other request, a timeout or an eviction rejects the connection.
 final class ProvisionalConnections {
-    /// The upper limit of `capacity`.
+    /// The upper bound on the number of provisional connections per event loop.
     static let capacityMax = 128
-    /// How long a plaintext connection may stay silent, and how long an announced one is safe from eviction.
+    /// How long a plaintext connection may stay open without sending a request. Also how long a connection that has
+    /// sent a broker's client ID is protected from eviction.
     static let gracePeriod = Duration.seconds(1)
     /// How long a connection may stay provisional, including the TLS and SASL handshakes.
     static let timeout = Duration.seconds(10)
@@ -30,11 +31,11 @@ final class ProvisionalConnections {
 
     private let loop: any EventLoop
     private let capacity: Int
-    /// Oldest first.
+    /// The provisional connections, oldest first.
     private var entries: [Entry] = []
 
-    /// All loops together use at most half of the descriptors between `FileDescriptorPressure.rejectingClients` and
-    /// `.rejectingAllConnections`, which are a 32nd of the limit.
+    /// Creates the pool for one event loop. The pools of all loops together use at most half of the descriptors between
+    /// `FileDescriptorPressure.rejectingClients` and `.rejectingAllConnections`, which are a 32nd of the limit.
     init(loop: any EventLoop, descriptorLimit: Int, loopCount: Int) {
         self.loop = loop
         capacity = min(max(descriptorLimit / 64 / loopCount, 1), Self.capacityMax)
@@ -75,7 +76,7 @@ final class ProvisionalConnections {
         return true
     }
 
-    /// Forgets a connection that has closed or that has proven to be a broker's.
+    /// Removes a connection that has closed or that has proven to be a broker's.
     func remove(_ connection: ClientConnection) { _ = takeEntry(of: connection) }
 
     /// Closes a provisional connection and counts the rejection.

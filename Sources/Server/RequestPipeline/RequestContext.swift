@@ -7,7 +7,7 @@ public import Wire
 
 /// The context of one request and the route for its response, like Kafka's `RequestContext`.
 ///
-/// A handler must complete the exchange exactly once, and may do so from any event loop.
+/// A handler must complete the request exactly once, and may do so from any event loop.
 public final class RequestContext: Sendable {
     /// The destination of the response.
     package enum Origin: Sendable {
@@ -35,12 +35,12 @@ public final class RequestContext: Sendable {
     private let onRedirect: (@Sendable () -> Void)?
     /// The budget to which the request frame is charged until this object is released.
     private let budget: RequestBudget?
-    /// The amendment that adds authorization errors to the response, and the original exchange.
+    /// The filter that adds authorization errors to the response, and the original request context.
     private let responseFilter: (by: any AnyResponseFilter, of: RequestContext)?
 
     /// The budget that a large response reserves its memory from.
     private let responseBudget: ResponseBudget?
-    /// The memory that this request has already waited for.
+    /// The response memory that was reserved while this request waited for the `ResponseBudget`, if any.
     private let reservation: ResponseReservation?
     private let chargedEntryBytes = Atomic<Int>(0)
 
@@ -70,7 +70,7 @@ public final class RequestContext: Sendable {
         self.origin = origin
     }
 
-    /// Creates an exchange for the same request that applies `responseFilter` to the response before sending it.
+    /// Creates a context for the same request that applies `responseFilter` to the response before sending it.
     package init(_ original: RequestContext, filteredBy responseFilter: any AnyResponseFilter) {
         header = original.header
         body = original.body
@@ -149,7 +149,7 @@ public final class RequestContext: Sendable {
         }
         let outcome = try encoded()
         connection.run { connection in
-            // The connection takes the charge over.
+            // The connection takes over the memory reservation.
             withExtendedLifetime(reserved) { connection.complete(outcome, for: self, slot: slot) }
         }
     }

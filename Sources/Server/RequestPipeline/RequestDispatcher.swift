@@ -26,7 +26,7 @@ package final class RequestDispatcher {
     let dispatcher: any RequestHandler
     /// The budget for requests in flight. Nil on controller listeners, because other requests wait for the controller.
     let budget: RequestBudget?
-    /// The budget for partially received requests. Nil on controller listeners.
+    /// The memory budget for partially received requests. Broker and controller listeners have separate budgets.
     let partialFrameBudget: RequestBudget?
     let responseBudget: ResponseBudget
     let scheduler: TimeSliceScheduler

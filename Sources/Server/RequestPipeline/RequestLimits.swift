@@ -7,11 +7,12 @@ package import Wire
 /// therefore bound the memory of a request and the time for which it holds an event loop. The broker closes the
 /// connection of a request that exceeds them, as it does for one that exceeds `socket.request.max.bytes`.
 package enum RequestEntryLimits {
-    /// The limit for most APIs.
+    /// The maximum number of entries in one request for most APIs.
     static let defaultMax = 250_000
-    /// The limit for APIs that visit a coordinator or validate a configuration for each entry.
+    /// The maximum number of request entries for APIs that call a coordinator or validate a configuration for each
+    /// entry.
     static let costlyMax = 100_000
-    /// The limit for APIs that compare each entry with many others. No limit is lower.
+    /// The maximum number of request entries for APIs that compare each entry with many others. No limit is lower.
     package static let comparedMax = 1_000
     /// The limit on the number of entries multiplied by the length of the longest string. Handlers copy or hash
     /// an enclosing name, such as a topic or a group id, once for each partition below it.

@@ -45,7 +45,7 @@ package final class ShareFetchOperation: ParkedFetch {
     private let finish: ([SharePartitionResult]) -> Void
     private var phase = Phase.new
     private var round = 0
-    /// The index in `parts` of the next shard to query in this round.
+    /// The index of the next shard to query in the current acquisition attempt.
     private var next = 0
     private var isMeasuring = false
     private var isOverdue = false
@@ -53,7 +53,7 @@ package final class ShareFetchOperation: ParkedFetch {
     private var isInterrupted = false
     private var timer: TimerID?
     private var watches: [LoopBound<ShareFetchWatch>] = []
-    /// This fetch's wake-up turn at a partition. It is released at the end of the round.
+    /// The token with which a partition woke this fetch. It is released when the acquisition attempt ends.
     private var turn: ShareWakeupToken?
 
     /// - Parameter finish: Called once, with one result per partition.

@@ -13,9 +13,9 @@ final class ShareFetchWatch {
 
     var isInactive: Bool { operation == nil }
 
-    /// Wakes the fetch.
+    /// Wakes the parked share fetch.
     ///
-    /// - Parameter turn: The turn that the fetch releases after trying to acquire records, or nil if it is woken for
+    /// - Parameter turn: The token that the fetch releases after trying to acquire records, or nil if it is woken for
     ///   another reason than new records.
     func fire(_ turn: ShareWakeupToken? = nil) {
         guard let operation else { return }

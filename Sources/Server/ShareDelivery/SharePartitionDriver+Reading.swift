@@ -10,7 +10,8 @@ internal import Shares
 internal import Telemetry
 
 extension SharePartitionDriver {
-    /// The most batches to scan in one loop iteration. If none has available records, the fetch tries again.
+    /// The maximum number of batches to scan in one loop iteration. If none has available records, the fetch tries
+    /// again.
     private static let scanBatchesMax = 1000
 
     /// Acquires available records for a member and returns them with the batches that contain them.

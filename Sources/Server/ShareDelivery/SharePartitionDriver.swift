@@ -42,7 +42,8 @@ final class SharePartitionDriver {
 
     /// The members that have fetched and have not left.
     private var members: Set<Identifier> = []
-    /// The new members. They acquire no records until the coordinator confirms that the state epoch is unchanged.
+    /// The members that joined recently. They acquire no records until the coordinator confirms that the state epoch is
+    /// unchanged.
     private var unconfirmedMembers: Set<Identifier> = []
     private var queue = ShareFetchWaiters()
     /// A counter of the events that may have made records available.
@@ -111,7 +112,7 @@ final class SharePartitionDriver {
         store(ShareState(stateEpoch: state.stateEpoch, startOffset: start, batches: []))
     }
 
-    /// Persists the initial state and then starts from it.
+    /// Persists the share partition's initial state and then starts delivery from it.
     private func store(_ initial: ShareState) {
         write(initial.asFullWrite, initial.stateEpoch) { driver, error in
             if error == .none { driver.begin(with: initial) } else { driver.loadFailed(error) }
@@ -380,7 +381,7 @@ final class SharePartitionDriver {
         queue.add(watch, seenChangeCount: seenChangeCount)
     }
 
-    /// Wakes the next parked fetch if records are available and no other fetch holds the turn.
+    /// Wakes the next parked fetch if records are available and no other fetch holds the `ShareWakeupToken`.
     private func wake() {
         guard !queue.isEmpty, !isEnded, isAcquirable else { return }
         if let turn, context.loop.now - turn.at < Self.turnTimeout { return }

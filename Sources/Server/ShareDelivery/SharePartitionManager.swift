@@ -9,14 +9,15 @@ package import Shares
 
 /// The share partitions of one loop, by group (KIP-932), like Kafka's `SharePartitionManager`.
 package final class SharePartitionManager {
-    /// The most share partitions (pairs of group and partition) per loop. This stops clients from exhausting memory
-    /// with arbitrary group IDs.
+    /// The maximum number of share partitions (pairs of group and partition) per loop. This stops clients from
+    /// exhausting memory with arbitrary group IDs.
     static let countMax = 100_000
 
     let context: ShardContext
     private let replicaManager: ReplicaManager
     private let coordinatorManager: CoordinatorManager
-    /// The share delivery state of all shards by index, this one included. Set before the loops serve.
+    /// The share partition managers of all shards by shard index, including this one. Set before the loops serve
+    /// requests.
     package var peers: [LoopBound<SharePartitionManager>] = []
     private var groups: [Identifier: [PartitionKey: SharePartitionDriver]] = [:]
     /// A cache of the settings per group, invalidated by config changes.
@@ -37,7 +38,7 @@ package final class SharePartitionManager {
 
     // MARK: Members
 
-    /// Acquires available records for a member from `parts`, in order, up to the limits in the request.
+    /// Acquires available records for a member from the given partitions, in order, up to the limits in the request.
     func acquire(_ parts: [ShareFetchPartitionEntry], _ request: ShareAcquireRequest) -> [(
         Int, SharePartitionResult
     )] {
@@ -75,7 +76,7 @@ package final class SharePartitionManager {
         }
     }
 
-    /// Parks a fetch. `watch` fires when a partition has changed since its `seenChangeCount` change count.
+    /// Parks a share fetch. `watch` fires when a partition's change count differs from its `seenChangeCount`.
     func watch(
         _ parts: [(key: PartitionKey, seenChangeCount: UInt64)], of group: Identifier,
         _ watch: ShareFetchWatch
@@ -167,7 +168,7 @@ package final class SharePartitionManager {
         }
     }
 
-    /// Called once a second.
+    /// Recomputes the share delivery gauges. Called once a second.
     package func countRecords() {
         var inFlight: Int64 = 0
         for partitions in groups.values {

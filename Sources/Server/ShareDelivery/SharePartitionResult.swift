@@ -21,7 +21,7 @@ package struct SharePartitionResult: Sendable {
     package var error = ErrorCode.none
     /// The current leader, returned with NOT_LEADER_OR_FOLLOWER (KIP-951).
     package var currentLeader: FetchPartitionResult.Leader?
-    /// Whole batches, in order.
+    /// The record batches to return, in offset order.
     var records: [OutgoingChunk] = []
     /// The offset ranges within `records` that the member acquired.
     package var acquired: [AcquiredRecords] = []
@@ -49,7 +49,7 @@ package struct SharePartitionResult: Sendable {
 
 /// One partition of a share fetch, as sent to the partition's loop.
 struct ShareFetchPartitionEntry: Sendable {
-    /// Position among the partitions of the request.
+    /// The index of this partition among the partitions of the ShareFetch request.
     let index: Int
     let key: PartitionKey
 }

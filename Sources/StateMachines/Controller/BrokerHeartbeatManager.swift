@@ -25,14 +25,16 @@ struct BrokerHeartbeatManager: Sendable {
         var fenceOffset: Offset
         /// The offset that every active broker must replay before this broker may stop. Set during controlled shutdown.
         var shutdownOffset: Offset?
-        /// Heartbeat responses that wait for a commit. The broker sends no further heartbeat before the response.
+        /// The number of heartbeat responses that wait for a commit. The broker sends no further heartbeat until it
+        /// receives the response.
         var delayedResponses = 0
-        /// When the broker last had a reason to send its next heartbeat.
+        /// The start of the current wait for the broker's next heartbeat, from which the gap between heartbeats is
+        /// measured.
         var silentSince: Instant?
         /// The recent peak of the gaps between heartbeats, if the configured session is too short for it; else zero.
         var slowGap = Duration.zero
 
-        /// The session in effect: twice the recent gap for a broker that is slow but alive.
+        /// The broker's effective session timeout. It is extended to twice the recent heartbeat gap for a slow broker.
         var effectiveSession: Duration {
             max(session, min(slowGap * 2, BrokerHeartbeatManager.sessionMax))
         }
@@ -40,7 +42,8 @@ struct BrokerHeartbeatManager: Sendable {
         /// True if the broker is fenced when `deadline` passes.
         var canExpire: Bool { !isFenced && (delayedResponses == 0 || isConnectionLost) }
 
-        /// Only a gap that exceeded the session starts the extension. Each prompt heartbeat shrinks it by a quarter.
+        /// Records the time between two heartbeats. A gap longer than the session timeout extends the session, and each
+        /// timely heartbeat shrinks the extension by a quarter.
         mutating func recordGap(_ gap: Duration) {
             guard gap >= session || slowGap > .zero else { return }
             let peak = max(min(gap, BrokerHeartbeatManager.sessionMax), slowGap * 3 / 4)
@@ -105,7 +108,7 @@ struct BrokerHeartbeatManager: Sendable {
         heartbeatStates[broker] = heartbeatState
     }
 
-    /// Assumes for all brokers that heartbeats are `gap` apart, until their heartbeats show otherwise.
+    /// Sets the expected time between heartbeats to `gap` for all brokers. Later heartbeats correct this estimate.
     mutating func expectGap(_ gap: Duration) {
         for (broker, heartbeatState) in heartbeatStates where gap * 2 > heartbeatState.session {
             heartbeatStates[broker]?.slowGap = min(gap, Self.sessionMax)

@@ -25,7 +25,7 @@ public struct ISRChangeRequest: Sendable {
     }
 }
 
-/// The result of one alteration: the new partition state or an error.
+/// The AlterPartition result for one partition: its new state or an error.
 public struct ISRChangeResult: Sendable {
     public let key: PartitionKey
     public let outcome: Result<PartitionImage, ControllerError>
@@ -80,7 +80,7 @@ extension Controller {
         return .success(after)
     }
 
-    /// Validates an alteration and returns the first error, or nil if it is valid.
+    /// Validates a requested ISR change and returns the first error, or nil if it is valid.
     private func validationError(
         in alteration: ISRChangeRequest, by leader: BrokerID, of partition: PartitionImage,
         _ draft: MetadataDraft

@@ -29,8 +29,8 @@ extension Controller {
         return min(heartbeatDeadline, active.timers.next)
     }
 
-    /// Runs one task that is due. Accept the returned records, then call again while `nextDeadline` is not in the
-    /// future, because brokers are fenced one at a time.
+    /// Runs one timer task that is due. The driver must append and apply the returned records. It then calls this
+    /// method again until `nextDeadline` is in the future, because brokers are fenced one at a time.
     ///
     /// - Parameter date: The wall-clock time, used for token expiry.
     public mutating func deadlineReached(

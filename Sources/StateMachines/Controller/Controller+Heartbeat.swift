@@ -31,7 +31,7 @@ public struct BrokerHeartbeat: Sendable {
 
 /// The controller's response to a broker heartbeat.
 public struct BrokerHeartbeatReply: Hashable, Sendable {
-    /// The broker has replayed its own registration.
+    /// True if the broker has replayed the metadata log up to its own registration record.
     public let isCaughtUp: Bool
     public let isFenced: Bool
     public let shouldShutDown: Bool
@@ -196,7 +196,7 @@ extension Controller {
         }
     }
 
-    /// Whether all directories that were online have failed.
+    /// Returns whether all of the broker's online log directories have failed.
     private func hasLostAllDirectories(_ broker: BrokerRegistration, _ request: BrokerHeartbeat)
         -> Bool
     {

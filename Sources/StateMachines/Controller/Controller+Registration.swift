@@ -69,9 +69,9 @@ extension Controller {
         return ControllerResult(draft.records, registration.epoch)
     }
 
-    /// Handles the end of a broker's previous incarnation. If the new one reports the previous epoch and the old one
-    /// was in controlled shutdown, the broker is only fenced. If the old one was killed, that applies only to topics
-    /// that fsync before acknowledging. Without the previous epoch, the shutdown is unclean.
+    /// Updates the partitions of a restarted broker according to how its previous process stopped. After a controlled
+    /// shutdown, the broker is only fenced. After a kill, it also loses its leader eligibility for topics that
+    /// acknowledge before fsync. If the registration lacks the previous broker epoch, the shutdown counts as unclean.
     ///
     /// A broker withdraws its stored registration before it requests a controlled shutdown, so it then reports a
     /// previous epoch only if the shutdown completed.

@@ -21,7 +21,7 @@ public struct Controller: Sendable {
     public let settings: ControllerSettings
     /// The latest metadata image. On the active controller it includes uncommitted records.
     public private(set) var image = MetadataImage()
-    /// Nil while another controller is active.
+    /// The in-memory state of the active controller, or nil while this controller is a standby.
     var active: ActiveState?
     /// This node's static configs merged with the dynamic broker configs. They supply the topic defaults.
     private(set) var broker: BrokerSettings
@@ -30,6 +30,8 @@ public struct Controller: Sendable {
     /// The replayed state of the committed log.
     private var log = MetadataBatchLoader()
 
+    /// Creates a standby controller.
+    ///
     /// - Parameter seed: The random seed for topic ids and replica placement. Use a new one for each process start.
     public init(_ settings: ControllerSettings, seed: UInt64) {
         self.settings = settings
@@ -43,7 +45,7 @@ public struct Controller: Sendable {
         let term: Term
         var liveness = BrokerHeartbeatManager()
         var timers: ControllerTimers
-        /// The last accepted offset, or nil if all accepted records are committed.
+        /// The offset of the last appended record that is not committed yet, or nil if all records are committed.
         var lastPending: Offset?
     }
 
@@ -56,7 +58,7 @@ public struct Controller: Sendable {
     /// The last uncommitted offset on which a new operation would depend, or nil if everything is committed.
     public var lastPendingOffset: Offset? { active?.lastPending }
 
-    /// A new, empty draft based on the latest image.
+    /// A working copy of the latest metadata image, in which an operation collects its records.
     var draft: MetadataDraft { MetadataDraft(from: image, defaults: defaults) }
 }
 
@@ -126,8 +128,8 @@ extension Controller {
         return draft.records
     }
 
-    /// Applies records that were appended to the log and end at `position`. No other operation may have been accepted
-    /// since they were checked.
+    /// Applies records that were appended to the log, ending at `position`, to the uncommitted image. No other records
+    /// may have been applied since these were validated.
     public mutating func accept(
         _ decision: ValidatedMetadataRecords, endingAt position: MetadataPosition, now: Instant
     ) {

@@ -40,7 +40,8 @@ public struct ControllerSettings: Sendable {
 
     /// The maximum lease that a heartbeat response grants to a broker (`LeadershipLease`).
     public static let leaseMax = Duration.milliseconds(700)
-    /// The default grace periods. Brokers depend on both values, because a lease must expire before either ends.
+    /// The default time that a broker has to reconnect after losing its heartbeat connection. A broker's leadership
+    /// lease must expire before this period or `activationGrace` ends.
     public static let connectionGrace = Duration.milliseconds(300)
     public static let activationGrace = Duration.milliseconds(500)
     /// The maximum number of records per user operation. An operation runs without interruption, at about 10 µs per

@@ -23,6 +23,6 @@ struct ControllerTimers: Sendable {
         noOp = settings.noOpInterval.map { now + $0 }
     }
 
-    /// The earliest deadline.
+    /// The earliest deadline of any periodic task.
     var next: Instant { [noOp, balance, unclean, tokens].compactMap { $0 }.min() ?? unclean }
 }

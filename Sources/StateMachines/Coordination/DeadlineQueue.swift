@@ -26,14 +26,14 @@ public struct DeadlineQueue<Subject: Sendable>: Sendable {
     /// The earliest due time, or nil if the queue is empty.
     public var next: Instant? { heap.first?.due }
 
-    /// Adds a deadline for `subject` at `due`.
+    /// Schedules a timer for `subject` that expires at `due`.
     public mutating func add(_ subject: Subject, at due: Instant) {
         heap.append(Entry(due: due, sequence: nextSequence, subject: subject))
         nextSequence += 1
         siftUp(heap.count - 1)
     }
 
-    /// Removes and returns the earliest subject that is due at `now`, or nil if none is due.
+    /// Removes the earliest timer that has expired at `now` and returns its subject, or nil if none has expired.
     public mutating func pop(at now: Instant) -> Subject? {
         guard let first = heap.first, first.due <= now else { return nil }
         let last = heap.removeLast()

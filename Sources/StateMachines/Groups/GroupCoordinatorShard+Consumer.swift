@@ -93,7 +93,8 @@ extension GroupCoordinatorShard {
 
     /// The minimum heartbeat interval for a member that waits for other members to revoke partitions.
     static let shortenedIntervalMin = Duration.milliseconds(250)
-    /// The per-member share of the shortened interval. It limits a group to 1,000 such heartbeats per second.
+    /// The time that each group member adds to the shortened heartbeat interval. It limits a group to 1,000 such
+    /// heartbeats per second.
     private static let shortenedIntervalPerMember = Duration.milliseconds(1)
 
     /// A margin added to the time until the next target assignment, so that the heartbeat arrives after it.
@@ -137,7 +138,8 @@ extension GroupCoordinatorShard {
         return next
     }
 
-    /// Returns a draft of the heartbeat's group. A joining member may create the group or upgrade a classic group.
+    /// Returns a working copy of the heartbeat's group. A joining member may create the group or upgrade a classic
+    /// group.
     private func draft(
         for request: ConsumerHeartbeat, _ context: GroupEventContext
     ) throws(GroupRequestError) -> ConsumerGroupDraft {

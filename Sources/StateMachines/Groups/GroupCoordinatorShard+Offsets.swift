@@ -229,12 +229,12 @@ extension GroupCoordinatorShard {
 
     /// The maximum number of records in one batch when a large write is split.
     static let batchMax = 1_000
-    /// The size that a batch of small records stays below: half of the default `max.message.bytes`.
+    /// The target maximum size in bytes of a record batch: half of the default `max.message.bytes`.
     private static let batchBytes = 512 << 10
-    /// An upper bound of an offset's tombstone without its group id: a topic name, a partition and the framing.
+    /// The maximum size in bytes of an offset tombstone, excluding its group ID: topic name, partition and framing.
     private static let recordOverhead = 300
 
-    /// The number of a group's records in one batch. Each key repeats the group id, which may take 32 KB.
+    /// Returns how many of a group's records fit in one batch. Each key repeats the group ID, which may take 32 KB.
     static func recordsPerBatch(of group: Identifier) -> Int {
         max(1, min(batchMax, batchBytes / (group.utf8.count + recordOverhead)))
     }

@@ -4,18 +4,19 @@ public import Model
 
 /// Regex subscriptions (KIP-848). The driver matches topic names off the event loop, and the shard stores the result.
 extension GroupCoordinatorShard {
-    /// Requests resolution of the group's patterns. If one is in flight, another follows when it completes.
+    /// Asks the driver to resolve the group's regex subscriptions. If a resolution is in flight, another follows it.
     mutating func resolve(_ group: Identifier, _ context: inout GroupEventContext) {
         guard consumers.beginResolving(group) else { return }
         context.resolve(group)
     }
 
-    /// Resolves all patterns again after an ACL change, which can change the topics that subscribers may see.
+    /// Resolves all regex subscriptions again after an ACL change, which can change the topics that subscribers may
+    /// see.
     public mutating func aclsChanged(now: Instant, time: Timestamp) -> [GroupEffect] {
         handle(now, time) { shard, context in shard.resolveAll(&context) }
     }
 
-    /// Requests resolution of the patterns of all groups.
+    /// Asks the driver to resolve the regex subscriptions of all groups.
     mutating func resolveAll(_ context: inout GroupEventContext) {
         for id in consumers.ids where consumers.groups[id]?.hasPatterns == true {
             resolve(id, &context)

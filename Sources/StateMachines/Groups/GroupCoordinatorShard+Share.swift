@@ -146,7 +146,7 @@ extension GroupCoordinatorShard {
         context.write(draft.records, then: then)
     }
 
-    /// Tracks the group's rebalance, and reports it as complete if `draft` has the target for its current epoch.
+    /// Tracks the group's rebalance, and reports it as complete once the target assignment for the group epoch exists.
     mutating func reportRebalance(
         _ draft: ShareGroup, _ cause: RebalanceSummary.Cause, _ member: Identifier,
         _ context: inout GroupEventContext

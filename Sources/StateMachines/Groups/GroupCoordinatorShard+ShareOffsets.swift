@@ -108,8 +108,8 @@ extension GroupCoordinatorShard {
         return nil
     }
 
-    /// Logs the intended change, then sends it to the share coordinators. Responds immediately if `partitions` is
-    /// empty.
+    /// Writes the intended share state change to the log, then sends it to the share coordinators. Responds immediately
+    /// if `partitions` is empty.
     private mutating func change(
         _ draft: ShareGroupDraft, _ partitions: PartitionSet, _ change: ShareStateTask.Change,
         _ purpose: ShareStateTask.Purpose, _ context: inout GroupEventContext,

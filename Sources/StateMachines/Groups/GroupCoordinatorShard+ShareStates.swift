@@ -27,7 +27,7 @@ extension GroupCoordinatorShard {
         return (.share(ShareGroupRecordFactory.states(group.id, states)), task)
     }
 
-    /// Handles the share coordinators' responses to a task.
+    /// Handles the share coordinators' responses to a request to initialize or delete share state.
     ///
     /// - Parameter failures: The error for each partition whose change failed or has an unknown outcome.
     public mutating func shareStateChanged(
@@ -37,7 +37,7 @@ extension GroupCoordinatorShard {
         handle(now, time) { shard, context in shard.shareStateChanged(task, failures, &context) }
     }
 
-    /// Abandons a task without sending it, because the record that precedes it could not be written.
+    /// Cancels a share state request before it is sent, because the record that must precede it could not be written.
     mutating func abandonShareStateTask(
         _ task: ShareStateTask, _ error: ErrorCode, _ context: inout GroupEventContext
     ) {
@@ -72,7 +72,7 @@ extension GroupCoordinatorShard {
         deleteFenced(task, failures, group, &context)
     }
 
-    /// Writes the outcome of a task and responds to the request that is waiting for it, if any.
+    /// Writes the outcome of a share state change and responds to the admin request that waits for it, if any.
     mutating func completeTask(
         _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ records: [GroupRecord],
         _ context: inout GroupEventContext

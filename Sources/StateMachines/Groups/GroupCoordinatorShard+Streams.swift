@@ -95,8 +95,8 @@ extension GroupCoordinatorShard {
         return next
     }
 
-    /// Returns a draft of the heartbeat's group. A joining member may create the group, or convert an empty classic
-    /// group and keep its offsets.
+    /// Returns a working copy of the heartbeat's group. A joining member may create the group, or convert an empty
+    /// classic group and keep its offsets.
     private func streamsDraft(
         for request: StreamsHeartbeat
     ) throws(GroupRequestError) -> StreamsGroupDraft {

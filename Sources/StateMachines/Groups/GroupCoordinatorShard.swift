@@ -135,7 +135,7 @@ public struct GroupCoordinatorShard: Sendable {
 
     // MARK: Timers
 
-    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
+    /// The time at which the next timer expires, or nil if none is set. The driver must then call `timePassed`.
     public var nextDeadline: Instant? { deadlines.next }
 
     /// Fires expired timers, stopping after the first one that writes records. The remaining timers stay due and fire

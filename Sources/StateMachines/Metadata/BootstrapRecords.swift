@@ -25,7 +25,7 @@ public enum BootstrapRecords {
         (FeatureName.transactionVersion, 2, MetadataVersion(24)),
     ]
 
-    /// The levels as records, `metadata.version` first.
+    /// The default bootstrap records: one `FeatureLevelRecord` per feature, with `metadata.version` first.
     public static var standard: [MetadataRecord] { records(for: levels) }
 
     /// Returns a `FeatureLevelRecord` for each level. `kraft.version` is not allowed, because the Raft layer stores it.

@@ -3,12 +3,12 @@ public import Model
 /// A broker's registration, including later changes such as fencing. Kafka's class has the same name.
 public struct BrokerRegistration: Equatable, Sendable {
     public let id: BrokerID
-    /// Offset of the registration record; a later incarnation has a higher one.
+    /// The broker epoch: the offset of the registration record. A restarted broker gets a higher one.
     public var epoch: BrokerEpoch
     /// An id that is unique to each run of the process. It distinguishes a restart from a retried registration.
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
-    /// Sorted by name.
+    /// The feature levels that the broker supports, sorted by feature name.
     public var features: [FeatureRange]
     public var rack: Identifier?
     /// Whether the broker is fenced. A fenced broker leads no partition, leaves its ISRs and is hidden from clients.

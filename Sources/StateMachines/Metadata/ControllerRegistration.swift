@@ -5,7 +5,7 @@ public struct ControllerRegistration: Equatable, Sendable {
     public let id: BrokerID
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
-    /// Sorted by name.
+    /// The feature levels that the controller supports, sorted by feature name.
     public var features: [FeatureRange]
     /// The ZooKeeper migration flag. It is preserved for older clusters and unused since Kafka 4.0.
     public var isReadyToMigrate: Bool

@@ -44,24 +44,24 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
 
     /// 3.3-IV3: the lowest level that Kafka 4 supports.
     public static let lowest = MetadataVersion(7)
-    /// 4.3-IV0: the default for a new cluster.
+    /// The newest supported `metadata.version`, 4.3-IV0, which is the default for a new cluster.
     public static let newest = MetadataVersion(30)
 
-    /// 3.5-IV2: users can have SCRAM credentials (KIP-900).
+    /// Whether SCRAM credentials are supported (from 3.5-IV2, KIP-900).
     public var hasScramCredentials: Bool { level >= 11 }
     /// Whether an ISR shrink increments the leader epoch. From 3.6-IV0, only leader or replica list changes do.
     public var bumpsLeaderEpochOnISRShrink: Bool { level < 12 }
-    /// 3.6-IV1: records can be grouped into metadata transactions (KIP-868).
+    /// Whether metadata transactions are supported (from 3.6-IV1, KIP-868).
     public var hasTransactions: Bool { level >= 13 }
-    /// 3.6-IV2: delegation tokens are supported (KIP-900).
+    /// Whether delegation tokens are supported (from 3.6-IV2, KIP-900).
     public var hasDelegationTokens: Bool { level >= 14 }
-    /// 3.7-IV0: controllers register.
+    /// Whether controller registration is supported (from 3.7-IV0).
     public var hasControllerRegistrations: Bool { level >= 15 }
-    /// 3.7-IV2: replicas are assigned to directories.
+    /// Whether replicas are assigned to log directories (from 3.7-IV2).
     public var hasDirectories: Bool { level >= 17 }
-    /// 4.3-IV0: directories can be cordoned.
+    /// Whether log directories can be cordoned (from 4.3-IV0).
     public var hasCordonedDirectories: Bool { level >= 30 }
-    /// 4.0-IV1: the partition records have fields for eligible leader replicas.
+    /// The first `metadata.version` whose partition records have ELR fields, 4.0-IV1.
     public static let firstWithEligibleLeaderReplicas = MetadataVersion(23)
 
     public var hasEligibleReplicaRecords: Bool { self >= Self.firstWithEligibleLeaderReplicas }
@@ -74,6 +74,6 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
         Self.changedMetadata.contains { $0 > lower.level && $0 <= level }
     }
 
-    /// 3.4-IV0: the registration record has the field for ZooKeeper migration.
+    /// Whether the broker registration record has the ZooKeeper migration field (from 3.4-IV0).
     public var hasMigration: Bool { level >= 8 }
 }

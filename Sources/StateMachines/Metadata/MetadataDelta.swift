@@ -11,9 +11,9 @@ public struct MetadataDelta: Sendable {
     public private(set) var topics = PersistentMap<TopicID, PersistentSet<Int32>>()
     /// The topics in `before` that have been deleted.
     public private(set) var deletedTopics = PersistentMap<TopicID, TopicImage>()
-    /// Brokers registered, changed or unregistered.
+    /// The brokers whose registration was added, changed or removed.
     public private(set) var brokers = PersistentSet<BrokerID>()
-    /// Controllers registered, changed or unregistered.
+    /// The controllers whose registration was added, changed or removed.
     public private(set) var controllers = PersistentSet<BrokerID>()
     /// The resources whose configs changed, excluding deleted topics.
     public private(set) var configs = PersistentSet<ConfigResource>()
@@ -74,7 +74,7 @@ public struct MetadataDelta: Sendable {
     public struct ChangedPartition: Equatable, Sendable {
         public let topic: Identifier
         public let key: PartitionKey
-        /// Nil if the partition is new.
+        /// The partition's previous state, or nil if the partition is new.
         public let before: PartitionImage?
         public let after: PartitionImage
     }

@@ -51,12 +51,12 @@ public struct MetadataImage: Equatable, Sendable {
         get { tables[0].controllers }
         _modify { yield &tables[0].controllers }
     }
-    /// Dynamic settings, by resource, then by key.
+    /// The dynamic configs, keyed by resource and then by config name.
     public internal(set) var configs: PersistentMap<ConfigResource, PersistentMap<String, String>> {
         get { tables[0].configs }
         _modify { yield &tables[0].configs }
     }
-    /// Finalized levels; a feature at level 0 is not listed.
+    /// The finalized level of each feature. A feature at level 0 is not listed.
     public internal(set) var features: PersistentMap<String, Int16> {
         get { tables[0].features }
         _modify { yield &tables[0].features }
@@ -97,7 +97,7 @@ public struct MetadataPosition: Hashable, Sendable {
     public let lastOffset: Offset
     /// The term of the record at `lastOffset`.
     public let term: Term
-    /// When its batch was appended.
+    /// The append time of the batch that contains `lastOffset`.
     public let timestamp: Timestamp
 
     public init(lastOffset: Offset, term: Term, timestamp: Timestamp) {
@@ -106,6 +106,6 @@ public struct MetadataPosition: Hashable, Sendable {
         self.timestamp = timestamp
     }
 
-    /// Before the first record.
+    /// The position before the first record of the metadata log.
     public static let start = MetadataPosition(lastOffset: .none, term: .zero, timestamp: .none)
 }

@@ -31,15 +31,16 @@ extension MetadataReplayError: CustomStringConvertible {
         case .invalidPartitionNumber(let key): "partition \(key) has an invalid index"
         case .unknownBroker(let id): "broker \(id.rawValue) is not registered"
         case .wrongBrokerEpoch(let id, let registered, let given):
-            "broker \(id.rawValue) has the epoch \(registered.rawValue), not \(given.rawValue)"
+            "broker \(id.rawValue) is registered with epoch \(registered.rawValue), "
+                + "but the record has epoch \(given.rawValue)"
         case .unknownController(let id): "controller \(id.rawValue) is not registered"
         case .directoriesDoNotMatch(let key, let replicas, let directories):
-            "partition \(key) has \(replicas) replicas in \(directories) directories"
+            "partition \(key) has \(replicas) replicas but \(directories) log directories"
         case .invalidRecoveryState(let key, let state):
             "partition \(key) has the unknown recovery state \(state)"
         case .invalidSecurityProtocol(let number): "security protocol \(number) is unknown"
         case .invalidFeatureRange(let name, let from, let to):
-            "feature \(name) has the empty range \(from) to \(to)"
+            "feature \(name) has a minimum level \(from) above its maximum level \(to)"
         case .invalidChange(let id, let change):
             "the registration of broker \(id.rawValue) has the invalid change value \(change)"
         case .misplacedTransaction: "a metadata transaction is nested, or ends without having begun"

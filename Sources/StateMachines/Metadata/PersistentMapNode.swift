@@ -20,10 +20,10 @@ struct PersistentMapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         let right: PersistentMapNode
     }
 
-    /// An empty leaf.
+    /// Creates an empty leaf node.
     init() {}
 
-    /// A branch.
+    /// Creates a branch node from its children and the separator keys between them.
     init(children: [PersistentMapNode], separators: [Key]) {
         precondition(separators.count == children.count - 1, "one separator between two children")
         self.children = children

@@ -14,7 +14,7 @@ public struct QuotaEntity: Hashable, Sendable {
         }
     }
 
-    /// Sorted by type.
+    /// The entity's components, such as its user and client ID, sorted by entity type.
     public let parts: [Part]
 
     public init(_ parts: [Part]) { self.parts = parts.sorted { $0.type < $1.type } }
@@ -36,7 +36,7 @@ extension QuotaEntity: OrderedKey {
 /// The key of a SCRAM credential: a user name and a mechanism.
 public struct ScramCredentialKey: Hashable, Sendable {
     public let user: Identifier
-    /// 1 is SCRAM-SHA-256, 2 is SCRAM-SHA-512.
+    /// The SCRAM mechanism code: 1 for SCRAM-SHA-256, or 2 for SCRAM-SHA-512.
     public let mechanism: Int8
 
     public init(user: Identifier, mechanism: Int8) {

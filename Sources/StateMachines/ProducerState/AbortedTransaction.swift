@@ -25,7 +25,7 @@ public struct AbortedTransaction: Hashable, Sendable {
         self.lastStableOffset = lastStableOffset
     }
 
-    /// Reads one entry of version 0.
+    /// Decodes one version 0 entry of a `.txnindex` file.
     public init(from reader: inout ByteReader) throws(DecodeError) {
         let version = try reader.int16()
         guard version == Self.version else { throw .unsupportedVersion(Int(version)) }
@@ -38,7 +38,7 @@ public struct AbortedTransaction: Hashable, Sendable {
         }
     }
 
-    /// Writes one entry.
+    /// Encodes the transaction as one entry of a `.txnindex` file.
     public func encode(to writer: inout ByteWriter) {
         writer.int16(Self.version)
         writer.int64(producerID.rawValue)

@@ -5,9 +5,9 @@ public struct CompletedTransaction: Hashable, Sendable {
     public let producerID: ProducerID
     /// The offset of the transaction's first record in this partition.
     public let firstOffset: Offset
-    /// Offset of its marker.
+    /// The offset of the transaction's commit or abort marker.
     public let lastOffset: Offset
-    /// Whether consumers must skip its records.
+    /// Whether the transaction was aborted, so that `read_committed` consumers must skip its records.
     public let isAborted: Bool
     /// The last stable offset that the log has once the marker is replicated.
     public let lastStableOffset: Offset

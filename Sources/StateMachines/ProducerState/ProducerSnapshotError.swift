@@ -1,7 +1,7 @@
 /// The reason why a producer `.snapshot` file is invalid. The state is then rebuilt by replaying the log from an older
 /// snapshot or from its start.
 public enum ProducerSnapshotError: Error, Hashable, Sendable {
-    /// A version other than 1.
+    /// The snapshot has a format version other than 1.
     case unsupportedVersion(Int16)
     /// The stored CRC does not match the data.
     case crcMismatch(stored: UInt32, computed: UInt32)
@@ -18,8 +18,8 @@ extension ProducerSnapshotError: CustomStringConvertible {
         case .crcMismatch(let stored, let computed):
             "CRC mismatch: stored \(stored), computed \(computed)"
         case .invalidLength(let entries, let bytes):
-            "\(bytes) bytes do not match \(entries) entries"
-        case .invalidEntry(let index): "entry \(index) is invalid"
+            "the producer snapshot size of \(bytes) bytes does not match its entry count \(entries)"
+        case .invalidEntry(let index): "producer snapshot entry \(index) is invalid"
         }
     }
 }

@@ -9,14 +9,14 @@ public struct ProducerStateEntry: Hashable, Sendable {
     public let producerID: ProducerID
     /// The producer's newest epoch; older ones are fenced.
     public internal(set) var epoch: Int16
-    /// The newest batches of that epoch, oldest first, at most `batchesMax`. Empty after a marker
-    /// that raised the epoch.
+    /// The producer's most recent batches in its current epoch, oldest first and at most `batchesMax`. The list is
+    /// empty after a transaction marker that bumped the epoch.
     public internal(set) var batches: [ProducerBatchMetadata] = []
     /// The coordinator epoch of the last transaction marker, or -1 if there was none.
     public internal(set) var coordinatorEpoch: Int32 = -1
     /// The timestamp of the last batch or marker, from which expiration is measured.
     public internal(set) var lastTimestamp: Timestamp
-    /// Where the open transaction begins on this partition; nil without one.
+    /// The first offset of the producer's open transaction in this partition, or nil if it has none.
     public internal(set) var transactionFirstOffset: Offset?
 
     init(_ producerID: ProducerID, epoch: Int16, lastTimestamp: Timestamp) {

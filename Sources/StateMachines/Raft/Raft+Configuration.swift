@@ -12,7 +12,7 @@ extension Raft {
         public var isController: Bool
         /// `controller.quorum.voters`; empty for a dynamic quorum.
         public var staticVoters: VoterSet
-        /// `controller.quorum.bootstrap.servers`.
+        /// The addresses at which this replica discovers the leader (`controller.quorum.bootstrap.servers`).
         public var bootstrapServers: [QuorumAddress]
         /// This node's endpoints, advertised in BeginQuorumEpoch. Empty for a broker-only node.
         public var endpoints: [VoterSet.Endpoint]
@@ -70,8 +70,9 @@ extension Raft {
         static let observerSessionTimeout = Duration.seconds(300)
         /// A new voter counts as caught up only if it has fetched within this time (KIP-853).
         static let caughtUpAge = Duration.seconds(3600)
-        /// The maximum number of endpoints per voter and, below, the maximum bytes in a host or listener name.
+        /// The maximum number of endpoints per voter.
         static let endpoints = 64
+        /// The maximum length in bytes of a voter's host name or listener name.
         static let nameBytes = 255
         /// The levels of `kraft.version` that this implementation supports.
         static let kraftVersions: ClosedRange<Int16> = 0...1

@@ -200,7 +200,7 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Reports that the fsync that started with `mark` has completed.
+    /// Reports that an fsync has completed. `mark` is the log position at which it started.
     public mutating func synced(
         _ mark: SyncMark, now: Instant, _ effects: inout [Effect]
     ) {

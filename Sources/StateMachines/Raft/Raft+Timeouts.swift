@@ -75,7 +75,7 @@ extension Raft {
         }
     }
 
-    /// Counts a new term as a failed round. A term that lasts resets the count.
+    /// Counts a new term as a failed election round for the timeout backoff. A long-lasting term resets the count.
     mutating func countNewTerm(now: Instant) {
         guard term > countedTerm else { return }
         countedTerm = term

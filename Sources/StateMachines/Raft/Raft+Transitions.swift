@@ -36,7 +36,7 @@ extension Raft {
                 leader: stored.leader, voted: stored.voted, electionDeadline: electionDeadline))
     }
 
-    /// Returns a randomized election deadline. Each state draws a new one, so that split votes do not repeat.
+    /// Returns a random election deadline. Each role transition picks a new one, so that split votes do not repeat.
     mutating func drawElectionDeadline(now: Instant) -> Instant {
         let timeout = electionTimeout
         return now + random.jittered(timeout)

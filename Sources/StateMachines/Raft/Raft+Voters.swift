@@ -128,14 +128,16 @@ extension Raft {
             return rejection
         }
         guard level == log.voters.kraftVersion + 1, Limit.kraftVersions.contains(level) else {
-            return voterChangeError(.invalidUpdateVersion, "kraft.version cannot become \(level)")
+            return voterChangeError(
+                .invalidUpdateVersion,
+                "Cannot set kraft.version to \(level). Only the next supported level is allowed")
         }
         let missing = voters.voters.filter { reportedVoter(of: $0, supporting: level) == nil }
         guard missing.isEmpty else {
             let names = missing.map { "\($0.key.id.rawValue)" }.joined(separator: ", ")
             return voterChangeError(
                 .invalidUpdateVersion,
-                "kraft.version cannot become \(level): these voters have not reported "
+                "Cannot upgrade kraft.version to \(level). These voters have not reported "
                     + "their endpoints and support for this version to the leader: \(names)")
         }
         return nil

@@ -41,7 +41,7 @@ public struct Raft: Sendable {
     var lastLeader: LastLeader?
     var peerRequests = PeerRequestManager()
     var backoff = TimeoutBackoff()
-    /// The latest term that `backoff` has counted.
+    /// The latest term that the timeout backoff has counted as an election round.
     var countedTerm: Term
     var isShuttingDown = false
     /// Whether this replica lost durable log data and has not yet caught up with everything committed.
@@ -104,7 +104,7 @@ public struct Raft: Sendable {
         finishEvent(now: now, &effects)
     }
 
-    /// The earliest time at which `deadlineReached` has something to do.
+    /// Returns the earliest time at which a timer, request timeout or retry backoff expires.
     public func nextDeadline(after now: Instant) -> Instant {
         var next = peerRequests.nextDeadline(after: now)
         switch role {

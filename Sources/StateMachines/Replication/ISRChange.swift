@@ -3,7 +3,8 @@ public import Model
 /// A member of a proposed ISR, with the broker epoch of its last fetch (KIP-903).
 public struct ISRMember: Equatable, Sendable {
     public let id: BrokerID
-    /// `.none` for the leader itself, whose epoch the sender fills in, and for brokers that send none.
+    /// The member's broker epoch. It is `.none` for brokers that send none, and for the leader, whose epoch is filled
+    /// in when the request is sent.
     public let brokerEpoch: BrokerEpoch
 
     public init(id: BrokerID, brokerEpoch: BrokerEpoch) {
@@ -45,7 +46,7 @@ public enum FollowerFetchOutcome: Equatable, Sendable {
 
 /// The part of the controller's partition state that replicas need.
 public struct ReplicaAssignmentState: Equatable, Sendable {
-    /// `.none` when there is no leader.
+    /// The partition leader, or `.none` if the partition has no leader.
     public let leader: BrokerID
     public let leaderEpoch: LeaderEpoch
     public let partitionEpoch: PartitionEpoch

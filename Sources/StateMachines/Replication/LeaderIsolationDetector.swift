@@ -25,10 +25,11 @@ public struct LeaderIsolationDetector: Sendable {
 
     /// How long the lease must be held without interruption before the timeout returns to its initial value.
     public static let backoffReset = Duration.seconds(60)
-    /// How long before a follower's silence its connection may have closed and still count as the cause.
+    /// The maximum time between a follower's disconnect and the start of its missing fetches for the disconnect to
+    /// count as their cause.
     static let disconnectWindow = Duration.seconds(5)
 
-    /// The result of the last `evaluate`.
+    /// The followers that had stopped fetching at the last call of `evaluate`.
     public private(set) var status = Status()
     /// The current timeout, including backoff.
     public private(set) var timeout: Duration

@@ -46,7 +46,7 @@ public struct LeaderReplica: Sendable {
     /// The offset below which the leader's own records count toward the high watermark.
     public private(set) var ownAcknowledgedEnd: Offset
     private var followers: [FollowerProgress]
-    /// `min.insync.replicas`.
+    /// The topic's minimum ISR size (`min.insync.replicas`).
     public private(set) var minInSync: Int
 
     /// Creates the state for a new leader epoch.
@@ -248,7 +248,7 @@ public struct LeaderReplica: Sendable {
         return advanceHighWatermark()
     }
 
-    /// `min.insync.replicas` changed. True if the high watermark moved.
+    /// Applies a new `min.insync.replicas` value. Returns true if the high watermark advanced.
     public mutating func minInSyncChanged(to count: Int) -> Bool {
         minInSync = count
         return advanceHighWatermark()
@@ -256,7 +256,7 @@ public struct LeaderReplica: Sendable {
 
     // MARK: Queries
 
-    /// Whether acks=all may be accepted now.
+    /// Whether the ISR is large enough to accept produce requests with `acks=all`.
     public var hasEnoughInSync: Bool { inSyncReplicas.count >= effectiveMinInSync }
 
     /// `min.insync.replicas`, capped at the number of replicas.

@@ -32,6 +32,8 @@ public struct LeadershipLease: Hashable, Sendable {
         let activationGrace: Duration
         let heartbeatInterval: Duration
 
+        /// Derives the lease duration from the broker's and the controller's timeouts.
+        ///
         /// - Parameters:
         ///   - longest: the time after which a controller may assume that every granted lease has expired.
         ///   - idleMax: how long a controller keeps responding without committing a record.
@@ -64,12 +66,12 @@ public struct LeadershipLease: Hashable, Sendable {
     private var disconnectedAt: Instant?
     /// When the lease ends.
     public private(set) var expiry = Instant.zero
-    /// Until when the next heartbeat response is expected, judging by the latency of the previous ones. On a slow
-    /// quorum or link each lease has expired before its response arrives, although the broker is not fenced.
+    /// The time by which the next heartbeat response is expected, based on recent heartbeat latency. On a slow quorum
+    /// or network, each lease expires before its response arrives, although the broker is not fenced.
     public private(set) var renewalDeadline = Instant.zero
     /// The recent peak of the heartbeat latency.
     private var latency = Duration.zero
-    /// The limit for the wait that `renewalDeadline` allows.
+    /// The maximum time to wait for the heartbeat response that renews an expired lease.
     public static let renewalWaitMax = Duration.seconds(30)
 
     public init(_ timeouts: Timeouts) { self.timeouts = timeouts }

@@ -10,7 +10,7 @@ public final class Authorizer: Sendable {
     public struct Settings: Equatable, Sendable {
         /// `super.users`: the principals that bypass all ACLs.
         public let superUsers: Set<Identifier>
-        /// `allow.everyone.if.no.acl.found`.
+        /// Whether all users may access a resource that has no ACLs (`allow.everyone.if.no.acl.found`).
         public let allowsEveryoneIfNoAclFound: Bool
 
         public init(superUsers: Set<Identifier>, allowsEveryoneIfNoAclFound: Bool) {

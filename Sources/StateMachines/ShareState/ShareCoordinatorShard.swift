@@ -26,7 +26,7 @@ public struct ShareCoordinatorShard: Sendable {
         var state: StoredShareState
         /// The offset of the latest snapshot record. The log must be retained from this offset on.
         var snapshot: Offset
-        /// The number of update records since that snapshot.
+        /// The number of update records written since the share partition's latest snapshot.
         var updateCount = 0
     }
 
@@ -106,13 +106,13 @@ public struct ShareCoordinatorShard: Sendable {
         partitionsDeleted(now: now)
     }
 
-    /// Schedules the removal of the state of deleted topic partitions for the next `timePassed`.
+    /// Schedules an immediate maintenance round, which removes the share state of deleted topic partitions.
     public mutating func partitionsDeleted(now: Instant) {
         maintenanceQueue = []
         deadlines.add(.extraMaintenance, at: now)
     }
 
-    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
+    /// The time at which the next timer expires, or nil if none is set. The driver must then call `timePassed`.
     public var nextDeadline: Instant? { deadlines.next }
 
     /// Fires all expired timers.

@@ -3,7 +3,7 @@ internal import Model
 /// A range of consecutive records that have the same delivery state and delivery count.
 struct InFlightBatch: Equatable, Sendable {
     /// ```
-    /// available ─► acquired ─► settling ─► acknowledged, archived, available
+    /// available ─► acquired ─► acknowledging ─► acknowledged, archived, available
     ///     ▲            │           └─► acquired: the acknowledgement could not be persisted
     ///     └────────────┴─► archived: the delivery count limit was reached
     /// ```
@@ -47,7 +47,7 @@ struct InFlightBatch: Equatable, Sendable {
         }
     }
 
-    /// Returns true if this run directly follows `other` and can be merged with it.
+    /// Returns true if this batch directly follows `other` and can be merged with it.
     func continues(_ other: InFlightBatch) -> Bool {
         other.end == first && other.deliveryCount == deliveryCount
             && other.persistence == persistence

@@ -1,26 +1,26 @@
 internal import Model
 
-/// The in-flight records of a share partition, as sorted and non-overlapping runs.
+/// The in-flight records of a share partition, as sorted and non-overlapping batches.
 ///
-/// A run usually covers one acquisition. Runs are split when a member acknowledges their records differently, and
-/// merged when their states are equal again. Offsets between two runs have no records, because the log was compacted.
+/// A batch usually covers one acquisition. Batches are split when a member acknowledges their records differently, and
+/// merged when their states are equal again. Offsets between two batches were removed by compaction.
 struct InFlightBatches: Sendable {
     private(set) var all: [InFlightBatch] = []
 
     var isEmpty: Bool { all.isEmpty }
 
-    /// True if the runs are non-empty, sorted, non-overlapping and fully merged. Used in assertions.
+    /// True if the in-flight batches are non-empty, sorted, non-overlapping and fully merged. Used in assertions.
     var areInOrder: Bool {
         zip(all, all.dropFirst()).allSatisfy { $0.end <= $1.first && !$1.continues($0) }
             && all.allSatisfy { $0.first < $0.end }
     }
 
-    /// Returns the index of the first run that ends after `offset`, or the number of runs if there is none.
+    /// Returns the index of the first batch that ends after `offset`, or the number of batches if there is none.
     func index(from offset: Offset) -> Int {
         all.firstIndexAfter { $0.end > offset }
     }
 
-    /// Appends a run, merging it with the last one if possible.
+    /// Appends an in-flight batch, merging it with the last one if possible.
     mutating func append(_ run: InFlightBatch) {
         precondition(run.first < run.end, "an in-flight batch must not be empty")
         guard let last = all.last else {
@@ -31,7 +31,7 @@ struct InFlightBatches: Sendable {
         if run.continues(last) { all[all.count - 1].end = run.end } else { all.append(run) }
     }
 
-    /// Applies `body` to every run in `range`. Runs that cross the range's bounds are split first.
+    /// Applies `body` to every in-flight batch in `range`. Batches that cross the range's bounds are split first.
     mutating func change(_ range: Range<Offset>, _ body: (inout InFlightBatch) -> Void) {
         split(at: range.lowerBound)
         split(at: range.upperBound)
@@ -44,7 +44,7 @@ struct InFlightBatches: Sendable {
         mergeAdjacent(begin..<end)
     }
 
-    /// Applies `body` to every run in place. `body` returns true if it changed the run.
+    /// Applies `body` to every in-flight batch in place. `body` returns true if it changed the batch.
     mutating func changeAll(_ body: (inout InFlightBatch) -> Bool) {
         var isChanged = false
         for index in all.indices where body(&all[index]) { isChanged = true }
@@ -72,7 +72,7 @@ struct InFlightBatches: Sendable {
         all.insert(rest, at: index + 1)
     }
 
-    /// Merges adjacent runs that have equal state, within the index range and at its two edges.
+    /// Merges adjacent batches that have equal state, within the index range and at its two edges.
     private mutating func mergeAdjacent(_ range: Range<Int>) {
         let end = min(range.upperBound + 1, all.count)
         var retained = max(range.lowerBound - 1, 0)

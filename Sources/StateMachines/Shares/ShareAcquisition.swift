@@ -64,7 +64,8 @@ public struct ShareAcquisition: Sendable {
     private(set) var capacity: Int64 = 0
     /// The number of records in the current log batch.
     private(set) var batchCount: Int64 = 0
-    /// True if the claim holds suspected poison records. It then holds no other records.
+    /// True if the acquisition holds suspected poison records, whose delivery failed repeatedly. It then holds no other
+    /// records.
     private(set) var hasSuspects = false
     private var isClosed = false
 
@@ -87,10 +88,11 @@ public struct ShareAcquisition: Sendable {
         capacity = isStrict ? recordsMax - count : .max
     }
 
-    /// Closes the claim if it holds suspected poison records, so that they are not mixed with other batches.
+    /// Ends the current log batch. An acquisition that holds suspected poison records is closed, so that they are not
+    /// delivered with records of other batches.
     mutating func endBatch() { if hasSuspects { close() } }
 
-    /// Returns how many more suspected poison records the claim may take.
+    /// Returns how many more suspected poison records the acquisition may take.
     func capacityForSuspects(atMost quota: Int64) -> Int64 {
         count == 0 || hasSuspects ? max(quota - count, 0) : 0
     }

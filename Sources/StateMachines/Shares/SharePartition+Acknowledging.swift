@@ -3,8 +3,8 @@ public import Model
 
 /// Acknowledgements, lock expiry, and changes of the log start offset.
 extension SharePartition {
-    /// Applies a member's acknowledgements. Returns true if the request can be completed immediately. Otherwise
-    /// `writeEnded` returns `ticket` once the write that persists the acknowledgements has ended.
+    /// Applies a member's acknowledgements. Returns true if the request can be completed immediately. Otherwise the
+    /// request, identified by `ticket`, waits for the write that persists the acknowledgements (see `writeEnded`).
     public mutating func acknowledge(
         _ acknowledgement: ShareAcknowledgement, by member: Identifier, _ ticket: RequestTicket,
         now: Instant

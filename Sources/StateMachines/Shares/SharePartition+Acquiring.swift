@@ -69,10 +69,10 @@ extension SharePartition {
         }
     }
 
-    /// Acquires part of an available run, throttling redelivery to isolate poison records. A record that crashes its
-    /// consumer also fails the records delivered with it, and all of them would reach the delivery limit. From
-    /// `poisonDeliveryThreshold` on, a member therefore gets at most half of the log batch, then a quarter, and so on.
-    /// On its last attempt, each record is delivered alone.
+    /// Acquires part of an available in-flight batch, throttling redelivery to isolate poison records. A record that
+    /// crashes its consumer also fails the records delivered with it, and all of them would reach the delivery limit.
+    /// From `poisonDeliveryThreshold` on, a member therefore gets at most half of the log batch, then a quarter, and so
+    /// on. On its last attempt, each record is delivered alone.
     private mutating func acquire(
         _ part: Range<Offset>, of run: InFlightBatch, for acquisition: inout ShareAcquisition
     ) {

@@ -29,7 +29,7 @@ extension SharePartition {
             startOffset: from, finishedCount: endOffset - from - liveCount, batches: batches)
     }
 
-    /// Completes the write in flight. Returns the tickets of the requests whose acknowledgements it carried.
+    /// Completes the state write in flight. Returns the identifiers of the requests whose acknowledgements it carried.
     public mutating func writeEnded(isStored: Bool, now: Instant) -> [RequestTicket] {
         guard let tickets = inFlightWriteWaiters else {
             preconditionFailure("a write must be in flight")
@@ -78,13 +78,13 @@ extension SharePartition {
 }
 
 extension InFlightBatch {
-    /// True if the run is acknowledged or archived, or will be once the write that starts now succeeds.
+    /// True if the batch is acknowledged or archived, or will be once the write that starts now succeeds.
     fileprivate var willBeFinished: Bool {
         if case .acknowledging(_, let outcome, _) = state { return outcome != .available }
         return isFinished
     }
 
-    /// The run's change that has not been sent for persistence yet, or nil if there is none.
+    /// The batch's state change that has not been sent for persistence yet, or nil if there is none.
     fileprivate var unsentChange: StateBatch? {
         switch state {
         case .acknowledging(_, let outcome, isSent: false):

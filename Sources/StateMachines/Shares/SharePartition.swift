@@ -5,7 +5,7 @@ public import Model
 ///
 /// ```
 ///  log   ├──────────────┬───────────────────────────────┬──────────────►
-///        │ finished     │ in flight: runs of records    │ not delivered yet
+///        │ finished     │ in flight: batches of records │ not delivered yet
 ///                   startOffset                      endOffset
 /// ```
 ///
@@ -17,8 +17,8 @@ public import Model
 /// When a lock expires or its member leaves, the records become available immediately and the change is persisted
 /// afterwards. Kafka makes a member's records wait for that write.
 ///
-/// Invariants: all runs lie between `startOffset` and `endOffset`. The first run is not finished (acknowledged or
-/// archived). The two offsets are equal if and only if there are no runs.
+/// Invariants: all in-flight batches lie between `startOffset` and `endOffset`. The first one is not finished
+/// (acknowledged or archived). The two offsets are equal if and only if there are no in-flight batches.
 public struct SharePartition: Sendable {
     /// The hard limit on in-flight records, regardless of settings and batch size. It ensures that the state can be
     /// persisted even if every record is in a different state from its neighbours.
@@ -38,8 +38,7 @@ public struct SharePartition: Sendable {
     /// A search hint: no record below this offset is available.
     var searchFrom: Offset
 
-    /// The requests that wait for the next write (`nextWriteWaiters`) and for the write in flight
-    /// (`inFlightWriteWaiters`).
+    /// The acknowledgement requests that wait for the next state write.
     var nextWriteWaiters: [RequestTicket] = []
     var inFlightWriteWaiters: [RequestTicket]?
     var needsWrite = false

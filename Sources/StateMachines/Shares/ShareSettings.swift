@@ -25,6 +25,8 @@ public struct ShareSettings: Equatable, Sendable {
 
     public init() {}
 
+    /// Resolves a share group's settings against the broker's defaults and bounds.
+    ///
     /// - Parameter overrides: The group's own configuration.
     public init(_ broker: BrokerSettings, overrides: [String: String]) {
         func text(_ name: String) -> String? {

@@ -13,7 +13,8 @@ public struct TransactionCoordinatorShard: Sendable {
     static let idsMax = 1_000_000
     /// The maximum number of expired transactional IDs that one write deletes.
     static let expiredIDsPerWriteMax = 1_000
-    /// Bytes of the ids that one write expires: half of the default `max.message.bytes`. One id may take 32 KB.
+    /// The maximum total size in bytes of the expired transactional IDs that one write deletes. It is half of the
+    /// default `max.message.bytes`, and one ID may take 32 KB.
     static let expiredBytesMax = 512 << 10
     /// The backoff before retrying a failed completion write, and between batches of expired IDs.
     static let retryBackoff = Duration.milliseconds(100)
@@ -158,7 +159,7 @@ public struct TransactionCoordinatorShard: Sendable {
 
     // MARK: Timers
 
-    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
+    /// The time at which the next timer expires, or nil if none is set. The driver must then call `timePassed`.
     public var nextDeadline: Instant? { deadlines.next }
 
     /// Fires all expired timers.

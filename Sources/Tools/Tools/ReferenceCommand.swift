@@ -24,7 +24,7 @@ enum ReferenceCommand: Tool {
                 throw .usage("completion: the shells are bash, zsh and fish")
             }
             host.output.text(shell.script(Tools.pages))
-        case ("completion", nil): throw .usage("completion: a shell is needed")
+        case ("completion", nil): throw .usage("completion: specify bash, zsh or fish")
         case ("man", nil): host.output.text(ManualPage.overview(Tools.pages))
         case ("man", let tool?):
             guard let page = Tools.pages.first(where: { $0.name == tool }) else {

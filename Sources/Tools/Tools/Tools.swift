@@ -8,7 +8,7 @@ internal import ToolIO
 public import ToolKit
 
 /// The registry and dispatcher of all tools. A tool runs as `martlet topics …`, or as `kafka-topics.sh …` through a
-/// link with that name.
+/// symbolic link with that name.
 public enum Tools {
     /// The tools, grouped by task in the order of `martlet help`. To add a tool, add it to one section.
     static let sections: [(title: String, tools: [any Tool.Type])] = [

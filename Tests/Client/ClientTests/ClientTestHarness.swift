@@ -86,7 +86,7 @@ struct ClientTestHarness {
             configuration, producer: producer, consumer: consumer, share: share, seed: 42)
     }
 
-    /// Performs effects until there are none.
+    /// Performs the state machine's effects until none remain.
     mutating func run() throws {
         while true {
             try releaseHeld()
@@ -105,7 +105,7 @@ struct ClientTestHarness {
         for item in free { respond(to: item, with: metadata(try item.request())) }
     }
 
-    /// Advances the clock by `length`, running the core at each of its deadlines.
+    /// Advances the clock by `length`, running the state machine at each of its deadlines.
     mutating func advanceTime(by length: Duration) throws {
         let end = now + length
         try run()
@@ -243,7 +243,7 @@ struct ClientTestHarness {
         return response
     }
 
-    /// Encodes a response and delivers it to the core immediately.
+    /// Encodes a response and delivers it to the state machine immediately.
     mutating func respond(to item: PendingRequest, with response: some ResponseMessage) {
         do {
             let frame = try encodeResponse(

@@ -16,7 +16,7 @@ struct ConnectionTests {
             OutgoingRequest(DescribeClusterRequest()), to: to, within: limit, now: harness.now)
     }
 
-    @Test func `a call addressed to a node is sent to that node`() throws {
+    @Test func `the client sends a request for a specific node to that node`() throws {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
         let id = sendCall(&harness, .node(3))
         try harness.run()
@@ -36,7 +36,7 @@ struct ConnectionTests {
         #expect(harness.connectCount == 1)
     }
 
-    @Test func `a call to an unknown node refreshes metadata with backoff until the node appears`()
+    @Test func `the client refreshes metadata with backoff until a request's target node is known`()
         throws
     {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
@@ -49,7 +49,7 @@ struct ConnectionTests {
         #expect(harness.pendingRequests.map(\.node) == [9])
     }
 
-    @Test func `a call fails as unreachable when no server accepts connections`() throws {
+    @Test func `a request fails as unreachable when no server accepts connections`() throws {
         var cluster = ClientTestHarness.Cluster()
         cluster.unreachable = [1, 2, 3]
         var harness = ClientTestHarness(cluster)
@@ -62,7 +62,7 @@ struct ConnectionTests {
         #expect(harness.connectCount < 40, "connection attempts must back off")
     }
 
-    @Test func `a call fails as unresponsive when the server accepts connections but hangs`() throws
+    @Test func `a request fails as unresponsive when the server accepts connections but hangs`() throws
     {
         var cluster = ClientTestHarness.Cluster()
         cluster.hanging = [1]
@@ -72,7 +72,7 @@ struct ConnectionTests {
         #expect(harness.callResults[id] == .unresponsive(servers: ["h:9001"], limit: .seconds(5)))
     }
 
-    @Test func `a call is retried after its connection breaks`() throws {
+    @Test func `a request is retried after its connection breaks`() throws {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
         let id = sendCall(&harness, .node(2))
         try harness.run()
@@ -103,7 +103,7 @@ struct ConnectionTests {
         #expect(harness.pendingRequests.map(\.node) == [1])
     }
 
-    @Test func `a request timeout closes the connection and the call retries until its deadline`()
+    @Test func `a request timeout closes the connection and the client retries until its deadline`()
         throws
     {
         var configuration = ClientTestHarness.configuration
@@ -169,7 +169,7 @@ struct ConnectionTests {
         #expect(try RequestHeader(request: &again).requestApiVersion == 2)
     }
 
-    @Test func `a call fails when the server supports no common API version`() throws {
+    @Test func `a request fails when the server supports no common API version`() throws {
         var cluster = ClientTestHarness.Cluster()
         cluster.versions = [.describeCluster: 9...9]
         var harness = ClientTestHarness(cluster)
@@ -179,7 +179,7 @@ struct ConnectionTests {
             harness.callResults[id] == .unsupportedVersion(api: "DescribeCluster", peer: "h:9001"))
     }
 
-    @Test func `a call fails immediately when a broker client connects to a controller listener`()
+    @Test func `a request fails immediately when a broker client connects to a controller listener`()
         throws
     {
         var cluster = ClientTestHarness.Cluster()
@@ -194,7 +194,7 @@ struct ConnectionTests {
         #expect(message?.hasPrefix("h:9001 is a controller listener") == true)
     }
 
-    @Test func `a call goes to another bootstrap server when one hangs`() throws {
+    @Test func `the client tries another bootstrap server when one hangs`() throws {
         var configuration = ClientConfiguration(
             bootstrapServers: (1...3).map { ServerAddress(host: "h", port: 9_000 + $0) })
         configuration.requestTimeout = .seconds(30)
@@ -210,7 +210,7 @@ struct ConnectionTests {
     }
 
     /// A killed container's address disappears: connection attempts get no TCP reset, and DNS lookups are slow too.
-    @Test func `a call goes to another bootstrap server when a connection attempt stalls`() throws {
+    @Test func `the client tries another bootstrap server when a connection attempt stalls`() throws {
         for missing: Set<BrokerID> in [[1, 2], [1, 3], [2, 3]] {
             var cluster = ClientTestHarness.Cluster()
             cluster.stalled = missing

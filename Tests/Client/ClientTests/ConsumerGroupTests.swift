@@ -24,7 +24,7 @@ struct ConsumerGroupTests {
         return harness
     }
 
-    @Test func `the first heartbeat contains all fields and later heartbeats only changes`() throws
+    @Test func `a member's first heartbeat has all fields and later ones only the changed fields`() throws
     {
         var harness = try makeHarness { $0.remoteAssignor = "range" }
         let join = try harness.respondToConsumerGroupHeartbeat(epoch: 4, assigned: [0, 1])
@@ -186,7 +186,7 @@ struct ConsumerGroupTests {
         #expect(harness.core.assignment == [Self.t1])
     }
 
-    @Test func `a member defers an assignment with an unknown topic ID and rate-limits refreshes`()
+    @Test func `a member waits for metadata, with backoff, when assigned an unknown topic ID`()
         throws
     {
         var harness = try makeHarness()

@@ -76,7 +76,7 @@ struct ConsumerTests {
     }
 
     @Test
-    func `the consumer fetches from the preferred replica until its offset is out of range`()
+    func `the consumer uses the preferred read replica until it returns OFFSET_OUT_OF_RANGE`()
         throws
     {
         var harness = makeHarness { $0.rack = "b" }

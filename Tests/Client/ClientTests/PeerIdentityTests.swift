@@ -7,7 +7,7 @@ import WireMessages
 
 @testable import ClientCore
 
-@Suite("The client's check of node identities")
+@Suite("Client verification of node identity")
 struct PeerIdentityTests {
     private let address = ServerAddress(host: "kafka-1", port: 9092)
 

@@ -378,7 +378,7 @@ struct ProducerTests {
         #expect(sequences == [1, 2, 3])
     }
 
-    @Test func `the producer adapts when a topic is recreated with fewer partitions`() throws {
+    @Test func `the producer handles a topic that is recreated with fewer partitions`() throws {
         var harness = makeHarness(leaders: [1, 1, 1, 1])
         _ = try harness.send("t", 3, token: 1)
         try harness.advanceTime(by: .milliseconds(5))
@@ -412,7 +412,7 @@ struct ProducerTests {
         #expect(harness.pendingRequests.count == 1)
     }
 
-    @Test func `a fatal InitProducerId error fails waiting records and later records retry it`()
+    @Test func `a fatal InitProducerId error fails waiting records and is retried for new records`()
         throws
     {
         var harness = makeHarness()

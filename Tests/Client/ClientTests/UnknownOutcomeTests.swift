@@ -61,7 +61,7 @@ struct UnknownOutcomeTests {
     }
 
     @Test(arguments: [ErrorCode.none, .requestTimedOut, .notController])
-    func `a new topic that exists after an attempt that may have succeeded counts as created`(
+    func `a CreateTopics retry succeeds if an earlier attempt may have created the topic`(
         first: ErrorCode
     ) {
         #expect(isAttributed(.create, before: .absent, [first, .topicAlreadyExists]))

@@ -20,7 +20,7 @@ struct UnreadRecordsTests {
         }
     }
 
-    @Test func `the unread buffer reports the first unyielded offset of each partition`() {
+    @Test func `the consumer's record buffer reports the first unread offset of each partition`() {
         let unread = UnreadRecords()
         unread.fill(with: [run(Self.t0, 5...6), run(Self.t1, 0...1), run(Self.t0, 7...7)])
         #expect(unread.firstOffsets == [Self.t0: 5, Self.t1: 0])

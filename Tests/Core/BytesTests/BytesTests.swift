@@ -93,7 +93,7 @@ struct BytesTests {
         }
     }
 
-    @Test func `a slice of a slice reads and overwrites at the correct positions`() throws {
+    @Test func `a nested SharedBytes slice reads and writes at the correct positions`() throws {
         var reader = ByteReader(SharedBytes([9, 8, 0, 0, 0, 7, 6])[1..<7])
         #expect(try reader.int8() == 8)
         let rest = try reader.bytes(5)

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Balanced quotas and range assignment")
 struct AssignmentQuotaTests {
-    @Test func `even quotas account for the items that members already have`() {
+    @Test func `a balanced assignment counts the items that members already have`() {
         #expect(taken([3, 1, 2], of: BalancedQuota(of: 7, having: [3, 0, 0])) == [1])
         // Five items among three members: only the first two may receive a second item.
         #expect(taken([1, 1, 1], of: BalancedQuota(of: 5, having: [0, 0, 0])) == [1, 1])

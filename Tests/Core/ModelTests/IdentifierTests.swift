@@ -11,7 +11,7 @@ struct IdentifierTests {
     ]
 
     @Test(arguments: equivalentPairs)
-    func `canonically equivalent names are different identifiers`(first: String, second: String) {
+    func `Unicode-equivalent names are different identifiers`(first: String, second: String) {
         #expect(first == second)
         let (a, b) = (Identifier(first), Identifier(second))
         #expect(a != b)
@@ -24,7 +24,7 @@ struct IdentifierTests {
         #expect(sorted.reversed().sorted() == sorted)
     }
 
-    @Test func `a prefix matches bytes and ignores grapheme boundaries`() {
+    @Test func `identifier prefixes are matched by bytes, not by Unicode characters`() {
         #expect(Identifier("e\u{301}x").hasPrefix("e"))
         #expect(!Identifier("\u{212A}eys").hasPrefix("Ke"))
     }

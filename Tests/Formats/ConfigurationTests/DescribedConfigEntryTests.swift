@@ -14,7 +14,7 @@ struct DescribedSettingTests {
         try entry(name, in: entries).synonyms.map { "\($0.source.rawValue):\($0.name)=\($0.value)" }
     }
 
-    @Test func `the broker id is derived from the node id`() throws {
+    @Test func `DescribeConfigs derives broker.id from node.id`() throws {
         let entries = BrokerSettings(fromFile: ["node.id": "7"]).brokerEntries
         #expect(try entry("broker.id", in: entries).value == "7")
         #expect(try synonyms("broker.id", in: entries) == ["4:broker.id=7", "5:broker.id=-1"])
@@ -28,7 +28,7 @@ struct DescribedSettingTests {
         #expect(found.value == nil && found.synonyms.isEmpty && found.source == .defaultConfig)
     }
 
-    @Test func `a topic config lists broker synonyms only if its direct counterpart is set`() throws
+    @Test func `a topic config lists synonyms only if the matching broker config is set`() throws
     {
         var settings = BrokerSettings(fromFile: ["log.retention.hours": "2"])
         #expect(try entry("retention.ms", in: settings.topicEntries([:])).value == "7200000")
@@ -46,7 +46,7 @@ struct DescribedSettingTests {
             ])
     }
 
-    @Test func `the cluster default does not show one broker's override`() throws {
+    @Test func `describing the cluster-wide defaults omits per-broker overrides`() throws {
         var settings = BrokerSettings()
         _ = settings.replaceDynamic(
             clusterDefault: ["log.retention.ms": "9"], perBroker: ["log.retention.ms": "8"])
@@ -55,14 +55,14 @@ struct DescribedSettingTests {
         #expect(try synonyms("log.retention.ms", in: entries) == ["3:log.retention.ms=9"])
     }
 
-    @Test func `a listener config has the config without the prefix as a synonym`() throws {
+    @Test func `a listener-prefixed config lists the unprefixed config as a synonym`() throws {
         let name = "listener.name.outside.ssl.client.auth"
         let entries = BrokerSettings(fromFile: [name: "required"]).brokerEntries
         #expect(
             try synonyms(name, in: entries) == ["4:\(name)=required", "5:ssl.client.auth=none"])
     }
 
-    @Test func `an unknown key is listed as sensitive and read-only`() throws {
+    @Test func `DescribeConfigs lists an unknown key as sensitive and read-only`() throws {
         var settings = BrokerSettings(fromFile: ["plugin.static": "1"])
         #expect(
             settings.replaceDynamic(clusterDefault: [:], perBroker: ["plugin.dynamic": "2"]).isEmpty
@@ -75,7 +75,7 @@ struct DescribedSettingTests {
         }
     }
 
-    @Test func `a client metrics default has no synonyms`() throws {
+    @Test func `a client metrics config at its default value has no synonyms`() throws {
         #expect(try synonyms("interval.ms", in: DescribedConfigEntry.clientMetrics([:])) == [])
     }
 }

@@ -172,7 +172,7 @@ struct NodeConfigurationTests {
                 == ["CONTROLLER://kafka-1.brokers:19093", "OTHER://here:9094"])
     }
 
-    @Test func `an explicit controller address takes precedence over the voter address`() throws {
+    @Test func `an explicit controller address is advertised instead of the voter address`() throws {
         let bound = try parse("listeners=PLAINTEXT://:9092,CONTROLLER://fd00::7:9093")
         #expect(bound.advertisedControllerListeners.map(\.host) == ["fd00::7"])
         let advertised = try parse("advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://b:1")
@@ -194,7 +194,7 @@ struct NodeConfigurationTests {
         #expect(broker.advertisedControllerListeners.isEmpty)
     }
 
-    @Test func `an advertised port 0 becomes the bound port`() throws {
+    @Test func `port 0 in an advertised listener is replaced by the bound port`() throws {
         let node = try parse("advertised.listeners=PLAINTEXT://a:0")
             .advertising(boundPorts: ["PLAINTEXT": 4711, "CONTROLLER": 4712])
         #expect(node.advertisedListeners.map(\.port) == [4711])

@@ -58,7 +58,7 @@ struct NodeSASLConfigurationTests {
         #expect(node.settings.text(name, of: "SASL", by: .scram(.sha512)) == "0")
     }
 
-    @Test func `unsupported SASL mechanisms beside supported ones cause a warning`() throws {
+    @Test func `an unsupported SASL mechanism only warns if a supported one is enabled`() throws {
         let node = try parse(["sasl.enabled.mechanisms=PLAIN,GSSAPI"]).get()
         #expect(node.settings.mechanisms(of: "SASL") == [.plain])
         #expect(node.warnings.contains { $0.reason.contains("ignores GSSAPI") })

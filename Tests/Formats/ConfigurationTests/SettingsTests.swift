@@ -56,7 +56,7 @@ struct SettingsTests {
         ("log.retention.hour", "log.retention.hours"), ("num.partition", "num.partitions"),
         ("listener", "listeners"), ("advertised.listener", "advertised.listeners"),
     ])
-    func `a misspelled setting name suggests the closest known name`(
+    func `the closest known name is suggested for a misspelled setting`(
         misspelled: String, expected: String
     ) {
         #expect(Settings.nearest(to: misspelled, in: Settings.broker) == expected)
@@ -88,7 +88,7 @@ struct SettingsTests {
         #expect(problem?.value == "[hidden]")
     }
 
-    @Test func `double values are formatted as in Java`() {
+    @Test func `floating-point config values are formatted as in Java`() {
         #expect(SettingKind.double.canonical("0.50") == "0.5")
         #expect(SettingKind.double.canonical("1e20") == "1.0E20")
         #expect(

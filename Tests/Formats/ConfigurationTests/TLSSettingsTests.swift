@@ -14,7 +14,7 @@ struct TLSSettingsTests {
         return nil
     }
 
-    @Test func `obsolete protocol versions are ignored with a warning`() throws {
+    @Test func `obsolete TLS versions are ignored with a warning`() throws {
         let values = ["ssl.enabled.protocols": "TLSv1.2,TLSv1.1,TLSv1", "ssl.protocol": "SSL"]
         #expect(try settings(values).versions == [.tls12])
         let warnings = TLSSettings.warnings { values[$0] }
@@ -122,7 +122,7 @@ struct TLSSettingsTests {
                 == .pkcs12File("/new", password: "a"))
     }
 
-    @Test func `listener-prefixed settings are described by their full name, hiding passwords`()
+    @Test func `listener-prefixed configs are described by full name with passwords hidden`()
         throws
     {
         let node = try node(

@@ -4,7 +4,7 @@ import Testing
 @Suite("Throttled replicas")
 struct ThrottledReplicasTests {
     @Test(arguments: ["*", "0:1,3:2"])
-    func `a throttle applies to all replicas for a wildcard and otherwise to those listed`(
+    func `a replication throttle applies to the listed replicas, or to all for a wildcard`(
         text: String
     ) {
         let replicas = ThrottledReplicas(text)

@@ -75,7 +75,7 @@ struct BatchValidatorTests {
         #expect(rejection(small)?.errorCode == .invalidRecord)
     }
 
-    @Test func `a bad CRC gives CORRUPT_MESSAGE, and a bad field with a valid CRC does not`() {
+    @Test func `an invalid batch header gives CORRUPT_MESSAGE only if the CRC is wrong`() {
         for index in 17..<GoldenBatches.lz4.count {
             var bytes = GoldenBatches.lz4.array
             bytes[index] ^= 0x04
@@ -98,7 +98,7 @@ struct BatchValidatorTests {
         #expect(rejection(none) == .inconsistentCount(records: 0, lastOffsetDelta: 2))
     }
 
-    @Test func `control batches and broker-only attribute bits are rejected from producers`() {
+    @Test func `a control batch from a producer is rejected`() {
         let control = forged(GoldenBatches.plain) { $0[22] |= 0x20 }
         #expect(rejection(control) == .controlBatch)
     }
@@ -191,7 +191,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: GoldenBatches.all)
-    mutating func `records without a key are reported for a compacted topic`(payload: SharedBytes) {
+    mutating func `records without a key are rejected for a compacted topic`(payload: SharedBytes) {
         rules.isCompacted = true
         let found = rejection(payload)
         #expect(found == .invalidRecords([RecordRejection(index: 1, reason: .missingKey)]))
@@ -200,7 +200,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: GoldenBatches.all)
-    mutating func `records with out-of-range timestamps are reported`(payload: SharedBytes) {
+    mutating func `records with out-of-range timestamps are rejected`(payload: SharedBytes) {
         rules.timestampBeforeMax = .milliseconds(96)
         let low: Timestamp = 1_700_000_000_004
         let late = Timestamp(Self.now.rawValue + 3_600_000)

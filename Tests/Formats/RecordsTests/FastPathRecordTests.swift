@@ -4,7 +4,7 @@ import Testing
 
 @testable import Records
 
-@Suite("PlainRecord")
+@Suite("Fast-path record parser")
 struct FastPathRecordTests {
     /// Generates a record that usually fits the fast path, followed by padding, with up to two corrupted bytes.
     private func record(_ random: inout PRNG) -> SharedBytes {

@@ -70,7 +70,7 @@ struct OAuthBearerTests {
         #expect(throws: inToken) { try authenticate("\(header).e30.", rules) }
     }
 
-    @Test func `a token is rejected outside its validity period plus the clock skew`() throws {
+    @Test func `a JWT is rejected outside its validity period, allowing for clock skew`() throws {
         #expect(throws: Never.self) { try authenticate(Fixture.ecToken, at: 2029, rules) }
         #expect(throws: ServerAuthenticationError.self) {
             try authenticate(Fixture.ecToken, at: 2030, rules)
@@ -81,7 +81,7 @@ struct OAuthBearerTests {
         }
     }
 
-    @Test func `a token with the wrong issuer, audience, scopes or subject claim is rejected`() {
+    @Test func `a JWT with the wrong issuer, audience, scopes or subject claim is rejected`() {
         let changes: [(inout JWTValidationRules) -> Void] = [
             { $0.issuer = "https://other.example" }, { $0.audiences = ["elsewhere"] },
             { $0.scopes = ["read", "admin"] }, { $0.subjectClaim = "email" },
@@ -98,7 +98,7 @@ struct OAuthBearerTests {
         #expect(throws: Never.self) { try authenticate(Fixture.rsaToken, rules) }
     }
 
-    @Test func `an unsigned token is accepted only if unsigned tokens are enabled`() throws {
+    @Test func `an unsigned JWT is accepted only if unsigned tokens are enabled`() throws {
         let credentials = try ClientCredentials(
             .oauthBearer,
             options: [

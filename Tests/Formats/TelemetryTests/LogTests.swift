@@ -83,7 +83,7 @@ struct LogTests {
         #expect(sink.lines[0].utf8.count < 1200)
     }
 
-    @Test func `peer events are logged once per interval with a count of suppressed lines`() {
+    @Test func `repeated log events from a peer are rate-limited and the rest are counted`() {
         let sink = RecordingLogSink()
         let logging = sink.logging()
         let log = logging.log("net")
@@ -97,7 +97,7 @@ struct LogTests {
         #expect(sink.lines.last?.hasSuffix("peer=10.0.0.5:9 suppressed=4") ?? false)
     }
 
-    @Test func `the suppressed line count is reported even if no further event occurs`() {
+    @Test func `the number of suppressed log lines is reported even if no event follows`() {
         let sink = RecordingLogSink()
         let logging = sink.logging()
         for _ in 0..<3 { logging.log("net").write(.warn, "invalidFrame", peer: "a") }

@@ -27,7 +27,7 @@ struct MetricsTests {
                 """)
     }
 
-    @Test func `a counter series keeps the count of a retired counter`() {
+    @Test func `a metric series keeps its total when a counter is unregistered`() {
         let metrics = Metrics()
         let cell = metrics.counter(MetricCatalog.isrShrinks)
         cell.add(5)

@@ -14,7 +14,7 @@ struct CalendarTests {
         #expect(Timestamp(time).iso8601 == text)
     }
 
-    @Test func `every day of a 400-year cycle round-trips and follows the previous day`() {
+    @Test func `date conversion round-trips for every day of a 400-year calendar cycle`() {
         var expected = CivilDate(year: -200, month: 1, day: 1)
         let start = expected.daysSince1970
         for days in start...start + 146_097 {

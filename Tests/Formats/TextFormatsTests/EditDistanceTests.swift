@@ -9,7 +9,7 @@ struct EditDistanceTests {
         #expect(EditDistance.levenshtein.between("", "ab", limit: 2) == 2)
     }
 
-    @Test func `only optimal string alignment counts a swap as one edit`() {
+    @Test func `swapping adjacent letters is one edit only in optimal string alignment`() {
         #expect(EditDistance.levenshtein.between("topci", "topic", limit: 2) == 2)
         #expect(EditDistance.optimalStringAlignment.between("topci", "topic", limit: 1) == 1)
     }

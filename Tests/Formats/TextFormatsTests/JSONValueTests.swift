@@ -21,7 +21,7 @@ struct JSONValueTests {
         #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
     }
 
-    @Test func `member order, duplicate names and number text survive a round trip`() throws {
+    @Test func `a JSON round trip preserves key order, duplicate keys and number text`() throws {
         let text = #"{"z":1.50,"a":[-0,1E+400,123456789012345678901234567890],"z":true,"m":{}}"#
         let json = try JSONValue(parsing: text)
         #expect(json.members?.map(\.name) == ["z", "a", "z", "m"])
@@ -29,7 +29,7 @@ struct JSONValueTests {
         #expect(try JSONValue(parsing: json.text(layout: .pretty)) == json)
     }
 
-    @Test func `the last duplicate member wins unless the options reject duplicates`() throws {
+    @Test func `the last duplicate JSON key wins unless duplicates are disallowed`() throws {
         let text = #"{"a":false,"\u0061":true}"#
         #expect(try JSONValue(parsing: text)["a"]?.bool == true)
         let options = JSONValue.ParseOptions(allowsDuplicateNames: false)
@@ -38,11 +38,11 @@ struct JSONValueTests {
         }
     }
 
-    @Test func `member lookup does not normalize Unicode`() throws {
+    @Test func `JSON key lookup does not normalize Unicode`() throws {
         #expect(try JSONValue(parsing: #"{"\u00e9":1}"#)["e\u{301}"] == nil)
     }
 
-    @Test func `a surrogate pair escape is decoded to one scalar`() throws {
+    @Test func `an escaped surrogate pair in JSON decodes to one Unicode scalar`() throws {
         #expect(
             try JSONValue(parsing: #""\ud83d\uDE00\udbff\udfff""#) == .string("\u{1F600}\u{10FFFF}")
         )
@@ -51,14 +51,14 @@ struct JSONValueTests {
     @Test(arguments: [
         #"\ud83d"#, #"\ude00"#, #"\ud83dx"#, #"\ud83d\u0041"#, #"\ude00\ud83d"#, #"\ud83d\ud83d"#,
     ])
-    func `an unpaired surrogate escape is rejected`(_ escape: String) {
+    func `an unpaired surrogate escape in JSON is rejected`(_ escape: String) {
         #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: "\"\(escape)\"") }
     }
 
     @Test(arguments: [
         "+1", "01", "1.", ".5", "-", "1e", "1e+-1", "NaN", "\"\n\"", #""\u+041""#, #"{"a":1,}"#,
     ])
-    func `syntax outside RFC 8259 is rejected`(_ text: String) {
+    func `JSON syntax outside RFC 8259 is rejected`(_ text: String) {
         #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
     }
 
@@ -71,7 +71,7 @@ struct JSONValueTests {
         }
     }
 
-    @Test func `a value at the maximum depth is accepted and a deeper one is rejected`() throws {
+    @Test func `JSON at the maximum depth is accepted and deeper JSON is rejected`() throws {
         let options = JSONValue.ParseOptions(depthMax: 3)
         _ = try JSONValue(parsing: #"[{"a":1}]"#, options: options)
         #expect(throws: JSONValue.ParseError.self) {
@@ -79,12 +79,12 @@ struct JSONValueTests {
         }
     }
 
-    @Test func `a string with too many combining marks is rejected`() {
+    @Test func `a JSON string with too many Unicode combining marks is rejected`() {
         let text = "\"" + String(repeating: #"\u0301"#, count: 2_000) + "\""
         #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
     }
 
-    @Test func `a parse error reports its position, line and column`() throws {
+    @Test func `a JSON parse error reports its position, line and column`() throws {
         let error = try #require(throws: JSONValue.ParseError.self) {
             try JSONValue(parsing: "[\n\"ü\", x]")
         }
@@ -92,7 +92,7 @@ struct JSONValueTests {
         #expect(error.description == "not JSON: expected a value at character 7")
     }
 
-    @Test func `integers are converted exactly at the 64-bit limits`() {
+    @Test func `JSON integers are converted exactly at the 64-bit limits`() {
         #expect(JSONNumber(Int64.max).int64 == .max)
         #expect(JSONNumber(Int64.min).int64 == .min)
         #expect(JSONNumber(UInt64.max).uint64 == .max)
@@ -107,13 +107,13 @@ struct JSONValueTests {
         ("1.5", nil), ("1e19", nil), ("1e99999999999999999999", nil),
         ("1e-99999999999999999999", nil),
     ])
-    func `a number with a fraction or exponent is an integer only if it is exact`(
+    func `a JSON number converts to an integer only if its value is a whole number`(
         text: String, value: Int64?
     ) throws {
         #expect(try #require(JSONNumber(text: text)).int64 == value)
     }
 
-    @Test func `conversions to and from Double accept only finite values`() {
+    @Test func `JSON numbers convert to and from Double only for finite values`() {
         #expect(JSONNumber(1e-7)?.double == 1e-7)
         #expect(JSONNumber(text: "1e400")?.double == nil)
         #expect(JSONNumber(Double.nan) == nil)

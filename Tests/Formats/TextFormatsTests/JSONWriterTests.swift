@@ -24,12 +24,12 @@ struct JSONWriterTests {
                 + "{\"x\":null,\"y\":true}]")
     }
 
-    @Test func `the pretty layout indents members and keeps empty containers on one line`() throws {
+    @Test func `pretty-printed JSON is indented and keeps empty containers on one line`() throws {
         let json = try JSONValue(parsing: #"{"a":[1,{}],"b":[]}"#)
         #expect(json.text(layout: .pretty) == "{\n  \"a\": [\n    1,\n    {}\n  ],\n  \"b\": []\n}")
     }
 
-    @Test func `the escaping style selects the spelling of control characters`() {
+    @Test func `the JSON writer escapes control characters in the configured style`() {
         let json = JSONValue.string("\u{8}\u{c}\u{1f}\n")
         #expect(json.text() == #""\b\f\u001F\n""#)
         #expect(json.text(escaping: .lowercaseHex) == #""\u0008\u000c\u001f\n""#)

@@ -41,7 +41,7 @@ struct PropertiesTests {
         }
     }
 
-    @Test func `both output formats escape properties so that they can be parsed again`() throws {
+    @Test func `written properties are escaped so that they parse to the same values`() throws {
         var properties = Properties()
         properties["z key"] = "  a=b c\n"
         properties["a"] = "\\"

@@ -57,7 +57,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test func `the independent codec's golden encodings round-trip for every message`() throws {
+    @Test func `golden encodings from the Python reference codec round-trip`() throws {
         let path = GeneratedMessageTypes.testDirectory + "/golden.txt"
         let golden = try String(contentsOfFile: path, encoding: .utf8)
         var checked: Set<String> = []
@@ -75,7 +75,7 @@ struct RoundTripTests {
     }
 
     /// Writes field values by name for `independent_codec.py check` if MARTLET_WIRE_DUMP names a file.
-    @Test func `random messages are dumped for the independent codec when requested`() throws {
+    @Test func `random messages are exported on request for the Python reference codec`() throws {
         guard let path = ProcessInfo.processInfo.environment["MARTLET_WIRE_DUMP"] else { return }
         var lines = ""
         for it in GeneratedMessageTypes.cases {

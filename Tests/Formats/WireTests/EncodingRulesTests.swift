@@ -87,7 +87,7 @@ struct EncodingRulesTests {
 
 @Suite("Decoding rules")
 struct DecodingRulesTests {
-    @Test func `any negative length decodes as null`() throws {
+    @Test func `any negative length prefix decodes as null`() throws {
         var reader = ByteReader([0xff, 0xff, 0xff, 0xf0, 0])
         #expect(try MetadataRequest(from: &reader, version: 1).topics == nil)
     }

@@ -72,7 +72,7 @@ struct SchemaCheckerTests {
             "the API has no stable version"
         ),
     ])
-    func `the checker reports each schema error with its line`(
+    func `the schema checker reports each error with its line number`(
         text: String, line: Int, reason: String?
     ) throws {
         let errors = SchemaChecker.check([try SchemaParser.parse(text, file: "f")])
@@ -80,7 +80,7 @@ struct SchemaCheckerTests {
         #expect(errors == expected)
     }
 
-    @Test func `the checker reports API keys and names duplicated across files`() throws {
+    @Test func `the schema checker reports API keys and names duplicated across files`() throws {
         let text = "api 1 A\nlisteners broker\nrequest v0\nresponse v0"
         let one = try SchemaParser.parse(text, file: "x/1.schema")
         let two = try SchemaParser.parse(text, file: "y/1.schema")

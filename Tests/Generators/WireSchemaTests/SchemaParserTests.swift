@@ -37,7 +37,7 @@ struct SchemaParserTests {
         #expect(SchemaChecker.check([file]) == [])
     }
 
-    @Test func `fields inherit the versions of their enclosing message or struct`() throws {
+    @Test func `schema fields inherit the versions of their enclosing message or struct`() throws {
         let fields = try SchemaParser.parse(fetch, file: "fetch").messages[0].fields
         #expect(fields[0].versions == VersionRange(4, 14))
         #expect(fields[0].documentation == ["Who asks."])
@@ -72,7 +72,7 @@ struct SchemaParserTests {
         ("data A v3-1", 1, "‘v3-1’ is an empty version range"),
         ("data A v3+", 1, "‘v3+’ needs an upper bound"),
         ("data A v0 flexible 1", 1, "flexible versions must have the form ‘v9+’"),
-        ("request v0", 1, "request without an API"),
+        ("request v0", 1, "request requires an api line"),
         ("api 1 A\napi 2 B", 2, "a file can define only one API"),
         ("api 1 A\nlisteners moon", 2, "‘moon’ is neither broker nor controller"),
         ("message A v0", 1, "‘message’ is not a known keyword"),
@@ -84,7 +84,7 @@ struct SchemaParserTests {
             "fields must precede common structs"
         ),
     ])
-    func `the parser reports a syntax error with its line`(text: String, line: Int, reason: String)
+    func `the schema parser reports a syntax error's line`(text: String, line: Int, reason: String)
     {
         #expect(throws: SchemaError(SourceLocation(file: "f", line: line), reason)) {
             _ = try SchemaParser.parse(text, file: "f")

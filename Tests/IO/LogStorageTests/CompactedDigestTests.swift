@@ -32,7 +32,7 @@ struct CompactedDigestTests {
         }
     }
 
-    /// Builds digest marks after the batches at `ends`, as a scan would.
+    /// Builds the digests of the offset ranges that end at `ends`, as an integrity scan would.
     private func marks(_ batches: [RecordBatchHeader], after ends: Set<Int64>) -> [RangeDigest] {
         var (marks, digest, isWhole, next): ([RangeDigest], _, _, _) = (
             [], BatchDigest(), true, Offset.zero

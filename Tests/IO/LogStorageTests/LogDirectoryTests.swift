@@ -30,7 +30,7 @@ struct LogDirectoryTests {
         _ = try LogDirectory("/data", on: system)
     }
 
-    @Test func `checkPresent throws after the log directory is removed or unmounted`() throws {
+    @Test func `a removed or unmounted log directory is detected`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         #expect(throws: FileError.self) { try directory.checkPresent() }

@@ -4,12 +4,12 @@ import Model
 import TestSupport
 import Testing
 
-@Suite("Recovery of a log that has no other copy")
+@Suite("Recovery of an unreplicated log")
 struct MidLogCorruptionTests {
     private let log = TestLog.directory + "/00000000000000000000.log"
 
-    /// Builds a log of ten batches that are `apart` milliseconds apart. With `isRolled`, the last five are in a second
-    /// segment.
+    /// Builds a log of ten batches that are `timestampStep` milliseconds apart. With `isRolled`, the last five are in a
+    /// second segment.
     private func makeTest(isRolled: Bool = false, timestampStep: Int64 = 1000) throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.isOnlyCopy = true
@@ -38,7 +38,7 @@ struct MidLogCorruptionTests {
     /// Corrupts each byte of a batch, including fields outside the CRC. A leader epoch that is too high is detected at
     /// the next batch.
     @Test(arguments: [false, true])
-    func `a log with no other copy fails to open if it is corrupt in the middle`(isRolled: Bool)
+    func `an unreplicated log fails to open if it is corrupt in the middle`(isRolled: Bool)
         throws
     {
         let test = try makeTest(isRolled: isRolled)
@@ -56,7 +56,7 @@ struct MidLogCorruptionTests {
         }
     }
 
-    @Test func `a log with no other copy fails to open if a sealed segment is too short`() throws {
+    @Test func `an unreplicated log fails to open if a sealed segment is too short`() throws {
         let test = try makeTest(isRolled: true, timestampStep: 3_600_000)
         let bytes = test.system.contents(log)!
         test.system.write(Array(bytes[..<(bytes.count / 5 * 4)]), to: log)
@@ -82,7 +82,7 @@ struct MidLogCorruptionTests {
         #expect(test.log.recoveryReport.truncatedBytes == size * 7)
     }
 
-    @Test func `a log with no other copy is truncated if only its last batch is corrupt`() throws {
+    @Test func `an unreplicated log is truncated if only its last batch is corrupt`() throws {
         var test = try makeTest()
         var bytes = test.system.contents(log)!
         bytes[bytes.count - 1] ^= 1
@@ -92,7 +92,7 @@ struct MidLogCorruptionTests {
     }
 
     /// A power failure can lose any subset of the unsynced sectors.
-    @Test func `a log with no other copy opens after losing any subset of its unsynced sectors`()
+    @Test func `an unreplicated log opens after losing any subset of its unsynced sectors`()
         throws
     {
         for seed in 1...200 as ClosedRange<UInt64> {

@@ -107,7 +107,7 @@ struct PartitionLogFilesTests {
         .directory("/data"),
     ]
 
-    @Test func `only the first commit syncs partition.metadata and the directories`() throws {
+    @Test func `only a log's first flush syncs partition.metadata and the directories`() throws {
         var test = try TestLog()
         try test.append([1])
         let ticket = try #require(test.log.prepareFlush())
@@ -127,9 +127,9 @@ struct PartitionLogFilesTests {
         #expect(rows(test, "leader-epoch-checkpoint") == ["0", "1", "0 0"])
     }
 
-    /// The process was killed before its first commit, so the next commit must also sync the topic id.
+    /// The process was killed before its first flush, so the next flush must also sync the topic id.
     @Test
-    func `the first commit after a process crash syncs partition.metadata and the directories`()
+    func `the first flush after a process crash syncs partition.metadata and the directories`()
         throws
     {
         var test = try TestLog()
@@ -211,7 +211,7 @@ struct PartitionLogFilesTests {
         #expect(slice.isEmpty)
     }
 
-    @Test func `a slice stays readable after its segment is deleted`() throws {
+    @Test func `a log slice stays readable after its segment is deleted`() throws {
         var test = try TestLog()
         try test.append([1])
         try test.log.roll(now: 0)
@@ -268,7 +268,7 @@ struct PartitionLogFilesTests {
         #expect(try test.readAll().map(\.baseOffset) == [0])
     }
 
-    @Test func `isRenamed does not block while a segment removal is syncing`() throws {
+    @Test func `checking a segment deletion's progress does not block while it syncs files`() throws {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
         var pollCount = 0

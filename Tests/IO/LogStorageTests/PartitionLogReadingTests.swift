@@ -16,7 +16,7 @@ struct PartitionLogReadingTests {
         return test
     }
 
-    @Test func `sequential reads need only a few disk calls each`() throws {
+    @Test func `sequential log reads need only a few disk calls each`() throws {
         let test = try makeTest(batches: 2000)
         var offset: Offset = 0
         var calls: [Int] = []
@@ -54,7 +54,7 @@ struct PartitionLogReadingTests {
         #expect(test.system.calls == before)
     }
 
-    @Test func `a read returns whole batches within maxBytes, and at least one with minOneBatch`()
+    @Test func `a log read returns whole batches within maxBytes, or one larger batch if allowed`()
         throws
     {
         let test = try makeTest()
@@ -72,7 +72,7 @@ struct PartitionLogReadingTests {
         #expect(try test.log.bytes(from: 10, upTo: 20) == Int64(10 * size))
     }
 
-    @Test func `a read excludes a batch that spans the upper bound`() throws {
+    @Test func `a log read excludes a batch that extends past the maximum offset to read`() throws {
         var test = try TestLog()
         try test.append([1, 2, 3])
         try test.append([4, 5, 6])

@@ -35,7 +35,7 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.recoveryReport.hasLostSyncedData)
     }
 
-    @Test func `a truncation stays unsynced until a sync that started after it completes`() throws {
+    @Test func `a log truncation becomes durable only through a sync that starts after it`() throws {
         var test = try makeTest()
         let earlier = try #require(test.log.prepareFlush())
         try test.log.truncate(to: 8, now: 0)

@@ -43,7 +43,7 @@ struct SnapshotStoreTests {
         #expect(try reader.read(at: 5, count: 1).isEmpty)
     }
 
-    @Test func `removeAll deletes older snapshots, and incomplete ones are never listed`() throws {
+    @Test func `the snapshot store deletes older snapshots and never lists incomplete ones`() throws {
         let (system, store) = try makeStore()
         for offset in [100, 5, 20] as [Int64] {
             var writer = try store.create(id(offset, 1))

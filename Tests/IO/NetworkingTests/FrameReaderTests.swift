@@ -143,7 +143,7 @@ struct FrameReaderTests {
         #expect(kept == [[1, 2, 3]])
     }
 
-    @Test func `without framing, each read is delivered unchanged`() throws {
+    @Test func `the frame reader delivers each read unchanged when framing is disabled`() throws {
         var feed = ReaderHarness(.none)
         _ = try feed.read([71, 69, 84, 32], limit: 3)
         _ = try feed.read([32, 47], limit: .max)

@@ -18,7 +18,7 @@ struct ReceivingTests {
         #expect(try recorder.frames(3) == [[1, 2, 3], [], [4]])
     }
 
-    @Test func `many frames are delivered in order`() throws {
+    @Test func `a connection delivers many received frames in order`() throws {
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -29,7 +29,7 @@ struct ReceivingTests {
         #expect(frames.enumerated().allSatisfy { $1.utf8 == "frame \($0)" })
     }
 
-    @Test func `a large frame is delivered complete`() throws {
+    @Test func `a connection delivers a large received frame intact`() throws {
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port)
         let (_, recorder) = try server.accepted.take()

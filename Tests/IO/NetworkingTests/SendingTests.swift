@@ -39,7 +39,7 @@ struct SendingTests {
         #expect((peer.receive(expected.count) == Array(expected)) as Bool)
     }
 
-    @Test func `uncached file regions and other File implementations are sent in order`() throws {
+    @Test func `regions of uncached files and of in-memory files are sent in order`() throws {
         defer { cleanUp() }
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port)
@@ -109,7 +109,7 @@ struct SendingTests {
         #expect(error.description.contains("corrupt"))
     }
 
-    @Test func `file verification starts at a unit boundary and handles units larger than a read`()
+    @Test func `verification of sent file data starts at a batch boundary and handles large batches`()
         throws
     {
         let content = (0..<100).map { UInt8($0 / 10) }
@@ -145,7 +145,7 @@ struct SendingTests {
         #expect(left?.advanced(70, true) == nil)
     }
 
-    @Test func `verification catches up in bounded reads when the last unit boundary is far back`()
+    @Test func `verification of sent file data uses bounded reads when its start is far behind`()
         throws
     {
         let size = 100_000
@@ -219,7 +219,7 @@ struct SendingTests {
         #expect((slow.receive(content.count) == content) as Bool)
     }
 
-    @Test(arguments: [false, true]) func `a file shorter than its region fails the send`(
+    @Test(arguments: [false, true]) func `sending a file region fails if the file is shorter than the region`(
         isClosed: Bool
     )
         throws
@@ -279,7 +279,7 @@ struct SendingTests {
         #expect(try recorder.events.take() == .closed(.closedLocally))
     }
 
-    @Test func `a discarding close drops the queued data and closes immediately`() throws {
+    @Test func `closing a connection without flushing drops the queued data immediately`() throws {
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)
         let (handle, recorder) = try server.accepted.take()

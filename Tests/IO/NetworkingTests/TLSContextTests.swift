@@ -65,7 +65,7 @@ struct TLSContextTests {
             certificates.settings(.pkcs12File("\(certificates.path)/old.jks", password: "x")))
         #expect(message.contains("keytool -importkeystore"))
         let text = certificates.settings(.pkcs12File("\(certificates.path)/ca.pem", password: "x"))
-        #expect(loadError(text).contains("is PEM"))
+        #expect(loadError(text).contains("is in PEM format"))
     }
 
     @Test func `an inter-node certificate is rejected if the node's own trust store rejects it`()

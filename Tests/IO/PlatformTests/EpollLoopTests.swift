@@ -46,7 +46,7 @@ struct EpollLoopTests {
         for index in 0..<2_000 { #expect(try running.run { index } == index) }
     }
 
-    @Test func `batched and immediate posts from another loop run in posting order`() throws {
+    @Test func `batched and immediate tasks from another event loop run in posting order`() throws {
         let (sender, receiver) = (try RunningLoop(), try RunningLoop())
         let loop = receiver.loop
         for round in 0..<500 {
@@ -64,7 +64,7 @@ struct EpollLoopTests {
         }
     }
 
-    /// Covers tasks posted both before and after the loop drains its mailbox.
+    /// Covers tasks posted both before and after the loop drains its task queue.
     @Test func `the event loop runs tasks that it posts to itself in any phase of an iteration`()
         throws
     {
@@ -93,7 +93,7 @@ struct EpollLoopTests {
         withExtendedLifetime(descriptor) {}
     }
 
-    @Test func `a batched post wakes the target when sent from a plain thread or a stopping loop`()
+    @Test func `an event loop wakes for a batched task from a non-loop thread or a stopping loop`()
         throws
     {
         let receiver = try RunningLoop()

@@ -70,7 +70,7 @@ final class FlushQueueTests {
         #expect(begin() == nil)
     }
 
-    @Test func `busySince is the start of the oldest running sync and ignores blocking tasks`()
+    @Test func `the flusher reports the start time of its oldest sync and ignores blocking tasks`()
         throws
     {
         requestSync(0..<1)
@@ -88,7 +88,7 @@ final class FlushQueueTests {
         #expect(queue.busySince == nil)
     }
 
-    @Test func `the flusher counts a task as blocking only while a sync waits for it`() {
+    @Test func `the flusher reports a blocking task as a delay only while a sync waits for it`() {
         queue.add {}
         #expect(begin(at: 30) != nil)
         queue.markSyncsComplete()

@@ -112,7 +112,7 @@ struct LinuxFileSystemTests {
         #expect(!files.exists(path))
     }
 
-    @Test func `lastWritten returns a file's modification time`() throws {
+    @Test func `the file system reports a file's modification time`() throws {
         let before = Timestamp(Int64(time(nil)) * 1_000 - 2_000)
         let path = directory.path + "/a"
         try files.open(path, .create).write([SharedBytes([1])], at: 0)

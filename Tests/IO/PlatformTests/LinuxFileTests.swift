@@ -61,7 +61,7 @@ struct LinuxFileTests {
         #expect(TestSystemCalls.allocatedBytes(file.path) >= 1 << 20)
     }
 
-    @Test func `a range is resident after a write and not after page cache eviction`() throws {
+    @Test func `a file range is reported as cached after a write but not after its eviction`() throws {
         let file = try make()
         let mebibyte = SharedBytes([UInt8](repeating: 5, count: 1 << 20))
         try file.write([mebibyte], at: 0)
@@ -115,7 +115,7 @@ struct LinuxFileTests {
         #expect(!file.isResident(at: 8192, count: 4096))
     }
 
-    @Test func `data read from disk is not reported as resident until it is verified`() throws {
+    @Test func `data read from disk is not reported as cached until it is verified`() throws {
         let file = try makeCold()
         #expect(try file.read(at: 100, count: 10_000).count == 10_000)
         #expect(!file.isResident(at: 100, count: 10_000))

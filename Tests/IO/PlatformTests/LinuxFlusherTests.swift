@@ -38,7 +38,7 @@ struct LinuxFlusherTests {
         func close() {}
     }
 
-    @Test(arguments: [1, 3, 100]) func `a sync completes on the requesting loop`(count: Int) throws
+    @Test(arguments: [1, 3, 100]) func `a file sync completes on the requesting event loop`(count: Int) throws
     {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
@@ -83,7 +83,7 @@ struct LinuxFlusherTests {
         #expect(!FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2100 << 20 })
     }
 
-    @Test(arguments: [1, 100]) func `new files sync along with their directories`(count: Int)
+    @Test(arguments: [1, 100]) func `the flusher syncs new files together with their directories`(count: Int)
         throws
     {
         let loop = try RunningLoop()

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Platform
 
-@Suite("EpollLoop teams")
+@Suite("Event loops that share threads")
 struct LoopTeamTests {
     private let (first, second): (RunningLoop, RunningLoop)
 
@@ -35,7 +35,7 @@ struct LoopTeamTests {
         throw BlockingTestQueue<R>.TimedOut()
     }
 
-    @Test func `a task for a sleeping loop runs on the sender's thread as the target loop`() throws
+    @Test func `an event loop runs a task for a sleeping event loop on its own thread`() throws
     {
         let (helper, helped) = (first.loop, second.loop)
         #expect(try runOnSleepingLoop { helped.isCurrent && !helper.isCurrent })

@@ -53,7 +53,7 @@ struct TimerHeapTests {
         #expect(heap.count == 1)
     }
 
-    @Test func `popDue skips timers that were scheduled after the mark`() {
+    @Test func `the timer heap defers timers that were scheduled while expired timers run`() {
         var heap = TimerHeap()
         _ = heap.arm(at: .zero) {}
         let mark = heap.mark

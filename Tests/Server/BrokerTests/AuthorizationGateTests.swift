@@ -9,7 +9,7 @@ import Wire
 
 @Suite("ACL checks and client addresses")
 struct AuthorizationGateTests {
-    @Test func `exactly the APIs that the broker serves have an authorization check`() {
+    @Test func `every supported API has an authorization check, and no other API has one`() {
         let served = Set(APITable.supported.entries.map(\.key))
         #expect(served == Set(AuthorizationGate.all.keys))
     }

@@ -35,7 +35,7 @@ struct BrokerStorageTests {
         #expect(place(2) == ["/c", "/c"])
     }
 
-    @Test func `a replica is created in its preferred directory, once and while that is online`() {
+    @Test func `a preferred log directory is used only once and only if it is online`() {
         let name = TopicPartition("orders", 0)
         storage.prefer(storage.directories[2], for: name)
         #expect(storage.place(name)?.path == "/c")
@@ -53,7 +53,7 @@ struct BrokerStorageTests {
         #expect(storage.place() == nil)
     }
 
-    @Test func `a removed log's checkpoint entries are cleared only by a write that starts later`()
+    @Test func `a removed log's entries are cleared only by a checkpoint started after removal`()
     {
         let directory = storage.directories[0]
         let (first, next) = (TopicPartition("first", 0), TopicPartition("next", 0))

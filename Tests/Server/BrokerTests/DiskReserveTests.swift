@@ -91,7 +91,7 @@ struct DiskReserveTests {
         #expect(reserve.isHeld)
     }
 
-    /// Two of three directories share a disk.
+    /// In this test, two of the three log directories share a disk.
     @Test func `releasing the disk reserve marks only directories on the same disk as full`() throws
     {
         let loop = VirtualLoop()

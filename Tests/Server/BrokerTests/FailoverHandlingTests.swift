@@ -142,7 +142,7 @@ struct FailoverHandlingTests {
         loop.run(.milliseconds(10))
     }
 
-    /// Lets broker 2 replicate everything, which commits it.
+    /// Makes broker 2 replicate the whole log, which commits all records.
     private func replicate() throws {
         loop.run(.milliseconds(100))
         try TestClient(of: shard).fetch(from: logEnd?.rawValue ?? 0, as: 2)
@@ -200,7 +200,7 @@ struct FailoverHandlingTests {
     }
 
     @Test
-    func `an isolated leader names no leader and closes the connection on a repeated request`()
+    func `an isolated leader reports no leader in Metadata and disconnects a client that retries`()
         throws
     {
         loseFollower()
@@ -239,7 +239,7 @@ struct FailoverHandlingTests {
     }
 
     @Test
-    func `a forced refresh completes requests in flight and does not process the next Produce`()
+    func `a forced metadata refresh completes in-flight requests but not the next Produce`()
         throws
     {
         let client = TestClient(of: shard)
@@ -255,7 +255,7 @@ struct FailoverHandlingTests {
     }
 
     @Test
-    func `a forced refresh spares other topics, producers without acks and refreshed clients`()
+    func `a forced metadata refresh skips other topics, acks=0 producers and up-to-date clients`()
         throws
     {
         let clients = (0..<4).map { _ in TestClient(of: shard) }
@@ -270,7 +270,7 @@ struct FailoverHandlingTests {
         #expect(clients.map(\.isClosed) == [true, false, false, false])
     }
 
-    @Test func `a forced refresh closes only the connections of librdkafka and its bindings`()
+    @Test func `a forced metadata refresh disconnects only librdkafka-based clients`()
         throws
     {
         let names = [
@@ -284,7 +284,7 @@ struct FailoverHandlingTests {
         #expect(clients.map(\.isClosed) == [true, true, false, false, false])
     }
 
-    @Test func `a forced refresh closes no connection if the setting is disabled`() throws {
+    @Test func `a forced metadata refresh closes no connection if the setting is disabled`() throws {
         let replica = try VirtualReplica(0, ["failover.client.disconnect.enable=false"])
         try replica.shard.applyTopic(named: "local", local, isr: [1, 2])
         let client = TestClient(of: replica.shard)

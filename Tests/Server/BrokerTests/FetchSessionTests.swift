@@ -47,7 +47,7 @@ struct FetchSessionTests {
         #expect(it.order() == [0, 1, 2])
     }
 
-    @Test func `a fetch session tracks the high watermark sent to fetchers that report theirs`() {
+    @Test func `a fetch session tracks the last sent high watermark if the fetcher reports one`() {
         let it = session(0..<1)
         var fetchTarget = target(1, from: 9)
         fetchTarget.knownHighWatermark = 3
@@ -98,7 +98,7 @@ struct FetchSessionTests {
     }
 
     @Test(arguments: [0, 1, 715_827_881, 0x7fff_ffff, .max] as [UInt64])
-    func `a session id is positive and identifies the shard that holds the session`(random: UInt64)
+    func `a fetch session ID is positive and identifies the shard that holds the session`(random: UInt64)
     {
         for index in 0..<3 {
             var cache = FetchSessionCache(slots: 1, shardIndex: index, shardCount: 3)
@@ -111,7 +111,7 @@ struct FetchSessionTests {
         }
     }
 
-    @Test func `a full session cache evicts only an old session, or to admit a follower`() {
+    @Test func `a full fetch session cache evicts a session only if it is old or for a follower`() {
         var cache = FetchSessionCache(slots: 2)
         var next: UInt64 = 0
         func open(_ isFollower: Bool, _ seconds: Int64) -> Int32? {

@@ -41,7 +41,7 @@ struct FileDescriptorLimiterTests {
         (17_500, .rejectingClients),
         (18_125, .rejectingAllConnections), (18_750, .exhausted), (30_000, .exhausted),
     ])
-    func `the descriptor supply level follows the number of descriptors in use`(
+    func `file descriptor pressure rises with the number of descriptors in use`(
         inUse: Int, supply: FileDescriptorPressure
     ) {
         #expect(FileDescriptorPressure(inUse: inUse, limit: 20_000) == supply)
@@ -62,7 +62,7 @@ struct FileDescriptorLimiterTests {
         #expect(log.recoveryPoint == 5)
     }
 
-    @Test func `with no descriptors left, requests fail retriably except fetches at the log end`()
+    @Test func `without file descriptors, only fetches at the log end avoid a retriable error`()
         throws
     {
         replica.disk.descriptorPressure = .exhausted

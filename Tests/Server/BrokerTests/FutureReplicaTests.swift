@@ -23,7 +23,7 @@ struct FutureReplicaTests {
         #expect(replica.partition.beginResync())
     }
 
-    /// The other logs in the directory need the space.
+    /// The future replica is deleted because the other logs in its directory need the space.
     @Test(arguments: [false, true])
     func `a future replica is deleted when its log directory becomes full`(isMove: Bool) throws {
         let replica = try VirtualReplica(

@@ -10,7 +10,7 @@ struct WorkRateTests {
         Instant(nanoseconds: milliseconds * 1_000_000)
     }
 
-    @Test func `all callers share one work rate and their delays add up`() {
+    @Test func `all callers of an I/O throttler share one rate limit and their delays add up`() {
         let rate = IOThrottler()
         #expect(rate.spend(500, at: at(1000), rate: 1000) == at(1500))
         #expect(rate.spend(1000, at: at(1100), rate: 1000) == at(2500))
@@ -19,7 +19,7 @@ struct WorkRateTests {
         #expect(rate.spend(100, at: at(9000), rate: 1000) == at(9100))
     }
 
-    @Test func `the delay for one unit of work is capped at a minute, however low the rate`() {
+    @Test func `the I/O throttler caps a single delay at one minute, however low the rate`() {
         let rate = IOThrottler()
         #expect(rate.spend(1 << 30, at: at(0), rate: 0) == at(60_000))
         #expect(rate.spend(0, at: at(0), rate: 5e300) == at(60_000))

@@ -226,7 +226,7 @@ struct IdleFetchPartitionTests {
 
     /// Regression test for simulation seed 1362. The follower has truncated its log but may not send its new fetch
     /// offset until its checkpoint is written.
-    @Test func `a diverged follower's offset is not counted after the log start passes it`() throws
+    @Test func `a diverged follower's fetch offset is ignored once the log start passes it`() throws
     {
         let reader = try open(replica: 2)
         let partition = try partition(7)

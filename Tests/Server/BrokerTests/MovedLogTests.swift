@@ -46,7 +46,7 @@ struct FutureReplicaResumeTests {
 
 @Suite("Moving a compacted log")
 struct MovedCompactedLogTests {
-    @Test func `a moved compacted log keeps its marker until the new directory checkpoints it`()
+    @Test func `a moved compacted log keeps its move marker until the next checkpoint`()
         throws
     {
         let replica = try VirtualReplica(6, ["log.cleanup.policy=compact"])

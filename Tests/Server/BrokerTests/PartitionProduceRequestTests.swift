@@ -14,7 +14,7 @@ struct ProducePartTests {
     }
 
     @Test(arguments: [(CompressionCodec.none, 1), (.gzip, 64), (.zstd, 64)])
-    func `a compressed batch weighs 64 times its size`(codec: CompressionCodec, factor: Int) throws
+    func `the estimated cost of a compressed batch is 64 times its size`(codec: CompressionCodec, factor: Int) throws
     {
         var options = RecordBatchBuilder.Options()
         options.compression = codec
@@ -25,7 +25,7 @@ struct ProducePartTests {
         #expect(weight(of: records) == records.count * factor)
     }
 
-    @Test func `records shorter than a batch header weigh their size in bytes`() {
+    @Test func `the estimated cost of data shorter than a batch header is its size in bytes`() {
         #expect(weight(of: [7, 7, 7]) == 3)
     }
 }

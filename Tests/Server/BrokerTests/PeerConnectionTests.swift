@@ -114,7 +114,7 @@ struct PeerConnectionTests {
             ])
     }
 
-    @Test func `the highest common version is used, and only unsupported requests fail`() {
+    @Test func `a peer connection uses the highest common version and fails only unsupported APIs`() {
         server.offered = [(.allocateProducerIds, 0...0), (.fetch, 4...16)]
         var versions: PeerAPIVersions?
         connection.negotiated = { versions = $0 }

@@ -26,7 +26,7 @@ struct ProvisionalConnectionsTests {
 
     private let loop = VirtualLoop()
     private let server: RequestDispatcher
-    /// Holds at most two connections.
+    /// The pool of connections over the limit, which holds at most two in these tests.
     private let pool: ProvisionalConnections
 
     init() throws {
@@ -55,7 +55,7 @@ struct ProvisionalConnectionsTests {
         connection.received([frame.suffix(from: 4)], on: connection.connection)
     }
 
-    @Test func `a client over the limit is rejected at its first request`() throws {
+    @Test func `a client over the connection limit is rejected at its first request`() throws {
         #expect(try connect(as: "producer-1").isClosed)
         let impostor = try connect(as: "broker-2")
         #expect(!impostor.isClosed)
@@ -63,7 +63,7 @@ struct ProvisionalConnectionsTests {
         #expect(impostor.isClosed)
     }
 
-    @Test func `only a connection with an inter-broker request outlasts the timeout`() throws {
+    @Test func `a connection over the limit times out unless it sends an inter-broker request`() throws {
         let (follower, announced) = (try connect(as: "broker-2"), try connect(as: "broker-3"))
         var fetch = FetchRequest()
         fetch.replicaID = 2
@@ -75,7 +75,7 @@ struct ProvisionalConnectionsTests {
         #expect(announced.isClosed && !follower.isClosed)
     }
 
-    @Test func `a flood evicts silent connections and not an announced broker`() throws {
+    @Test func `a connection flood evicts idle connections but not one identified as a broker`() throws {
         let broker = try connect(as: "broker-2")
         let flood = try (0..<5).map { _ in try connect() }
         #expect(flood.map(\.isClosed) == [true, true, true, true, false])

@@ -24,7 +24,7 @@ struct ReadBarrierTests {
         for flusher in replica.flushers { flusher.latency = .milliseconds(100) }
     }
 
-    /// Appends a record with `acks=0`, which takes the path of `acks=1` and needs no lease.
+    /// Appends a record with `acks=0`, which uses the same code path as `acks=1` and needs no lease.
     @discardableResult
     private func produce(_ acknowledgement: RequiredAcks = .none) throws -> Result {
         let result = Result()

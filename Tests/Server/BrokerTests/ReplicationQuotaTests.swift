@@ -17,7 +17,7 @@ struct ReplicationQuotaTests {
         #expect(!quota.isExceeded(at: at(0), rate: .max))
     }
 
-    @Test func `a replication quota is exceeded by one second's bytes and refills over time`() {
+    @Test func `a replication quota is exhausted after one second's worth of bytes and then refills`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         quota.record(999, at: at(0))
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
@@ -33,7 +33,7 @@ struct ReplicationQuotaTests {
         #expect(!quota.isExceeded(at: at(3010), rate: 1000))
     }
 
-    @Test func `an idle replication quota accumulates at most one second's bytes`() {
+    @Test func `an idle replication quota accumulates at most one second's worth of bytes`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         #expect(!quota.isExceeded(at: at(60_000), rate: 1000))
         quota.record(1000, at: at(60_000))

@@ -59,7 +59,7 @@ struct ResponseLimitTests {
         return (transport, connection)
     }
 
-    @Test func `an unread response is charged until the client has read all of it`() {
+    @Test func `a response counts against the memory budget until the client has read all of it`() {
         let (transport, connection) = connect(sending: [large])
         let size = transport.unsentByteCount
         #expect(size > ResponseBudget.smallMax)
@@ -71,7 +71,7 @@ struct ResponseLimitTests {
         #expect(budget.used == 0)
     }
 
-    @Test func `a full budget delays a large response but not a small one`() {
+    @Test func `a full response memory budget delays a large response but not a small one`() {
         var filler: ResponseReservation? = budget.charge(budget.limit)
         let (waiting, waiter) = connect(sending: [large])
         let (served, other) = connect(sending: [small])
@@ -92,7 +92,7 @@ struct ResponseLimitTests {
         withExtendedLifetime((filler, connection)) {}
     }
 
-    @Test func `a client that does not read is closed only when another response waits`() {
+    @Test func `a stalled client is disconnected only when another response waits for memory`() {
         let (stalled, holder) = connect(sending: [large])
         let filler = budget.charge(budget.limit - 1)
         loop.advance(.minutes(1))
@@ -105,7 +105,7 @@ struct ResponseLimitTests {
         withExtendedLifetime((filler, holder, waiter)) {}
     }
 
-    @Test func `a client that keeps reading is not closed while another response waits`() {
+    @Test func `a reading client stays connected while another response waits for memory`() {
         let (reading, holder) = connect(sending: [large])
         let filler = budget.charge(budget.limit)
         let (_, waiter) = connect(sending: [large])
@@ -118,7 +118,7 @@ struct ResponseLimitTests {
         withExtendedLifetime((filler, holder, waiter)) {}
     }
 
-    @Test func `responses that cannot wait are admitted up to the hard limit`() {
+    @Test func `responses that cannot be delayed are admitted up to the hard memory limit`() {
         let filler = budget.charge(budget.hardLimit - 100)
         #expect(budget.reserve(100, canWait: true) == nil)
         #expect(budget.reserve(101, canWait: false) == nil)
@@ -126,7 +126,7 @@ struct ResponseLimitTests {
         withExtendedLifetime(filler) {}
     }
 
-    @Test func `waiting responses resume smallest first and their number is limited`() {
+    @Test func `responses that wait for memory are limited in number and resume smallest first`() {
         var filler: ResponseReservation? = budget.charge(budget.limit)
         let order = Mutex<[Int]>([])
         let quarter = ResponseBudget.waitingBytesMax / 4
@@ -142,7 +142,7 @@ struct ResponseLimitTests {
     }
 
     @Test(arguments: [1, 1_000, 100_000])
-    func `a response is measured exactly and rejected one byte above the limit`(
+    func `a response is rejected if it exceeds the size limit by a single byte`(
         fieldSize: Int
     ) throws {
         var member = DescribeGroupsResponse.DescribedGroupMember()
@@ -191,7 +191,7 @@ struct RequestEntriesTests {
         }
     }
 
-    @Test func `a request with a long run of combining marks is rejected`() {
+    @Test func `a request with a long sequence of Unicode combining marks is rejected`() {
         var request = ListTransactionsRequest()
         request.stateFilters = [String(repeating: "\u{301}", count: 8_000)]
         #expect(throws: DecodeError.self) { try entries(in: request) }
@@ -206,7 +206,7 @@ struct RequestEntriesTests {
     }
 }
 
-@Suite("Turn scheduler")
+@Suite("Time-sliced job scheduling on the event loop")
 struct TurnSchedulerTests {
     /// A loop whose clock advances only when a job sets it.
     private final class SteppedLoop: EventLoop, @unchecked Sendable {
@@ -234,7 +234,7 @@ struct TurnSchedulerTests {
 
     private let loop = SteppedLoop()
 
-    @Test func `jobs beyond the time slice run in later turns and keep their order`() {
+    @Test func `jobs that exceed the time slice run in order in later event loop iterations`() {
         let scheduler = TimeSliceScheduler(on: loop)
         var done: [Int] = []
         for number in 0..<5 {
@@ -250,7 +250,7 @@ struct TurnSchedulerTests {
         #expect(done == [0, 1, 2, 3, 4])
     }
 
-    @Test func `cheap jobs run first and one expensive job runs in each turn`() {
+    @Test func `each event loop iteration runs the cheap jobs first and then one expensive job`() {
         let scheduler = TimeSliceScheduler(on: loop)
         var done: [String] = []
         for name in ["expensive 1", "expensive 2", "cheap 1", "cheap 2"] {

@@ -25,7 +25,7 @@ struct ShareFetchWaitersTests {
         return ShareFetchWatch(operation: LoopBound(operation, on: loop), round: 1)
     }
 
-    @Test func `delayed share fetches wake in order and only after a change they have not seen`()
+    @Test func `delayed share fetches wake in order and only after the partition has changed`()
         throws
     {
         var queue = ShareFetchWaiters()

@@ -24,7 +24,7 @@ struct TailBatchCacheTests {
         #expect(batches.bytes(ticket, matching: slice, in: 0) == nil)
     }
 
-    @Test func `a large batch is not cached`() throws {
+    @Test func `the tail batch cache does not store a large batch`() throws {
         var batches = TailBatchCache()
         let ticket = batches.insert(
             try VirtualReplica.batch(of: 1_000, from: 0), 0..<1_000, epoch: 0)

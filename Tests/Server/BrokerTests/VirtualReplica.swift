@@ -23,6 +23,8 @@ struct VirtualReplica {
     let shard: Shard
     let partition: Partition
 
+    /// Creates a leader replica whose log holds `count` records.
+    ///
     /// - Parameter count: The number of single-record batches to append and sync.
     init(_ count: Int, _ settings: [String] = []) throws {
         let node = try Node(on: loop, settings)

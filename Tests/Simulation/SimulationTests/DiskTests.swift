@@ -94,7 +94,7 @@ struct DiskTests {
         #expect(!files.exists("/data"))
     }
 
-    @Test func `a replacement fault fails writes only to temporary files with the matching suffix`()
+    @Test func `an injected file replacement fault affects only matching temporary files`()
         throws
     {
         disk.replacementFault = FileReplacementFault(.write, of: "-checkpoint")

@@ -5,7 +5,7 @@ import Testing
 @Suite("Fault run seeds")
 struct FaultRunSeedTests {
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
-    func `a fault run violates no invariant`(seed: UInt64) {
+    func `a fault injection simulation violates no invariant`(seed: UInt64) {
         let run = FaultRun(seed: seed)
         run.execute()
         #expect(run.workloads[0].history.acknowledgedCount > 100)
@@ -13,7 +13,7 @@ struct FaultRunSeedTests {
     }
 
     @Test
-    func `a fault run produces the same trace for the same seed and a different one for another`() {
+    func `a fault injection simulation produces identical traces only for identical seeds`() {
         let first = FaultRun(seed: 21)
         first.execute()
         let again = FaultRun(seed: 21)

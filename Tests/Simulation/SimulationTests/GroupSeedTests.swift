@@ -8,7 +8,7 @@ import Testing
 @Suite("Consumer group seeds")
 struct GroupSeedTests {
     @Test(arguments: ConsumerGroupRun.Kind.allCases)
-    func `a group run violates no invariant with any rebalance protocol`(
+    func `a consumer group simulation violates no invariant with any rebalance protocol`(
         kind: ConsumerGroupRun.Kind
     ) {
         let run = ConsumerGroupRun(seed: 1, kind)
@@ -18,14 +18,14 @@ struct GroupSeedTests {
         #expect(run.history.assignmentCount > 6)
     }
 
-    @Test(arguments: 2..<6) func `a streams group run violates no invariant`(seed: UInt64) {
+    @Test(arguments: 2..<6) func `a streams group simulation violates no invariant`(seed: UInt64) {
         let run = ConsumerGroupRun(seed: seed, .streams)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.history.assignmentCount > 12)
     }
 
-    @Test func `a group run produces the same trace for the same seed`() {
+    @Test func `a consumer group simulation produces the same trace for the same seed`() {
         let first = ConsumerGroupRun(seed: 3)
         first.execute()
         let again = ConsumerGroupRun(seed: 3, recordsTimeline: false)

@@ -4,7 +4,7 @@ import Simulation
 import TestSupport
 import Testing
 
-@Suite("Checker rules for partitions")
+@Suite("Invariant checks for partitions")
 struct PartitionInvariantTests {
     private let fixture: CheckerFixture
 
@@ -115,7 +115,7 @@ struct PartitionInvariantTests {
     }
 
     @Test
-    func `the checker verifies a commit made in the same turn in which the leader steps down`()
+    func `the checker verifies a commit made just before the leader steps down`()
         throws
     {
         for node in 1...2 { try fixture.write(node, 0) }
@@ -284,7 +284,7 @@ struct PartitionInvariantTests {
     }
 }
 
-@Suite("Checker rules for the quorum")
+@Suite("Invariant checks for the quorum")
 struct QuorumInvariantTests {
     private let fixture: CheckerFixture
     private let log = "__cluster_metadata-0"

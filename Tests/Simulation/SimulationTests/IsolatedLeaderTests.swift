@@ -13,11 +13,11 @@ struct IsolatedLeaderTests {
     }
 
     @Test(arguments: 700...703 as ClosedRange<UInt64>)
-    func `the clients of a leader that is cut off move to its successor`(seed: UInt64) {
+    func `clients move to the new leader when the old leader is isolated from the cluster`(seed: UInt64) {
         check(seed, seed == 703 ? .separate(controllers: 3, brokers: 3) : .combined(3)).finish()
     }
 
-    @Test func `the liveness rule fails if the leader does not redirect its clients`() {
+    @Test func `the checker reports an isolated leader that does not redirect its clients`() {
         var plan = ClusterSpec.combined(3)
         plan.settings = ["leader.isolation.timeout.ms=-1"]
         #expect(
@@ -26,7 +26,7 @@ struct IsolatedLeaderTests {
             ])
     }
 
-    @Test func `a leader whose followers still fetch keeps serving without any controller`() {
+    @Test func `a leader keeps serving with all controllers down if its followers still fetch`() {
         let fixture = ScenarioFixture(704, .separate(controllers: 3, brokers: 3))
         for node in fixture.cluster.nodes where node.role.isController { node.kill() }
         fixture.cluster.time.advance(.seconds(10))

@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// Tests that the checker distinguishes legitimate log rewrites from data loss and corruption.
-@Suite("Checker rules for compacted and corrupt logs")
+@Suite("Invariant checks for compacted and corrupt logs")
 struct LogRewriteInvariantTests {
     private let fixture: CheckerFixture
     private let topicPartition = TopicPartition("orders", 0)
@@ -107,7 +107,7 @@ struct LogRewriteInvariantTests {
         #expect(fixture.violated == [.candidatesAreComplete])
     }
 
-    @Test func `a batch that another replica lacks is not a candidate for corruption`() throws {
+    @Test func `fault injection never corrupts a batch that another replica lacks`() throws {
         for node in 1...2 {
             try fixture.write(node, 0)
             try fixture.write(node, 1, base: 1)
@@ -117,7 +117,7 @@ struct LogRewriteInvariantTests {
         #expect(fixture.checker.repairableBatches(topicPartition, on: 2).isEmpty)
     }
 
-    @Test func `a batch above the recovery point is not a candidate for corruption`() throws {
+    @Test func `fault injection never corrupts a batch above the recovery point`() throws {
         try commitSealed()
         try fixture.writeRecoveryPoint(2, 0)
         #expect(fixture.checker.repairableBatches(topicPartition, on: 2).isEmpty)

@@ -79,9 +79,10 @@ struct QuorumFailureTests {
         fixture.finish()
     }
 
-    /// When the broker resumes, the write completes and its backoff timer fires in the same turn, in that order.
+    /// When the broker resumes, the write completes and its backoff timer fires in the same event loop iteration, in
+    /// that order.
     @Test
-    func `a broker paused while it persists a leaderless term still finds the next quorum leader`()
+    func `a broker finds the next quorum leader even if paused while it persists a new term`()
         throws
     {
         let cluster = SimulatedCluster(seed: 9, .separate(controllers: 3, brokers: 1))

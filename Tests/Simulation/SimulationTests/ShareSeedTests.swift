@@ -8,14 +8,14 @@ import Testing
 @Suite("Share group seeds")
 struct ShareSeedTests {
     @Test(arguments: 1...2 as ClosedRange<UInt64>)
-    func `a share group run violates no invariant`(seed: UInt64) {
+    func `a share group simulation violates no invariant`(seed: UInt64) {
         let run = ShareGroupRun(seed: seed)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.history.doneCount > 100)
     }
 
-    @Test func `a share group run produces the same trace for the same seed`() {
+    @Test func `a share group simulation produces the same trace for the same seed`() {
         let first = ShareGroupRun(seed: 5)
         first.execute()
         let again = ShareGroupRun(seed: 5, recordsTimeline: false)
@@ -25,7 +25,7 @@ struct ShareSeedTests {
 
     /// The state may be persisted, wholly or partly, without the leader receiving a response.
     @Test(arguments: ShareGroupRun.FaultTarget.allCases)
-    func `a share group run violates no invariant when a broker fails during a state write`(
+    func `a share group simulation violates no invariant when a broker fails during a state write`(
         victim: ShareGroupRun.FaultTarget
     ) {
         let run = ShareGroupRun(seed: 11, victim)

@@ -2,7 +2,8 @@ import Simulation
 import Testing
 
 extension SimulatedCluster {
-    /// Expects that no rule was violated. On failure it records the seed, the violations and the most recent events.
+    /// Expects that no invariant was violated. On failure it records the seed, the violations and the most recent
+    /// events.
     func expectNoViolation(_ location: SourceLocation = #_sourceLocation) {
         guard !checker.violations.isEmpty else { return }
         let rules = checker.violations.map(\.description).joined(separator: "\n  ")

@@ -21,7 +21,7 @@ struct SlownessTests {
         run.cluster.expectNoViolation()
     }
 
-    @Test func `brokers return after their disks have stalled while the controller was healthy`() {
+    @Test func `brokers rejoin after a disk stall that did not affect the controller`() {
         let fixture = ScenarioFixture(1, .separate(controllers: 1, brokers: 3))
         for node in fixture.cluster.nodes where node.role.isBroker {
             node.disk.stall(for: .seconds(12))
@@ -42,7 +42,7 @@ struct SlownessTests {
 
     /// Threads 1 and 3 of a process are the flushers of its two log directories.
     @Test(arguments: [1, 3])
-    func `a stall of one of several directories delays writes only until it is detected`(
+    func `a stall in one of several log directories delays writes only until it is detected`(
         thread: Int
     ) {
         var plan = ClusterSpec.separate(controllers: 1, brokers: 3)

@@ -5,7 +5,7 @@ import Testing
 @Suite("Transaction seeds")
 struct TransactionSeedTests {
     @Test(arguments: [1, 2] as [UInt64])
-    func `a transaction run violates no invariant`(seed: UInt64) {
+    func `a transaction simulation violates no invariant`(seed: UInt64) {
         let run = TransactionRun(seed: seed)
         run.execute()
         run.cluster.expectNoViolation()

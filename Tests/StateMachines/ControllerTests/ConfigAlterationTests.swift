@@ -52,7 +52,7 @@ struct ConfigAlterationTests {
         #expect(same.records.isEmpty)
     }
 
-    @Test func `unknown broker configs are stored and deleted, within limits`() throws {
+    @Test func `unknown broker configs can be set and deleted, up to the count and size limits`() throws {
         var cluster = try cluster()
         for resource in [one, clusterDefault] {
             #expect(alter(&cluster, resource, [.init("plugin.key", .set, "3")]) == nil)
@@ -68,7 +68,7 @@ struct ConfigAlterationTests {
         #expect(alter(&cluster, one, many) == .invalidConfig)
     }
 
-    @Test func `a per-broker config is rejected as the cluster default, with the remedy`() throws {
+    @Test func `setting a per-broker config as the cluster default fails with a helpful message`() throws {
         var cluster = try cluster()
         let result = cluster.controller.alterConfigs(
             [ConfigAlteration(clusterDefault, [.init("ssl.keystore.location", .set, "/k")])],

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Controller
 
-/// The client's quota allows it to create or delete five partitions.
+/// Tests of the controller mutation quota, with a client that may create or delete five partitions.
 @Suite("Controller mutation quota")
 struct MutationQuotaTests {
     private final class FakeMutationQuota {

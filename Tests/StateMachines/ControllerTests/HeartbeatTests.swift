@@ -174,7 +174,7 @@ struct HeartbeatTests {
     }
 
     @Test
-    func `the previous controller's broker stays unfenced if it heartbeats to the new controller`()
+    func `a broker colocated with the failed controller stays unfenced if it sends a heartbeat`()
         throws
     {
         var cluster = ControllerFixture()

@@ -5,13 +5,13 @@ import Testing
 
 @testable import Controller
 
-@Suite("Broker sessions under slowness")
+@Suite("Broker sessions with slow heartbeats")
 struct SlowBrokerTests {
     private func isFenced(_ cluster: ControllerFixture) -> Bool {
         cluster.image.broker(1)?.isFenced == true
     }
 
-    @Test func `a session is suspended while the heartbeat response waits for a commit`() throws {
+    @Test func `a broker session does not expire while its heartbeat response waits for a commit`() throws {
         var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.controller.heartbeatResponseDelayed(to: 1)
@@ -33,7 +33,7 @@ struct SlowBrokerTests {
         #expect(isFenced(cluster))
     }
 
-    @Test func `a session grows after a late heartbeat and shrinks after prompt ones`() throws {
+    @Test func `a broker's session timeout grows after a late heartbeat and shrinks after timely ones`() throws {
         var cluster = ControllerFixture()
         try cluster.start([1])
         _ = try cluster.advanceTime(.seconds(3))

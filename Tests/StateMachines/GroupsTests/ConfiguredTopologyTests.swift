@@ -5,7 +5,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("Streams topology plan")
+@Suite("Configured streams topology")
 struct ConfiguredTopologyTests {
     typealias Topology = StreamsGroupTopologyValue
 
@@ -30,7 +30,7 @@ struct ConfiguredTopologyTests {
         #expect(plan.subtopologies.map(\.isStateful) == [true, false])
     }
 
-    @Test func `the missing source topics status names at most three topics`() throws {
+    @Test func `the MISSING_SOURCE_TOPICS status message lists at most three topics`() throws {
         let plan = try plan(
             [.init(subtopologyID: "0", sourceTopics: ["e", "d", "c", "b", "a"])], [("e", 1)])
         #expect(
@@ -67,7 +67,7 @@ struct ConfiguredTopologyTests {
         #expect(plan.problem?.kind == .missingSourceTopics)
     }
 
-    @Test func `a flexible repartition topic gets the partition count of its copartitioned topic`()
+    @Test func `a repartition topic without a partition count inherits that of its copartitioned topic`()
         throws
     {
         func parts(fixed: Int32) -> [Topology.Part] {

@@ -51,7 +51,7 @@ struct ConsumerGroupTests {
     }
 
     @Test
-    func `a higher member epoch is fenced, but the previous one passes after a lost response`()
+    func `a higher member epoch is fenced, but the previous epoch is accepted after a lost response`()
         throws
     {
         let fixture = try fixture()
@@ -227,7 +227,7 @@ struct ConsumerGroupTests {
         #expect(fixture.shard.describeConsumer("g")?.state == "Stable")
     }
 
-    @Test func `a topic is shared between members that subscribe by name and by regex`() throws {
+    @Test func `a topic's partitions are divided among members that subscribe by name and by regex`() throws {
         let fixture = try fixture()
         var (one, two) = (FakeConsumer(id: "one"), FakeConsumer(id: "two"))
         fixture.sendHeartbeat(&one)

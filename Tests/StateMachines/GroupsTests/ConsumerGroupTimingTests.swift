@@ -16,7 +16,7 @@ struct ConsumerGroupTimingTests {
 
     // MARK: Assignment interval (KIP-1263)
 
-    @Test func `joins within the assignment interval share one target and get short heartbeats`()
+    @Test func `members that join within the assignment interval heartbeat faster and are assigned together`()
         throws
     {
         let fixture = try fixture()

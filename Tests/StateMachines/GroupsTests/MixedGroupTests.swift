@@ -316,7 +316,7 @@ struct MixedGroupTests {
         #expect(fixed.error == .fencedInstanceId)
     }
 
-    @Test func `an upgrade is rejected if the policy forbids it or an assignment has user data`()
+    @Test func `a classic group is not upgraded if the policy forbids it or an assignment has user data`()
         throws
     {
         let fixture = try fixture()

@@ -232,7 +232,7 @@ struct ShareGroupTests {
         #expect(clock == .zero || one.epoch > epochs[2])
     }
 
-    @Test func `the first epoch is 1 whatever the clock and other groups' epochs are`() throws {
+    @Test func `a new share group starts at epoch 1 regardless of the clock and of other groups`() throws {
         let fixture = try fixture()
         fixture.clockOffset = .seconds(1_800_000_000)
         #expect(fixture.shareConsumer("one").epoch < 5)
@@ -241,7 +241,7 @@ struct ShareGroupTests {
         #expect(deleted.epochBeforeFirst(of: "s", at: fixture.time) == 0)
     }
 
-    @Test func `a recreated group's epoch has a top byte of 0`() {
+    @Test func `a recreated share group's epoch stays below 2^24, as librdkafka requires`() {
         let time = Timestamp(1_800_000_000_000)
         var deleted = DeletedShareGroups()
         deleted.add("compacted", lastEpoch: 0)
@@ -252,7 +252,7 @@ struct ShareGroupTests {
         #expect(deleted.epochBeforeFirst(of: "large", at: time) == 0)
     }
 
-    @Test func `only a limited number of deleted groups is remembered`() {
+    @Test func `the coordinator retains the epochs of only a limited number of deleted share groups`() {
         var deleted = DeletedShareGroups()
         for number in 0...2 * DeletedShareGroups.rememberedMin {
             deleted.add("\(number)", lastEpoch: 7)

@@ -112,7 +112,7 @@ struct StreamsGroupTests {
         #expect(other.error == .fencedInstanceId)
     }
 
-    @Test func `a wrong member epoch is fenced, but the previous epoch gets the tasks resent`()
+    @Test func `a streams group fences a wrong member epoch but resends the tasks for the previous epoch`()
         throws
     {
         let fixture = try fixture()
@@ -310,7 +310,7 @@ struct StreamsGroupTests {
         #expect(found.first?.active.first?.partitions.count == 2)
     }
 
-    @Test func `a new coordinator sends the endpoints again, with a small epoch`() throws {
+    @Test func `a new coordinator resends the streams endpoints and keeps the endpoint epoch small`() throws {
         let fixture = try fixture()
         var threads = [FakeStreamsThread("one"), FakeStreamsThread("two")]
         threads[0].endpoint = StreamsEndpoint(host: "h", port: 1)

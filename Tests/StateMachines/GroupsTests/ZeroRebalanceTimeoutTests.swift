@@ -5,7 +5,7 @@ import Testing
 
 @Suite("A classic group with a rebalance timeout of zero")
 struct ZeroRebalanceTimeoutTests {
-    @Test func `does not spin while it waits for a static member to rejoin`() {
+    @Test func `a classic group with a zero rebalance timeout does not busy-loop while awaiting a rejoin`() {
         let now = Instant.zero
         var group = ClassicGroup(id: "g")
         var turn = GroupEventContext(

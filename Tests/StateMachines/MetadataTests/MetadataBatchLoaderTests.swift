@@ -4,7 +4,7 @@ import Testing
 
 @testable import Metadata
 
-@Suite("MetadataReplay")
+@Suite("MetadataBatchLoader")
 struct MetadataReplayTests {
     @Test(arguments: 0..<10 as Range<UInt64>)
     func `a metadata delta reports every change between two images`(seed: UInt64) throws {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Metadata
 
-@Suite("RecordVersions")
+@Suite("MetadataRecordVersions")
 struct RecordVersionTests {
     private func records() throws -> [MetadataRecord] {
         var records: [MetadataRecord] = []

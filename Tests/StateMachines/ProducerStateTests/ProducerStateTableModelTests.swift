@@ -72,7 +72,7 @@ struct ReferenceLogModel {
     }
 }
 
-@Suite("ProducerTable model")
+@Suite("ProducerStateTable reference model")
 struct ProducerStateTableModelTests {
     @Test(arguments: 0..<40 as Range<UInt64>)
     func `the producer table agrees with a model that rescans the whole log`(seed: UInt64) throws {

@@ -37,7 +37,7 @@ func markerBatch(
     } catch { fatalError("\(error)") }
 }
 
-@Suite("ProducerTable")
+@Suite("ProducerStateTable")
 struct ProducerStateTableTests {
     var table = ProducerStateTable(expiration: .seconds(60))
 

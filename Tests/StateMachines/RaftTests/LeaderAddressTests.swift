@@ -3,7 +3,7 @@ import Raft
 import TestSupport
 import Testing
 
-/// The node's disk was replaced, and the node restarted before it had fetched the voter set.
+/// Tests for a node that had its disk replaced and restarted before it had fetched the voter set.
 @Suite("Leader with an unknown address")
 struct LeaderAddressTests {
     @Test func `a replica reports its leader again once it learns the leader's address`() {

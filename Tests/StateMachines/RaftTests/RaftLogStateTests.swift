@@ -3,7 +3,7 @@ import Raft
 import TestSupport
 import Testing
 
-@Suite("LogShape")
+@Suite("RaftLogState")
 struct RaftLogStateTests {
     private func log(_ epochs: [(epoch: LeaderEpoch, start: Offset)], end: Offset) -> RaftLogState {
         var log = RaftLogState(configuredVoters: .empty)

@@ -10,7 +10,7 @@ struct RandomizedRaftTests {
         var random: PRNG
         var value: Int64 = 0
         let size: Int
-        /// The number of faults per thousand steps and, below, the maximum clock advance per step in milliseconds.
+        /// The number of injected faults per thousand simulation steps.
         let faultRate: Int
         let stride: Int
 

@@ -16,19 +16,19 @@ struct TimeoutBackoffTests {
         }
     }
 
-    @Test func `doubles the timeout extension from the third failed round up to a limit`() {
+    @Test func `the Raft timeout backoff doubles from the third failed election on, up to a limit`() {
         var backoff = TimeoutBackoff()
         #expect(
             fail(&backoff, count: 11, every: .seconds(20))
                 == [0, 0, 300, 600, 1_200, 2_400, 4_800, 9_600, 19_200, 30_000, 30_000])
     }
 
-    @Test func `keeps the timeout extension short after a quick series of terms`() {
+    @Test func `the Raft timeout backoff stays short after several elections in quick succession`() {
         var backoff = TimeoutBackoff()
         #expect(fail(&backoff, count: 11, every: .milliseconds(100)).last == 500)
     }
 
-    @Test func `ends the backoff after a window of prompt fetches`() {
+    @Test func `the Raft timeout backoff resets after a series of fast fetches`() {
         var backoff = TimeoutBackoff()
         _ = fail(&backoff, count: 6, every: .seconds(20))
         for _ in 0..<7 { backoff.fetchCompleted(delay: .zero) }
@@ -37,7 +37,7 @@ struct TimeoutBackoffTests {
         #expect(backoff.timeoutExtension == .zero)
     }
 
-    @Test func `ignores one slow sync and extends the timeouts after two`() {
+    @Test func `Raft timeouts are extended after two slow fsyncs but not after one`() {
         var backoff = TimeoutBackoff()
         backoff.syncCompleted(in: .seconds(8))
         #expect(backoff.timeoutExtension == .zero)
@@ -48,7 +48,7 @@ struct TimeoutBackoffTests {
     }
 
     @Test(arguments: [false, true])
-    func `doubles a request timeout only if the request was transmitted`(isTransmitted: Bool) {
+    func `a Raft request timeout doubles only if the timed-out request was transmitted`(isTransmitted: Bool) {
         var requests = PeerRequestManager()
         let peer = Raft.Peer.replica(BrokerID(2))
         _ = requests.requestSent(.features, to: peer, now: .zero, timeout: .seconds(1))

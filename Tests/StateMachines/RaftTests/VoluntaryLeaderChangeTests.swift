@@ -73,7 +73,7 @@ struct VoluntaryLeaderChangeTests {
     }
 
     @Test(arguments: [(silent: BrokerID(1), hasSteppedDown: true), (3, false)])
-    func `a leader that votes for its successor counts as stepped down`(
+    func `a previous leader that votes for its successor is treated as having resigned`(
         silent: BrokerID, hasSteppedDown: Bool
     ) {
         var effects: [Raft.Effect] = []

@@ -21,19 +21,19 @@ struct LeaderIsolationTests {
         }
     }
 
-    @Test func `a leader with a lease is not isolated even if no follower fetches`() {
+    @Test func `a partition leader is not reported as isolated while its controller lease is valid`() {
         var leader = Leader()
         leader.run(milliseconds: 10_000, hasLease: true)
         #expect(leader.detector.status.isEmpty)
     }
 
-    @Test func `a leader without a lease is not isolated while its followers fetch`() {
+    @Test func `a partition leader whose lease expired is not reported as isolated while followers fetch`() {
         var leader = Leader()
         leader.run(milliseconds: 60_000, hasLease: false, fetching: [2, 3])
         #expect(leader.detector.status.isEmpty)
     }
 
-    @Test func `a follower is unreachable after one timeout without a lease and without a fetch`() {
+    @Test func `a leader whose lease expired reports a follower as unreachable once its fetches time out`() {
         var leader = Leader()
         leader.run(milliseconds: 1_000, hasLease: false, fetching: [3])
         #expect(leader.detector.status.isEmpty)
@@ -43,7 +43,7 @@ struct LeaderIsolationTests {
         #expect(leader.detector.status.isEmpty)
     }
 
-    @Test func `only a recent disconnect explains why a follower stopped fetching`() {
+    @Test func `a follower that stops fetching counts as disconnected only if its connection closed recently`() {
         var leader = Leader()
         leader.detector.followerDisconnected(2, now: leader.now)
         leader.run(milliseconds: 10_000, hasLease: true)
@@ -53,7 +53,7 @@ struct LeaderIsolationTests {
         #expect(leader.detector.status.disconnected == [3])
     }
 
-    @Test func `the timeout doubles after each false alarm and resets after a stable minute`() {
+    @Test func `the leader isolation timeout doubles after each false alarm and resets after a stable minute`() {
         var leader = Leader()
         for expected in [2, 3, 3] {
             leader.run(milliseconds: 4_000, hasLease: false)
@@ -67,7 +67,7 @@ struct LeaderIsolationTests {
         #expect(leader.detector.timeout == .seconds(1))
     }
 
-    @Test func `the timeout does not back off if the leader was really replaced`() {
+    @Test func `the leader isolation timeout does not increase if the leader was really replaced`() {
         var leader = Leader()
         leader.run(milliseconds: 4_000, hasLease: false)
         leader.successors = []

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Replication
 
-/// Milliseconds since the start, so that a test reads as a table of times.
+/// Returns the instant that is `count` milliseconds after the start of the test.
 private func ms(_ count: Int64) -> Instant { Instant(nanoseconds: count * 1_000_000) }
 
 @Suite("LeadershipLease")
@@ -27,30 +27,30 @@ struct LeadershipLeaseTests {
         return it
     }
 
-    @Test func `the lease is not held before the first heartbeat response`() {
+    @Test func `a broker has no leadership lease before its first heartbeat response`() {
         #expect(!lease().isHeld(at: ms(0)))
     }
 
-    @Test func `the lease is measured from when the last acknowledged heartbeat was sent`() {
+    @Test func `the leadership lease is measured from when the last acknowledged heartbeat was sent`() {
         let it = held()
         #expect(it.isHeld(at: ms(1_999)))
         #expect(!it.isHeld(at: ms(2_000)))
     }
 
-    @Test func `the lease never exceeds the maximum that the controller assumes`() {
+    @Test func `the leadership lease never exceeds the maximum that the controller assumes`() {
         var it = lease(longest: .milliseconds(600))
         it.heartbeatSucceeded(sentAt: ms(0))
         #expect(it.expiry == ms(600))
     }
 
-    @Test func `the lease is shortened to allow for a deposed controller that still responds`() {
+    @Test func `the leadership lease is shortened to allow for a deposed controller that still responds`() {
         // The deposed controller responds for 1.5 s. Its successor is elected after 1 s and fences 0.5 s later.
         var it = lease(idleMax: .milliseconds(1_500))
         it.heartbeatSucceeded(sentAt: ms(0))
         #expect(it.expiry == ms(400))
     }
 
-    @Test func `the lease ends half a grace period after the heartbeat connection fails`() {
+    @Test func `the leadership lease ends half a grace period after the heartbeat connection fails`() {
         var it = held()
         it.connectionLost(at: ms(1_050))
         #expect(it.expiry == ms(1_200))
@@ -68,7 +68,7 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_650))
     }
 
-    @Test func `the lease lasts for the activation grace period if the controller process is down`()
+    @Test func `the leadership lease lasts for the activation grace period if the controller is down`()
     {
         var it = held()
         it.connectionLost(at: ms(1_050))
@@ -78,7 +78,7 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_550))
     }
 
-    @Test func `a disconnect or controller change never extends the lease beyond its grant`() {
+    @Test func `a disconnect or controller change never extends the leadership lease past its granted expiry`() {
         var it = held()
         it.connectionLost(at: ms(1_900))
         it.controllerIsDown()
@@ -90,7 +90,7 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(2_000))
     }
 
-    @Test func `the lease ends before a new controller can fence the broker`() {
+    @Test func `the leadership lease ends before a new controller can fence the broker`() {
         var it = held()
         it.controllerChanged(at: ms(1_100))
         #expect(it.expiry == ms(1_400))

@@ -83,7 +83,7 @@ struct AuthorizerTests {
         #expect(denied.allows(ann, from: here, to: .describe, .topic, "t"))
     }
 
-    @Test func `allow-everyone applies only to resources that have no ACL`() {
+    @Test func `allow.everyone.if.no.acl.found applies only to resources that have no ACL`() {
         let rules = authorizer([AclBinding(.allow, ann, .read, on: .topic, "t")], isOpen: true)
         #expect(rules.allows(bob, from: here, to: .write, .topic, "free"))
         #expect(!rules.allows(bob, from: here, to: .read, .topic, "t"))
@@ -91,7 +91,7 @@ struct AuthorizerTests {
     }
 
     @Test
-    func `allow-everyone grants CLUSTER_ACTION until an ACL names that operation or denies it`() {
+    func `allow.everyone.if.no.acl.found grants CLUSTER_ACTION until an ACL names or denies it`() {
         func may(_ operation: AclOperation, _ rules: AclBinding...) -> Bool {
             authorizer(rules, isOpen: true).allows(
                 AclBinding.anonymous, from: here, to: operation, .cluster, "kafka-cluster")

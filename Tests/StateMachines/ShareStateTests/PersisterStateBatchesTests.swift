@@ -3,7 +3,7 @@ import Testing
 
 @testable import ShareState
 
-@Suite("StoredBatches")
+@Suite("PersisterStateBatches")
 struct PersisterStateBatchesTests {
     private func merged(_ texts: String..., start: Int64 = 0) -> String {
         var batches = PersisterStateBatches(texts.flatMap(ShareCoordinatorFixture.batches))

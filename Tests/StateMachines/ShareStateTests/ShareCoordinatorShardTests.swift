@@ -6,7 +6,7 @@ import Testing
 
 @testable import ShareState
 
-@Suite("ShareStateShard requests")
+@Suite("Share coordinator requests")
 struct ShareCoordinatorShardTests {
     @Test func `share state must be initialized before it can be read or written`() {
         let fixture = ShareCoordinatorFixture()
@@ -247,5 +247,5 @@ struct ShareStateKeyTests {
         "", "g", "g:3", "g:x:3", "g:AAAAAAAAAAcAAAAAAAAABw:x", ":AAAAAAAAAAcAAAAAAAAABw:3",
         " :AAAAAAAAAAcAAAAAAAAABw:3", "g:AAAAAAAAAAcAAAAAAAAABw:",
     ])
-    func `is nothing else`(_ text: Identifier) { #expect(ShareStateKey(text) == nil) }
+    func `a malformed share partition key parses to nil`(_ text: Identifier) { #expect(ShareStateKey(text) == nil) }
 }

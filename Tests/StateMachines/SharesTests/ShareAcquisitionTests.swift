@@ -16,7 +16,7 @@ struct ShareAcquisitionTests {
     }
 
     @Test
-    func `a strict fetch stops at the record limit, and the next fetch continues in that batch`() {
+    func `a record_limit share fetch stops at the limit, and the next fetch continues in that batch`() {
         let fixture = SharePartitionFixture(log: [10, 25])
         #expect(fixture.fetch("a", 4, strict: true) == ["0-3×1"])
         #expect(fixture.fetch("b", 8, strict: true) == ["4-11×1"])
@@ -60,7 +60,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("b") == ["120-179×1"])
     }
 
-    @Test func `a strict fetch does not exceed the in-flight limit`() {
+    @Test func `a record_limit share fetch does not exceed the in-flight record limit`() {
         let fixture = SharePartitionFixture(log: [60, 120]) { $0.inFlightMax = 100 }
         #expect(fixture.fetch("a", strict: true) == ["0-99×1"])
     }

@@ -8,7 +8,7 @@ import TestSupport
 /// immediately.
 final class SharePartitionFixture {
     var partition: SharePartition
-    /// The log's batches in offset order. Void batches are transaction markers or aborted records.
+    /// The log's batches in offset order. Undeliverable batches are transaction markers or aborted records.
     var log: [LogBatchRange]
     var now = Instant.zero
     /// All writes that were started, in order.
@@ -157,7 +157,7 @@ final class SharePartitionFixture {
 
     // MARK: Inspection
 
-    /// Runs as `first-last:state×deliveries`.
+    /// The in-flight batches, formatted as `first-last:state×deliveries`.
     var runs: [String] {
         partition.runs.all.map { run in
             let state =

@@ -134,7 +134,7 @@ struct SharePartitionTests {
         }
     }
 
-    @Test func `acknowledging records one by one keeps them in at most two runs`() {
+    @Test func `acknowledging records one by one keeps them in at most two in-flight batches`() {
         let fixture = SharePartitionFixture(log: [1000])
         fixture.fetch("a")
         for offset in stride(from: Int64(999), through: 0, by: -1) {

@@ -114,7 +114,8 @@ final class TransactionCoordinatorFixture {
         }
     }
 
-    /// Reports the markers of the oldest order as written to `partitions`, or to all if nil. Returns that order.
+    /// Reports the markers of the oldest marker request as written to `partitions`, or to all if nil. Returns that
+    /// request.
     @discardableResult
     func completeMarkers(_ partitions: [Int32]? = nil) -> TransactionMarkerRequest? {
         guard let order = markerRequests.first else { return nil }

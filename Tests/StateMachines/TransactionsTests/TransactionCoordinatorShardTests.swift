@@ -159,7 +159,7 @@ struct TransactionalProducerTests {
                 == .error(.producerFenced))
     }
 
-    @Test func `confirm rewrites the unchanged state, except while the transaction is completing`()
+    @Test func `confirming ownership of a transactional ID rewrites its state, unless it is completing`()
     {
         let fixture = TransactionCoordinatorFixture()
         #expect(fixture.shard.confirmOwnership("t", RequestTicket(0), .error(.none)) == nil)
@@ -235,7 +235,7 @@ struct TransactionalProducerTests {
         #expect(fixture.add([0]) == .error(.invalidProducerIdMapping))
     }
 
-    @Test func `expires in batches of limited size if the ids are long`() {
+    @Test func `long transactional IDs are expired in batches of limited byte size`() {
         let fixture = TransactionCoordinatorFixture()
         let prefix = String(repeating: "t", count: 32_000)
         for number in 0..<30 { fixture.initProducerID(id: "\(prefix)\(number)") }

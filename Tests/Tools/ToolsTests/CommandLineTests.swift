@@ -32,7 +32,7 @@ struct SuggestionTests {
         ("--de", "--delete or --describe"), ("--replica-factor", "--replication-factor"),
         ("--brokerlist", "--bootstrap-server"), ("--factor", "--replication-factor"),
     ])
-    func `a mistyped flag is followed by the similar flags`(_ word: String, _ expected: String) {
+    func `the error for a mistyped flag suggests similar flags`(_ word: String, _ expected: String) {
         #expect(
             usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
     }
@@ -43,7 +43,7 @@ struct SuggestionTests {
         #expect(usageError(TopicCommand.self, "--banana") == "banana is not a recognized option")
     }
 
-    @Test func `a mistyped tool name is followed by the similar tools`() {
+    @Test func `the error for a mistyped tool name suggests similar tools`() {
         for name in ["topic", "tpoics", "kafka-topics.sh"] {
             #expect(Tools.suggestion(for: name) == "\nDid you mean topics?")
         }
@@ -63,7 +63,7 @@ struct BootstrapServersTests {
         ).map(\.description)
     }
 
-    @Test func `the flag precedes the client property, the environment variable and localhost`()
+    @Test func `--bootstrap-server overrides the client property, the environment and the default`()
         throws
     {
         #expect(try resolve(flag: "a:1", file: "bootstrap.servers=b:2", variable: "c:3") == ["a:1"])
@@ -73,7 +73,7 @@ struct BootstrapServersTests {
         #expect(try resolve() == ["localhost:9092"])
     }
 
-    @Test func `no default applies if the client properties name controllers`() {
+    @Test func `no default bootstrap server is used if bootstrap.controllers is set`() {
         #expect(throws: ToolFailure.self) { try resolve(file: "bootstrap.controllers=a:1") }
     }
 
@@ -83,14 +83,14 @@ struct BootstrapServersTests {
         }
     }
 
-    @Test func `the environment variable does not become a broker setting in a container`() {
+    @Test func `MARTLET_BOOTSTRAP_SERVER does not become a broker setting in a container`() {
         #expect(ContainerEnvironment.key(of: BootstrapServers.variable) == nil)
     }
 }
 
 @Suite("Tool overview")
 struct OverviewTests {
-    @Test func `the help text lists up first and indents only the tools`() {
+    @Test func `martlet help lists the up command first and indents only tool lines`() {
         let names = Tools.overview().split(separator: "\n").filter { $0.hasPrefix(" ") }
             .map { String($0.split(separator: " ")[0]) }
         #expect(names.first == "up")
@@ -119,7 +119,7 @@ struct JSONOutputTests {
         #expect(count >= 23)
     }
 
-    @Test func `the json flag is a usage error with an action that prints no document`() {
+    @Test func `--json is a usage error for an action that has no JSON output`() {
         #expect(
             usageError(TopicCommand.self, "--create", "--json")
                 == "Option --json can only be used with --list or --describe.")

@@ -83,12 +83,12 @@ struct ContainerCompatibilityTests {
         #expect(try ContainerConfiguration.validated(bitnami).properties[key] == nil)
     }
 
-    @Test func `two variables with different values for one key are rejected`() {
+    @Test func `two environment variables that give one config different values are rejected`() {
         #expect(rejection(bitnami + ["KAFKA_NODE_ID": "1"]).contains("both set node.id"))
         #expect(rejection(bitnami + ["KAFKA_NODE_ID": "0"]) == "accepted")
     }
 
-    @Test func `the mounted volume selects the data directory`() throws {
+    @Test func `a container's data directory defaults to the mounted volume`() throws {
         for (mount, directory) in [
             ("/bitnami", "/bitnami/kafka/data"), ("/bitnami/kafka", "/bitnami/kafka/data"),
             ("/kafka", "/kafka/kafka-logs-container"), ("/other", "/var/lib/kafka/data"),
@@ -140,7 +140,7 @@ struct ContainerCompatibilityTests {
         #expect(configuration.scramCredentials.isEmpty)
     }
 
-    @Test func `protection that no listener would enforce is rejected`() {
+    @Test func `a container rejects security settings that no listener would enforce`() {
         let users = ["KAFKA_CLIENT_USERS": "ann", "KAFKA_CLIENT_PASSWORDS": "a"]
         #expect(rejection(bitnami + users).contains("no listener uses SASL"))
         #expect(rejection(bitnami + ["ALLOW_PLAINTEXT_LISTENER": "no"]).contains("forbids"))
@@ -183,14 +183,14 @@ struct ContainerCompatibilityTests {
         #expect(!prefixed.ignoresClientAuth(on: "CLIENT_SIDE", prefixed.settings))
     }
 
-    @Test func `variables do not override a file in Bitnami's configuration directory`() throws {
+    @Test func `environment variables do not override a file in Bitnami's config directory`() throws {
         let file = try ContainerConfiguration.validated(bitnami(client: "SASL_PLAINTEXT"))
         let configuration = try ContainerConfiguration.validated(
             bitnami, files: ["/bitnami/kafka/config/server.properties": file.properties.text])
         #expect(configuration.properties == file.properties)
     }
 
-    @Test func `listener and mechanism names keep their underscores and dashes`() throws {
+    @Test func `listener and SASL mechanism names in variables keep underscores and dashes`() throws {
         let jaas = "x.ScramLoginModule required;"
         let properties = try ContainerConfiguration.validated(
             bitnami + [
@@ -204,7 +204,7 @@ struct ContainerCompatibilityTests {
 
     // MARK: ZooKeeper
 
-    @Test func `a ZooKeeper broker becomes a single node with a controller on loopback`() throws {
+    @Test func `a broker configured for ZooKeeper runs as one KRaft node with a loopback controller`() throws {
         let configuration = try ContainerConfiguration.validated(zooKeeper)
         let node = try configuration.node
         #expect(node.brokerListeners.map(\.port) == [29092, 9092])
@@ -212,7 +212,7 @@ struct ContainerCompatibilityTests {
         #expect(configuration.notices.contains { $0.contains("single-node cluster") })
     }
 
-    @Test func `the added controller does not make anonymous clients super users`() throws {
+    @Test func `a container's automatic controller listener does not make ANONYMOUS a super user`() throws {
         let node = try ContainerConfiguration.validated(
             zooKeeper + [
                 "KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer",
@@ -224,7 +224,7 @@ struct ContainerCompatibilityTests {
         #expect(node.controllerListeners.map(\.securityProtocol) == [.saslPlaintext])
     }
 
-    @Test func `replication without a quorum is rejected`() {
+    @Test func `a container without a controller quorum rejects settings that need several brokers`() {
         for more in [
             ["KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"], ["KAFKA_MIN_INSYNC_REPLICAS": "2"],
             ["KAFKA_DEFAULT_REPLICATION_FACTOR": "2"], ["KAFKA_CREATE_TOPICS": "a:1:2"],
@@ -252,7 +252,7 @@ struct ContainerCompatibilityTests {
         #expect(chrooted.path == "/martlet-standalone-x-y" && chrooted.servers.count == 2)
     }
 
-    @Test func `the advertised host name of old brokers becomes a listener`() throws {
+    @Test func `the legacy advertised.host.name setting is translated to a listener`() throws {
         let properties = try ContainerConfiguration.validated([
             "KAFKA_ZOOKEEPER_CONNECT": "zk:2181", "KAFKA_BROKER_ID": "-1",
             "KAFKA_ADVERTISED_HOST_NAME": "192.0.2.1", "KAFKA_ADVERTISED_PORT": "9095",
@@ -265,7 +265,7 @@ struct ContainerCompatibilityTests {
 
     // MARK: Topics
 
-    @Test func `startup topics use wurstmeister's format`() throws {
+    @Test func `KAFKA_CREATE_TOPICS is parsed in the format of the wurstmeister image`() throws {
         func topics(_ text: String, separator: String = "") throws -> [String] {
             let variables = [
                 "KAFKA_CREATE_TOPICS": text, "KAFKA_CREATE_TOPICS_SEPARATOR": separator,

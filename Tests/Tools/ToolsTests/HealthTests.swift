@@ -22,7 +22,7 @@ struct ProbeRoundTests {
             nodes: [1, 2, 3].map { DoctorTests.node($0, isFenced: fenced.contains($0)) })
     }
 
-    /// A round in which three brokers respond, except those in `failures`.
+    /// Returns a probe round in which three brokers respond, except those in `failures`.
     static func round(
         failures: [BrokerID: ClientError] = [:], fenced: Set<BrokerID> = [],
         quorum: Result<QuorumDescription, ClientError> = .success(
@@ -48,11 +48,11 @@ struct ProbeRoundTests {
         return HealthAssessment(.snapshot(snapshot)).all
     }
 
-    @Test func `a healthy cluster has no findings`() throws {
+    @Test func `the cluster probe reports no findings for a healthy cluster`() throws {
         #expect(try findings(Self.round()) == [])
     }
 
-    @Test func `a lost quorum is one finding that names the unavailable nodes`() throws {
+    @Test func `the probe reports a lost quorum as one finding that names the unavailable nodes`() throws {
         let round = Self.round(
             failures: [2: Self.connectionError, 3: Self.timeout], quorum: .failure(Self.timeout))
         let found = try findings(round)
@@ -80,7 +80,7 @@ struct ProbeRoundTests {
     }
 
     @Test
-    func `an unreachable broker is wrongly advertised only if it fetched after the failure began`()
+    func `the probe blames an unreachable broker's advertised address only if it still fetches metadata`()
         throws
     {
         let fetching = Self.round(failures: [2: Self.connectionError])
@@ -102,7 +102,7 @@ struct ProbeRoundTests {
         #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
     }
 
-    @Test func `a denied or unsupported DescribeQuorum is not a lost quorum`() throws {
+    @Test func `the probe does not report quorum loss if DescribeQuorum is denied or unsupported`() throws {
         let errors: [ClientError] = [
             .rejected(.clusterAuthorizationFailed, message: nil),
             .unsupportedVersion(api: "DescribeQuorum", peer: "h"),
@@ -115,7 +115,7 @@ struct ProbeRoundTests {
             try findings(Self.round(failures: [3: Self.timeout])).map(\.check) == ["silent-broker"])
     }
 
-    @Test func `a broker that alone finds no controller is isolated and its metadata is not used`()
+    @Test func `the probe reports a broker that cannot reach the controller and ignores its metadata`()
         throws
     {
         var round = Self.round(
@@ -125,7 +125,7 @@ struct ProbeRoundTests {
         #expect(try findings(round).map(\.check) == ["isolated-broker", "fenced-broker"])
     }
 
-    @Test func `a round waits for an unfenced broker but not for a fenced one`() {
+    @Test func `the probe waits for a response from an unfenced broker but not from a fenced one`() {
         for isFenced in [false, true] {
             var round = Self.round(fenced: isFenced ? [3] : [])
             round.clusters[Self.address(3)] = nil
@@ -156,7 +156,7 @@ struct HealthTrackerTests {
         tracker.record(assessment, from: at(time), to: at(time + 10))
     }
 
-    @Test func `a failure that ends within the confirmation time is not printed`() {
+    @Test func `the health monitor does not report a failure that ends before it is confirmed`() {
         var tracker = HealthTracker(started: .zero)
         let broken = HealthAssessment(suspected: [finding])
         for (time, assessment) in [
@@ -167,7 +167,7 @@ struct HealthTrackerTests {
         #expect(tracker.isConfirming)
     }
 
-    @Test func `a persistent failure is printed once and so is the recovery`() {
+    @Test func `the health monitor reports a persistent failure and its recovery once each`() {
         var tracker = HealthTracker(started: .zero)
         let broken = HealthAssessment(suspected: [finding])
         #expect(record(broken, at: 0, in: &tracker) == [])
@@ -181,7 +181,7 @@ struct HealthTrackerTests {
     }
 
     @Test
-    func `an unavailable partition is printed at once and a fenced broker only to a slow command`()
+    func `the health monitor reports unavailable partitions immediately and fenced brokers after a delay`()
     {
         var tracker = HealthTracker(started: .zero)
         #expect(record(HealthAssessment(unavailable: [finding]), at: 0, in: &tracker).count == 3)
@@ -190,7 +190,7 @@ struct HealthTrackerTests {
         #expect(record(HealthAssessment(fenced: [finding]), at: 2_000, in: &tracker).count == 3)
     }
 
-    @Test func `a command line selects the topics that are watched`() throws {
+    @Test func `the health monitor checks the topics that the command line names`() throws {
         func watched(_ words: String...) throws -> WatchedTopics {
             WatchedTopics(try Arguments(words, flags: ConsoleConsumer.flags))
         }
@@ -207,7 +207,7 @@ struct StatusReportTests {
         StatusReport(snapshot: DoctorTests.snapshot(change), groups: GroupLags())
     }
 
-    @Test func `status counts a dead leader's partition as unavailable after quorum loss`() {
+    @Test func `martlet status counts a dead leader's partition as unavailable after quorum loss`() {
         let lost = report {
             $0.quorum = .failure(ProbeRoundTests.timeout)
             $0.reachability[1] = .down(reason: "refused")
@@ -218,7 +218,7 @@ struct StatusReportTests {
         #expect(lost.lines.contains(summary))
     }
 
-    @Test func `status does not count a dead voter as active although it fetched recently`() {
+    @Test func `martlet status counts a dead voter as inactive even if it fetched recently`() {
         let killed = report { $0.reachability[2] = .down(reason: "refused") }
         #expect(killed.lines[1] == "Quorum: leader 1, epoch 3, 2 of 3 voters active")
         #expect(killed.nodes[1].quorumRole == "absent")
@@ -267,7 +267,7 @@ struct StatusReportTests {
 
 @Suite("The events of martlet up")
 struct ClusterChangeTrackerTests {
-    @Test func `a failover prints the controller, the fenced node and the leader change once`() {
+    @Test func `martlet up prints the new controller, fenced node and new leader once per failover`() {
         var changes = ClusterChangeTracker()
         #expect(changes.record(DoctorTests.snapshot()) == [])
         let failedOver = DoctorTests.snapshot {
@@ -283,7 +283,7 @@ struct ClusterChangeTrackerTests {
         #expect(changes.record(DoctorTests.snapshot()).last == "leader 2 -> 1 (preferred): t-0")
     }
 
-    @Test func `a relative directory becomes absolute and one with a comma is rejected`() throws {
+    @Test func `martlet up makes a relative --dir absolute and rejects one with a comma`() throws {
         #expect(try LocalClusterLayout.absolutePath("./data/", in: "/a") == "/a/data")
         #expect(try LocalClusterLayout.absolutePath("/b", in: "/a") == "/b")
         #expect(throws: ToolFailure.self) {

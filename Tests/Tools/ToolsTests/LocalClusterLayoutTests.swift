@@ -5,7 +5,7 @@ import TextFormats
 
 @testable import NodeTools
 
-@Suite("Cluster plan of martlet up")
+@Suite("Cluster layout of martlet up")
 struct LocalClusterLayoutTests {
     @Test(arguments: [1, 2, 3, 9])
     func `martlet up generates a valid configuration and distinct ports for every node`(

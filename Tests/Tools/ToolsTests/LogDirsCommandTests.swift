@@ -38,7 +38,7 @@ struct LogDirsTests {
         #expect(!shown.contains("t-0"))
     }
 
-    @Test func `the broker list is sorted and deduplicated, and invalid IDs are rejected`() throws {
+    @Test func `log-dirs sorts and deduplicates --broker-list and rejects invalid IDs`() throws {
         #expect(try LogDirsCommand.brokers("3,1,3", of: "broker-list") == [1, 3])
         #expect(try LogDirsCommand.brokers(nil, of: "broker-list") == [])
         for wrong in ["x", "-1", "1;2"] {

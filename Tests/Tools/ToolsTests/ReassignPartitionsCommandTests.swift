@@ -98,7 +98,7 @@ struct ReassignPartitionsTests {
         #expect(lists[0].1.followers == "0:4")
     }
 
-    @Test func `the throttle also covers reassignments that are already in progress`() {
+    @Test func `the replication throttle also covers reassignments already in progress`() {
         let plan = ReassignmentPlan([.init(TopicPartition("t", 1), [3, 2])])
         let ongoing = [
             OngoingReassignment(
@@ -115,7 +115,7 @@ struct ReassignPartitionsTests {
         #expect(lists[0].1.followers == "0:3,1:3")
     }
 
-    @Test func `a negative throttle means no limit`() throws {
+    @Test func `a negative reassignment throttle means no limit`() throws {
         func rate(_ text: String) throws -> Int64? {
             try ReassignPartitionsCommand.Throttle(
                 Arguments(["--throttle", text], flags: ReassignPartitionsCommand.flags)

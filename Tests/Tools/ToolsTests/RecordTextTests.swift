@@ -71,7 +71,7 @@ struct FieldDeserializerTests {
             ("BooleanDeserializer", [1], "true"), ("StringDeserializer", [0x61], "a"),
             ("LongDeserializer", [1], nil),
         ] as [(String, [UInt8], String?)])
-    func `a field is printed according to its deserializer class`(
+    func `the console consumer prints a record field according to its deserializer class`(
         _ name: String, _ bytes: [UInt8], _ text: String?
     ) throws {
         #expect(try FieldDeserializer(name).text(of: SharedBytes(bytes)) == text)

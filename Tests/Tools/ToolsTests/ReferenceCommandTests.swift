@@ -16,7 +16,7 @@ struct ReferenceTests {
             Flag("zookeeper", .removed(replacement: "wings"), ""),
         ], scripts: ["kafka-fly.sh"])
 
-    @Test func `a tool page lists its subcommands and omits removed options`() {
+    @Test func `a tool's description lists its subcommands and omits removed options`() {
         #expect(page.subcommands == ["up", "down", "land"])
         #expect(page.shownFlags.map(\.name) == ["speed"])
     }
@@ -44,7 +44,7 @@ struct ReferenceTests {
             fish.contains("complete -c kafka-fly.sh -l speed -s s -r -d 'Required. How fast.'\n"))
     }
 
-    @Test func `a tool page is rendered as a man page`() {
+    @Test func `a tool's description is rendered as a man page`() {
         let text = ManualPage.text(page)
         #expect(text.hasPrefix(".TH MARTLET\\-FLY 1 "))
         #expect(text.contains(".TP\n.B \\-s, \\-\\-speed <km/h>\nRequired. How fast.\n"))
@@ -65,7 +65,7 @@ struct ServerStartTests {
         }
     }
 
-    @Test func `a daemon uses the same log output directory as Kafka's script`() {
+    @Test func `server-start --daemon uses the same log output directory as Kafka's script`() {
         func directory(_ environment: [String: String]) -> String {
             ServerStartCommand.logDirectory("/opt/kafka/bin/martlet", environment: environment)
         }

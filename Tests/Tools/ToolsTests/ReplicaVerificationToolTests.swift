@@ -28,7 +28,7 @@ struct ReplicaComparisonTests {
         Fingerprint(offset, 5, [nil, SharedBytes(utf8: value)])
     }
 
-    @Test func `the comparison fetches from the replicas that are furthest behind until the end`() {
+    @Test func `replica verification fetches from the least advanced replicas until it is complete`() {
         var it = comparison(4..<20)
         #expect(it.pendingFetches.map(\.from) == [4, 4])
         #expect(it.add([batch(4...9), batch(10...12)], of: 1, upTo: 13) == nil)
@@ -42,7 +42,7 @@ struct ReplicaComparisonTests {
         #expect(it.position == 20)
     }
 
-    @Test func `the comparison reports the first batch that differs between replicas`() {
+    @Test func `replica verification reports the first batch that differs between replicas`() {
         var it = comparison(0..<9)
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         let found = it.add([batch(0...3), batch(4...8, crc: 255)], of: 2, upTo: 9)
@@ -62,7 +62,7 @@ struct ReplicaComparisonTests {
         }
     }
 
-    @Test func `the comparison reports a batch that one replica lacks`() {
+    @Test func `replica verification reports a batch that one replica lacks`() {
         var it = comparison(0..<9)
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         let found = it.add([batch(4...8)], of: 2, upTo: 9)
@@ -70,7 +70,7 @@ struct ReplicaComparisonTests {
         #expect(found?.message.hasPrefix("replica 2 lacks data that replica 1 has") == true)
     }
 
-    @Test func `the comparison ignores offsets beyond the range that all replicas have`() {
+    @Test func `replica verification ignores offsets beyond the range that all replicas have`() {
         var it = comparison(0..<4)
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         #expect(it.add([batch(0...3)], of: 2, upTo: 4) == nil)
@@ -84,7 +84,7 @@ struct ReplicaComparisonTests {
         #expect(it.add([record(8, "d")], of: 2, upTo: 9)?.offset == 8)
     }
 
-    @Test func `the comparison distinguishes a null field from an empty one`() {
+    @Test func `replica verification distinguishes a null record field from an empty one`() {
         var it = comparison(0..<1, isCompacted: true)
         #expect(it.add([Fingerprint(0, 5, [nil])], of: 1, upTo: 1) == nil)
         #expect(it.add([Fingerprint(0, 5, [SharedBytes.empty])], of: 2, upTo: 1) != nil)

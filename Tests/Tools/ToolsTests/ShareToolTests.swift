@@ -178,7 +178,7 @@ struct StreamsResetTests {
                 ["--application-id", "app"] + words, flags: StreamsApplicationReset.flags))
     }
 
-    @Test func `active members are removed only with --force and never in a dry run`() throws {
+    @Test func `a Streams reset removes active members only with --force and never in a dry run`() throws {
         let group = GroupToolTests.group([GroupToolTests.member("m-1", [])])
         let output = ToolOutput(isImmediate: true, sink: { _ in }, errorSink: { _ in })
         func removed(_ plan: StreamsResetPlan) throws -> [MemberToRemove] {

@@ -58,7 +58,7 @@ struct ToolInputTests {
         }
     }
 
-    @Test func `the records before a rejected input line are kept`() throws {
+    @Test func `the console producer keeps the records that precede an invalid input line`() throws {
         var format = LineFormat()
         format.parsesKey = true
         var reader = LineReader(format, topic: "t")
@@ -115,7 +115,7 @@ struct ToolInputTests {
         #expect(found.map { $0.value?.utf8 } == ["nokey", nil])
     }
 
-    @Test func `added configs may contain commas inside brackets`() throws {
+    @Test func `--add-config values may contain commas inside brackets`() throws {
         #expect(
             try ConfigCommand.parseAddedConfigs("a=1,b=[x,y], c = 3") == [
                 .set("a", "1"), .set("b", "x,y"), .set("c", " 3"),
@@ -123,7 +123,7 @@ struct ToolInputTests {
         #expect(throws: ToolFailure.self) { try ConfigCommand.parseAddedConfigs("a") }
     }
 
-    @Test func `the producer and consumer ACL options cover only the resources that role needs`()
+    @Test func `kafka-acls --producer and --consumer cover only the resources that each needs`()
         throws
     {
         func parts(_ line: String) throws -> [String] {

@@ -6,8 +6,8 @@ internal import Ports
 /// The I/O driver of a `ClientStateMachine`. It runs on one event loop, performs its effects and feeds socket
 /// and timer events back to it.
 ///
-/// The driver advances the core once per loop iteration, regardless of the number of events. Data sent in one iteration
-/// therefore goes out in one write, and individually appended records share a request.
+/// The driver advances the state machine once per loop iteration, regardless of the number of events. Data sent in one
+/// iteration therefore goes out in one write, and individually appended records share a request.
 public final class ClientDriver {
     var core: ClientStateMachine
     public let runtime: ClientRuntime
@@ -38,8 +38,8 @@ public final class ClientDriver {
     var leaveCompletions: [() -> Void] = []
     var operationCount: UInt64 = 0
 
-    /// The limit for the first response on a connection. It detects a server that speaks a text protocol, whose first
-    /// four bytes read as a larger length.
+    /// The size limit in bytes for the first response on a connection. It detects a server that speaks a text protocol,
+    /// whose first four bytes read as a larger length.
     private static let firstResponseBytesMax = 512 << 20
 
     /// Creates a driver. It must be created and used only on `runtime.loop`.
@@ -227,10 +227,10 @@ extension ClientDriver {
         scheduleAdvance()
     }
 
-    /// The assigned partitions, in ascending order.
+    /// The partitions assigned to the consumer, in ascending order.
     public var assignment: [TopicPartition] { core.assignment }
 
-    /// This member's id and its generation or epoch; nil without a group.
+    /// The consumer's member ID and its generation or member epoch, or nil if it has no group.
     public var membership: (memberID: Identifier, epoch: Int32)? { core.membership }
 }
 
@@ -314,7 +314,7 @@ extension ClientDriver {
 // MARK: - Connections
 
 extension ClientDriver {
-    /// The handler of one connection. It forwards the connection's events to the driver with the core's `ConnectionID`.
+    /// The handler of one connection. It forwards the connection's events to the driver with its `ConnectionID`.
     private final class ConnectionEventForwarder: ConnectionHandler {
         let id: ConnectionID
         weak var driver: ClientDriver?

@@ -3,7 +3,7 @@ public import Ports
 /// The event loop, transport and source of randomness that a client runs on. On Linux these are an epoll loop and real
 /// sockets; the simulator supplies virtual ones.
 public struct ClientRuntime: Sendable {
-    /// The loop that owns the client. Several clients may share one.
+    /// The event loop that runs the client. Several clients may share one event loop.
     public let loop: any EventLoop
     public let transport: any Transport
     public let entropy: any RandomSource

@@ -11,11 +11,11 @@ final class ConsumerRuntime {
     private let closeTimeout: Duration
     private var waiting: (limit: Int, timer: TimerID, completion: Completion)?
     private var listener = RebalanceEventQueue()
-    /// True after `interrupt`. Polls fail from then on.
+    /// True once the application has interrupted the consumer. All later polls fail.
     private var isInterrupted = false
     /// True once `close` has been called. Polls return no more records.
     private var isClosed = false
-    /// Completes a close that is in progress.
+    /// The callback that completes the consumer's close, or nil if no close is in progress.
     private var finishClose: (() -> Void)?
     /// True once the close has completed, whether or not the commit and the group leave succeeded in time.
     private var hasEnded = false
@@ -31,7 +31,8 @@ final class ConsumerRuntime {
         driver.onRebalance = { [unowned self] in listener.enqueue($0) }
     }
 
-    /// Completes as soon as records or an error are available, or with an empty array after `timeout`.
+    /// Polls for records. Calls `completion` as soon as records or an error are available, or with an empty array after
+    /// `timeout`.
     func poll(atMost limit: Int, timeout: Duration, _ completion: @escaping Completion) {
         guard waiting == nil else {
             return completion(.failure(.limitExceeded(limit: 1, of: "polls of one consumer")))
@@ -80,7 +81,7 @@ final class ConsumerRuntime {
         listener.wait(completion)
     }
 
-    /// Unregisters the listener, so that rebalances no longer wait for it.
+    /// Unregisters the rebalance listener, so that rebalances no longer wait for it.
     func stopListening() {
         driver.setListening(false)
         driver.rebalanceListenerFinished()

@@ -38,7 +38,8 @@ final class ShareConsumerRuntime {
         return outcomes ?? []
     }
 
-    /// Completes as soon as records or an error are available, or with an empty array after `timeout`.
+    /// Polls for records. Calls `completion` as soon as records or an error are available, or with an empty array after
+    /// `timeout`.
     func poll(timeout: Duration, _ completion: @escaping Completion) {
         guard !isClosed else { return completion(.failure(.closed)) }
         guard waiting == nil else {
@@ -93,7 +94,7 @@ final class ShareConsumerRuntime {
         }
     }
 
-    /// Calls `completion` once the close has completed.
+    /// Calls `completion` once the share consumer has finished closing.
     func waitUntilEnded(_ completion: @escaping @Sendable () -> Void) {
         if hasEnded { completion() } else { endWaiters.append(completion) }
     }

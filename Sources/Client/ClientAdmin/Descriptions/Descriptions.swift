@@ -15,23 +15,23 @@ public struct ClusterDescription: Hashable, Sendable {
     public let clusterID: String
     /// The active controller if the client is bootstrapped from controllers. Otherwise, a broker that forwards to it.
     public let controllerID: BrokerID
-    /// The nodes, sorted by ID.
+    /// The cluster's brokers or controllers, sorted by node ID.
     public let nodes: [NodeDescription]
 }
 
 /// One partition of a topic.
 public struct PartitionDescription: Hashable, Sendable {
     public let partition: Int32
-    /// The leader, or `.none` if the partition has no leader.
+    /// The broker ID of the partition leader, or `.none` if the partition has no leader.
     public let leader: BrokerID
     public let leaderEpoch: LeaderEpoch
-    /// The replicas, in order of leader preference.
+    /// The brokers that host the partition's replicas, in order of leader preference.
     public let replicas: [BrokerID]
     public let inSyncReplicas: [BrokerID]
     /// The eligible leader replicas (ELR), which may be elected although they are not in the ISR (KIP-966). Nil if the
     /// server does not report them.
     public let eligibleLeaders: [BrokerID]?
-    /// The last known ELR, or nil if the server does not report it.
+    /// The partition's last known eligible leader replicas (KIP-966), or nil if the server does not report them.
     public let lastKnownEligibleLeaders: [BrokerID]?
     public let offlineReplicas: [BrokerID]
 }
@@ -41,7 +41,7 @@ public struct TopicDescription: Hashable, Sendable {
     public let name: Identifier
     public let id: TopicID
     public let isInternal: Bool
-    /// The partitions, sorted by partition number.
+    /// The topic's partitions, sorted by partition number.
     public var partitions: [PartitionDescription]
 }
 
@@ -131,7 +131,8 @@ public enum ConfigSource: Int8, Hashable, Sendable {
 
 /// The effective value of a configuration property.
 public struct ConfigEntry: Hashable, Sendable {
-    /// A value for the property from one source. Synonyms are listed in order of precedence.
+    /// A value of a configuration property from one source, such as a topic override or a broker default. Synonyms are
+    /// listed in order of precedence.
     public struct Synonym: Hashable, Sendable {
         public let name: String
         public let value: String?
@@ -139,7 +140,7 @@ public struct ConfigEntry: Hashable, Sendable {
     }
 
     public let name: String
-    /// The value, or nil if it is unset or sensitive.
+    /// The configuration value, or nil if it is unset or sensitive.
     public let value: String?
     public let source: ConfigSource
     public let isSensitive: Bool
@@ -179,7 +180,7 @@ public enum OffsetSpec: Hashable, Sendable {
     /// The first record at or after this timestamp.
     case timestamp(Timestamp)
 
-    /// The value of the request's timestamp field.
+    /// The value that selects this lookup in the timestamp field of a ListOffsets request.
     public var wireValue: Int64 {
         switch self {
         case .latest: -1
@@ -206,7 +207,7 @@ public enum OffsetSpec: Hashable, Sendable {
 
 /// The result of an offset lookup.
 public struct ListedOffset: Hashable, Sendable {
-    /// The offset, or `.none` if no record matches.
+    /// The offset that the lookup found, or `.none` if no record matches.
     public let offset: Offset
     public let timestamp: Timestamp
     public let leaderEpoch: LeaderEpoch
@@ -248,10 +249,10 @@ public struct NodeApiVersions: Hashable, Sendable {
         public let min: Int16
         public let max: Int16
     }
-    /// The supported APIs, in response order.
+    /// The APIs that the server supports, in the order of its ApiVersions response.
     public let entries: [Entry]
     public let supportedFeatures: [String: FeatureRange]
-    /// Finalized maximum levels.
+    /// The cluster-wide finalized level of each feature, by feature name.
     public let finalizedFeatures: [String: Int16]
     /// The epoch of the finalized features, or -1 if unknown.
     public let finalizedEpoch: Int64

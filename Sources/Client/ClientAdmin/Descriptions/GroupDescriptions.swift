@@ -10,7 +10,7 @@ public struct GroupListing: Hashable, Sendable {
     public let protocolType: Identifier
     /// Kafka's name of the group state, such as `Stable` or `Empty`. Empty if the broker does not report it.
     public let state: String
-    /// One of `types`, or empty if the broker does not report the type.
+    /// The group type (`Classic`, `Consumer`, `Share` or `Streams`), or empty if the broker does not report the type.
     public let type: String
 }
 
@@ -39,7 +39,7 @@ public struct GroupDescription: Hashable, Sendable {
     /// The group epoch, or nil for a classic group.
     public let epoch: Int32?
     public let targetEpoch: Int32?
-    /// The members, sorted by ID.
+    /// The group's members, sorted by member ID.
     public let members: [Member]
     public let coordinator: NodeDescription
     /// The recent rebalances, oldest first. Empty unless the history was requested from a Martlet broker.
@@ -50,15 +50,15 @@ public struct GroupDescription: Hashable, Sendable {
 public struct GroupRebalance: Hashable, Sendable {
     public let startTime: Timestamp
     public let duration: Duration
-    /// A human-readable description of the cause.
+    /// A human-readable description of what triggered the rebalance.
     public let cause: String
     /// The member that triggered the rebalance, or empty if no member did.
     public let member: Identifier
     /// The last member that the rebalance waited for, or empty if it did not wait.
     public let waitedFor: Identifier
-    /// True if `waitedFor` timed out and was removed from the group.
+    /// True if the last member that the rebalance waited for timed out and was removed from the group.
     public let hasTimedOut: Bool
-    /// The resulting generation or group epoch.
+    /// The generation or group epoch after the rebalance.
     public let generation: Int32
     /// The number of members after the rebalance.
     public let memberCount: Int

@@ -5,7 +5,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     /// The tasks of one subtopology, identified by their partitions.
     public struct Tasks: Hashable, Sendable {
         public let subtopology: Identifier
-        /// The partition numbers, in ascending order.
+        /// The partition numbers that identify the tasks, in ascending order.
         public let partitions: [Int32]
 
         public init(subtopology: Identifier, partitions: [Int32]) {
@@ -14,7 +14,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
         }
     }
 
-    /// A member's tasks. Each list is sorted by subtopology.
+    /// The tasks assigned to a streams group member. Each list is sorted by subtopology.
     public struct Assignment: Hashable, Sendable {
         public let active: [Tasks]
         /// The standby tasks, which replicate the state of another member's active tasks.
@@ -82,7 +82,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     public let topologyEpoch: Int32
     /// The subtopologies, sorted by ID. Empty until a member has sent the topology.
     public let subtopologies: [Subtopology]
-    /// The members, sorted by ID.
+    /// The members of the streams group, sorted by member ID.
     public let members: [Member]
     public let coordinator: NodeDescription
 

@@ -7,11 +7,12 @@ internal import WireMessages
 /// A fetch response lists the producer ID and first offset of each aborted transaction in the returned range. The
 /// producer's abort marker ends the transaction.
 struct AbortedTransactionFilter {
-    /// The aborted transactions not reached yet, in descending order of first offset.
+    /// The aborted transactions that start after the batches filtered so far, in descending order of first offset.
     private var upcoming: [(producer: ProducerID, first: Offset)]
     private var open: Set<ProducerID> = []
 
-    /// - Parameter aborted: The response's aborted transactions. Nil or empty for `read_uncommitted`.
+    /// Creates a filter from the aborted transactions of a fetch response, which are nil or empty for
+    /// `read_uncommitted`.
     init(_ aborted: [FetchResponse.AbortedTransaction]?) {
         upcoming = (aborted ?? []).map { (ProducerID($0.producerID), Offset($0.firstOffset)) }
         upcoming.sort { $0.first > $1.first }

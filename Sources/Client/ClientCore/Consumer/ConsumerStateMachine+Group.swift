@@ -12,7 +12,7 @@ extension ConsumerStateMachine {
     }
 
     /// Stops fetching and returning records for these partitions ahead of their revocation, and drops their buffered
-    /// records. Other previously held partitions resume at their positions.
+    /// records. Partitions that were suspended earlier and are not listed resume at their positions.
     mutating func suspendForRevocation(_ partitions: [TopicPartition]) {
         let held = Set(partitions)
         var isChanged = false
@@ -63,7 +63,7 @@ extension ConsumerStateMachine {
         for topic in Set(partitions.map(\.topic)).sorted() { metadata.addTopic(topic) }
     }
 
-    /// Allows fetching from newly assigned partitions after the listener has handled the event.
+    /// Allows fetching from newly assigned partitions after the rebalance listener has handled the `assigned` event.
     mutating func startAssignedPartitions() {
         for index in cursors.indices { cursors[index].isAwaitingListener = false }
     }

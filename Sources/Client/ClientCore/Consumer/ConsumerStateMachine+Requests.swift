@@ -38,7 +38,7 @@ extension ConsumerStateMachine {
     ) -> CachedPartitionMetadata? {
         guard metadata.isKnown else { return nil }
         guard let view = metadata.partition(cursor.partition) else {
-            // Do not force a refresh for a followed topic that has disappeared. The periodic refresh finds it if it
+            // Do not force a refresh for a subscribed topic that has disappeared. The periodic refresh finds it if it
             // returns.
             if grouplessSubscription == nil || metadata.topics[cursor.partition.topic] != nil {
                 metadata.requestUpdateWithBackoff()
@@ -154,8 +154,8 @@ extension ConsumerStateMachine {
         for node in nodes {
             fetch(byNode[node] ?? [], from: node, network: &network, metadata: metadata, now: now)
         }
-        // Rotate the cursors for fairness, because the first partitions of a request get most of a full response.
-        // Rotate only after all requests are built, because `byNode` holds cursor indices.
+        // Rotate the partitions for fairness, because the first partitions of a request get most of a full response.
+        // Rotate only after all requests are built, because `byNode` holds indices into `cursors`.
         if !nodes.isEmpty, cursors.count > 1 { cursors.append(cursors.removeFirst()) }
     }
 

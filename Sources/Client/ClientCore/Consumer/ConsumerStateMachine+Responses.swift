@@ -5,7 +5,8 @@ internal import Wire
 internal import WireMessages
 
 extension ConsumerStateMachine {
-    /// Returns the indices of the request's cursors that have not been moved or unassigned since it was sent.
+    /// Returns the indices in `cursors` of the request's partitions, except those affected by a seek or unassigned
+    /// since the request was sent.
     private func currentCursorIndices(_ sent: InFlightRequest) -> [Int] {
         sent.partitions.compactMap { entry in
             guard let index = index(of: entry.partition) else { return nil }
@@ -190,7 +191,8 @@ extension ConsumerStateMachine {
     /// Errors that are usually transient: brokers repair corrupt data from other replicas, and an internal error may
     /// not recur. The consumer reports them only if they persist.
     private static let transientErrors: [ErrorCode] = [.corruptMessage, .unknownServerError]
-    /// The number of consecutive failures after which such an error is reported. With backoff, they take ten seconds.
+    /// The number of consecutive failures after which the consumer reports a transient fetch error. With backoff, the
+    /// retries take ten seconds.
     private static let transientFailuresMax = 12
 
     private mutating func handlePartitionError(

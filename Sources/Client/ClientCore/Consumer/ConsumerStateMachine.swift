@@ -11,7 +11,8 @@ internal import WireMessages
 /// it is paused, its buffer is full or its position is being looked up. Fetched data stays in `chunks` until the
 /// application polls. Memory is bounded by `bufferMax` bytes plus one response per broker.
 struct ConsumerStateMachine {
-    /// An in-flight request, with each partition's cursor generation at the time it was sent.
+    /// An in-flight request, with the generation of each partition's position, so that a response that predates a seek
+    /// is ignored.
     struct InFlightRequest {
         let partitions: [(partition: TopicPartition, generation: Int)]
         /// The time at which the response becomes overdue and triggers a metadata refresh.
@@ -24,7 +25,8 @@ struct ConsumerStateMachine {
     let slowResponseThreshold: Duration
     /// The earliest time at which an overdue response may trigger another metadata refresh.
     var nextOverdueCheck = Instant.zero
-    /// The assigned partitions. The array is rotated by one after each round of fetches for fairness.
+    /// The position and fetch state of each assigned partition. The array is rotated by one after each round of fetches
+    /// for fairness.
     var cursors: [PartitionPosition] = []
     var fetches: [BrokerID: InFlightRequest] = [:]
     var sessions: [BrokerID: FetchSessionHandler] = [:]
@@ -57,7 +59,8 @@ struct ConsumerStateMachine {
 
     // MARK: Application operations
 
-    /// Replaces the assignment. A previously assigned partition keeps its position if its start is `current`.
+    /// Replaces the consumer's assignment. A previously assigned partition keeps its position if its start is
+    /// `current`.
     mutating func assign(
         _ assignment: [(partition: TopicPartition, start: StartPosition)],
         metadata: inout MetadataCache
@@ -100,8 +103,8 @@ struct ConsumerStateMachine {
         metadataChanged(metadata)
     }
 
-    /// Adds cursors for new partitions of the followed topics. A partition that has disappeared keeps its position,
-    /// because it may be missing only briefly.
+    /// Starts reading the new partitions of topics that were subscribed without a group. A partition that has
+    /// disappeared keeps its position, because it may be missing only briefly.
     mutating func metadataChanged(_ metadata: MetadataCache) {
         guard let grouplessSubscription else { return }
         let known = Set(cursors.map(\.partition))
@@ -116,8 +119,8 @@ struct ConsumerStateMachine {
         }
     }
 
-    /// Gives a new cursor a unique range of generations, so that responses for an earlier cursor of the same partition
-    /// are ignored.
+    /// Gives a new partition position a unique range of generations, so that responses for an earlier assignment of the
+    /// same partition are ignored.
     mutating func withFreshGeneration(_ cursor: PartitionPosition) -> PartitionPosition {
         var cursor = cursor
         cursorCount += 1

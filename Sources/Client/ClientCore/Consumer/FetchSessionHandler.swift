@@ -29,7 +29,7 @@ struct FetchSessionHandler: Sendable {
     }
 
     private var id: Int32 = 0
-    /// The session epoch. 0 means that the next fetch is a full fetch that creates a session.
+    /// The fetch session epoch. 0 means that the next fetch is a full fetch that creates a session.
     private var epoch: Int32 = 0
     private var known: [TopicPartition: Entry] = [:]
 
@@ -38,7 +38,7 @@ struct FetchSessionHandler: Sendable {
     /// True if the in-flight or next request is a full fetch.
     var isFull: Bool { epoch == 0 }
 
-    /// Builds the next request for these partitions and updates the session's partition set.
+    /// Builds the next Fetch request for these partitions and updates the session's partition set.
     mutating func next(_ wanted: [Entry]) -> Request {
         // A recreated topic has a new topic ID, which requires a new session.
         let isChanged = wanted.contains { entry in
@@ -58,8 +58,8 @@ struct FetchSessionHandler: Sendable {
         return Request(sessionID: id, epoch: epoch, changed: changed, forgotten: forgotten)
     }
 
-    /// Advances the epoch after a response. `sessionID` is the ID in the response, or 0 if the broker created no
-    /// session.
+    /// Advances the fetch session epoch after a response. `sessionID` is the ID in the response, or 0 if the broker
+    /// created no session.
     mutating func handleResponse(_ sessionID: Int32) {
         guard sessionID != 0 else {
             self = FetchSessionHandler()
@@ -75,6 +75,6 @@ struct FetchSessionHandler: Sendable {
         known = [:]
     }
 
-    /// Discards the session after the broker rejected it.
+    /// Discards the fetch session after the broker rejected it.
     mutating func reset() { self = FetchSessionHandler() }
 }

@@ -5,7 +5,8 @@ public import Records
 /// One partition's data from one fetch response: whole, validated batches without control batches.
 public struct FetchedChunk: Sendable {
     public let partition: TopicPartition
-    /// The first offset to return. The first batch may start earlier; its records below this offset are skipped.
+    /// The first offset to return to the application. The first batch may start earlier; its records below this offset
+    /// are skipped.
     public let firstOffset: Offset
     public let batches: [RecordBatchView]
     /// The consumer's position after this chunk.

@@ -10,12 +10,13 @@ internal import Model
 ///                                                ▲
 ///                                                └─ seek, truncation
 ///
-/// After an error, the cursor keeps its state and the request is retried after a backoff.
+/// After an error, the state is unchanged and the request is retried after a backoff.
 struct PartitionPosition: Sendable {
     enum State: Hashable, Sendable {
-        /// The cursor waits for the group's committed offset.
+        /// The position is unknown until the group's committed offset has been fetched.
         case awaitingCommittedOffset
-        /// The cursor waits for a ListOffsets lookup. `isInFlight` is true while the request is in flight.
+        /// The position is unknown until a ListOffsets lookup completes. `isInFlight` is true while the request is in
+        /// flight.
         case awaitingOffset(OffsetReset, isInFlight: Bool)
         case fetching
     }
@@ -36,7 +37,7 @@ struct PartitionPosition: Sendable {
     var isAwaitingListener = false
     /// True if records have been returned to the application since the last seek or reset.
     var hasReturnedRecords = false
-    /// The epoch of the record before `position`.
+    /// The leader epoch of the record just before the consumer's position.
     var positionEpoch = LeaderEpoch.none
     /// The offset up to which the application has processed records: the position at the start of its last poll.
     var consumed = Offset.none
@@ -68,7 +69,7 @@ struct PartitionPosition: Sendable {
         position = offset
     }
 
-    /// Creates a cursor for a group-assigned partition. The committed offset or a seek sets its position later.
+    /// Creates the state of a group-assigned partition. The committed offset or a seek sets its position later.
     init(awaitingCommittedOffsetOf partition: TopicPartition) {
         self.partition = partition
         state = .awaitingCommittedOffset

@@ -5,7 +5,8 @@ struct SubscribedTopics {
     let subscription: Subscription
     private let regex: Regex<AnyRegexOutput>?
 
-    /// - Throws: `invalidPattern` if the pattern is not a valid regular expression.
+    /// Compiles the subscription's pattern, if it has one. Throws `invalidPattern` if the pattern is not a valid
+    /// regular expression.
     init(_ subscription: Subscription) throws(ClientError) {
         switch subscription {
         case .topics(let names):

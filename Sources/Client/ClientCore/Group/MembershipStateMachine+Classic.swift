@@ -6,8 +6,8 @@ internal import WireMessages
 extension MembershipStateMachine {
     /// A classic member's state for one JoinGroup and SyncGroup round.
     struct ClassicRebalance {
-        /// True if the member must rejoin after this round, because the group is rebalancing again or the subscription
-        /// has changed.
+        /// True if the member must rejoin after the current JoinGroup and SyncGroup round, because the group is
+        /// rebalancing again or the subscription has changed.
         var isStale = false
         /// The group's members. Set only if this member is the group leader.
         var members: [MemberSubscription] = []

@@ -7,7 +7,7 @@ internal import WireMessages
 struct PendingOffsetCommit {
     /// The origin of a commit, which determines how its result is reported.
     enum Owner: Hashable, Sendable {
-        /// The application waits for the result under this operation ID.
+        /// The application waits for the commit's result under this operation ID.
         case waiting(UInt64)
         /// An automatic or asynchronous commit. A failure becomes a `commitFailed` event.
         case background
@@ -31,9 +31,10 @@ struct PendingOffsetFetch {
     /// The application's operation ID, or nil if the fetch initializes newly assigned partitions.
     let operationID: UInt64?
     let partitions: [TopicPartition]
-    /// The deadline, or nil if the fetch initializes newly assigned partitions. Such a fetch is retried indefinitely.
+    /// The deadline of the offset fetch, or nil if the fetch initializes newly assigned partitions. Such a fetch is
+    /// retried indefinitely.
     let deadline: Instant?
-    /// The time limit from which `deadline` was computed, for the timeout error.
+    /// The timeout of the offset fetch, which is reported in the error if the fetch times out.
     var limit = Duration.zero
     var notBefore = Instant.zero
     var failures = 0

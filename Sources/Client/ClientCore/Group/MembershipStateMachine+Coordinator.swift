@@ -6,7 +6,7 @@ internal import WireMessages
 extension MembershipStateMachine {
     // MARK: Requests
 
-    /// Returns true if the coordinator is known and no such request is in flight.
+    /// Returns true if the coordinator is known and no request of this kind is in flight.
     func canSend(_ kind: CoordinatorRequestKind) -> Bool {
         guard case .known = coordinator else { return false }
         return inFlight[kind] == nil
@@ -188,7 +188,7 @@ extension MembershipStateMachine {
         }
     }
 
-    /// Completes a leave. Does nothing outside the `leaving` phase, the only one that waits for the leave response.
+    /// Finishes leaving the group. Does nothing unless the member is in the `leaving` phase.
     mutating func completeLeave() {
         guard phase == .leaving else { return }
         let shouldRejoin = rebalance.isStale && topics != nil

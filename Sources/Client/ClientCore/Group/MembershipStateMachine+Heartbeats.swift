@@ -13,7 +13,7 @@ extension MembershipStateMachine {
         var owned: [TopicPartition]?
         /// True if a lost response may have contained an assignment. A full heartbeat makes the coordinator resend it.
         var needsFullHeartbeat = false
-        /// The subscription and owned partitions in the in-flight heartbeat.
+        /// The subscription that the in-flight heartbeat reports to the coordinator.
         var sentSubscription: Subscription?
         var sentOwned: [TopicPartition]?
         /// A received assignment with topic IDs that are not all resolved to names yet.

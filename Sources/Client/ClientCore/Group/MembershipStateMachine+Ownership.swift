@@ -10,9 +10,9 @@ extension MembershipStateMachine {
             case finishing
             /// The offsets of the partitions to revoke are being committed.
             case committing
-            /// The listener is handling the `revoked` event and may commit offsets itself.
+            /// The rebalance listener is handling the `revoked` event and may commit offsets itself.
             case notifyingListener
-            /// The member waits for any commits made in the meantime to complete.
+            /// The member waits for offset commits made during the revocation to complete.
             case settling
         }
 
@@ -23,7 +23,7 @@ extension MembershipStateMachine {
         var isFinal = false
         /// The time at which the `revoked` event was emitted.
         var notifiedAt = Instant.zero
-        /// The partitions for which a superseded change has already emitted `revoked`.
+        /// The partitions for which a superseded reconciliation has already emitted `revoked`.
         var alreadyRevoked: [TopicPartition] = []
 
         init(target: [TopicPartition], isFinal: Bool = false) {
@@ -32,7 +32,7 @@ extension MembershipStateMachine {
         }
     }
 
-    /// Starts reconciling with a new target assignment, superseding any change in progress.
+    /// Starts reconciling with a new target assignment, superseding any reconciliation in progress.
     mutating func begin(_ next: Reconciliation) {
         var next = next
         if let previous = reconciliation {
@@ -50,7 +50,7 @@ extension MembershipStateMachine {
         return owned.filter { !target.contains($0) }
     }
 
-    /// Advances the current change through as many stages as possible.
+    /// Advances the reconciliation with the target assignment through as many stages as possible.
     mutating func advanceReconciliation(
         _ consumer: inout ConsumerStateMachine, _ metadata: inout MetadataCache, now: Instant
     ) {
@@ -95,7 +95,7 @@ extension MembershipStateMachine {
         if reconciliation?.stage == .notifyingListener { reconciliation?.stage = .settling }
     }
 
-    /// Returns the listener's deadline, which is `max.poll.interval.ms` after the `revoked` event.
+    /// Returns the rebalance listener's deadline, which is `max.poll.interval.ms` after the `revoked` event.
     private func listenerDeadline(_ reconciliation: Reconciliation) -> Instant {
         reconciliation.notifiedAt + configuration.maxPollInterval
     }

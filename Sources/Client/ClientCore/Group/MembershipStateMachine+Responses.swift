@@ -50,7 +50,8 @@ extension MembershipStateMachine {
         }
     }
 
-    /// Fails the operation without a retry, because the next response would be malformed too.
+    /// Fails a group operation whose response is malformed. It is not retried, because the next response would be
+    /// malformed too.
     private mutating func handleMalformedResponse(
         _ kind: CoordinatorRequestKind, _ error: DecodeError,
         _ consumer: inout ConsumerStateMachine,

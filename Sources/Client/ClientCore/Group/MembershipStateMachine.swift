@@ -67,7 +67,7 @@ struct MembershipStateMachine {
     /// The heartbeat state in the KIP-848 protocol.
     var heartbeatState = HeartbeatState()
 
-    /// The owned partitions, in ascending order.
+    /// The partitions that this member owns, in ascending order.
     var owned: [TopicPartition] = []
     var reconciliation: Reconciliation?
     /// The owned partitions whose committed offsets have not been fetched yet.

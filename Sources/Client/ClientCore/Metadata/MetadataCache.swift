@@ -5,7 +5,7 @@ internal import WireMessages
 /// The client's cached metadata for one partition.
 public struct CachedPartitionMetadata: Hashable, Sendable {
     public let partition: Int32
-    /// `.none` while there is no leader.
+    /// The broker ID of the partition leader, or `.none` while there is no leader.
     public var leader: BrokerID
     /// The leader epoch, or `.none` if the server did not report it.
     public var leaderEpoch: LeaderEpoch
@@ -22,7 +22,7 @@ public struct CachedTopicMetadata: Hashable, Sendable {
     /// The partitions, indexed by partition number.
     public var partitions: [CachedPartitionMetadata]
 
-    /// Partitions with a leader.
+    /// The numbers of the topic's partitions that have a leader.
     public var available: [Int32] {
         partitions.compactMap { $0.leader == .none ? nil : $0.partition }
     }
@@ -49,7 +49,7 @@ struct MetadataCache: Sendable {
     private(set) var rejectedTopic: Identifier?
     /// The error with which the last metadata request was rejected, if any.
     private(set) var rejection: ClientError?
-    /// Topics this client uses.
+    /// The topics that this client uses, whose metadata the cache keeps current.
     private var topicsInUse: Set<Identifier> = []
     private let endpointType: ClientConfiguration.EndpointType
     private let maxAge: Duration
@@ -73,8 +73,8 @@ struct MetadataCache: Sendable {
         /// The metadata is fresh until the given time.
         case idle(until: Instant)
         case due(notBefore: Instant)
-        /// A request has been in flight since the given time. After `slowResponseThreshold`, it is resent to another
-        /// server.
+        /// A Metadata request has been in flight since the given time. After `slowResponseThreshold`, it is resent to
+        /// another server.
         case inFlight(isStale: Bool, since: Instant)
     }
     private var refresh: Refresh = .due(notBefore: .zero)
@@ -100,13 +100,13 @@ struct MetadataCache: Sendable {
 
     // MARK: Refresh scheduling
 
-    /// Adds a topic to the set in use, and requests a refresh if its metadata is missing.
+    /// Adds a topic to those whose metadata the cache keeps current, and requests a refresh if its metadata is missing.
     mutating func addTopic(_ topic: Identifier) {
         guard topicsInUse.insert(topic).inserted, topics[topic] == nil else { return }
         requestUpdate()
     }
 
-    /// Removes a topic from the set in use.
+    /// Removes a topic from those whose metadata the cache keeps current.
     mutating func removeTopic(_ topic: Identifier) {
         topicsInUse.remove(topic)
         if rejectedTopic == topic { updateRejectedTopic() }

@@ -4,14 +4,14 @@ internal import Wire
 internal import WireMessages
 
 extension NetworkClient {
-    /// Adds a link and indexes it by its peer.
+    /// Adds the connection state for a new peer.
     mutating func add(_ link: NodeConnection) {
         indexByPeer[link.peer] = links.count
         links.append(link)
     }
 
-    /// Updates the links from the node list in the metadata. A bootstrap connection whose address matches a node is
-    /// reused as that node's connection.
+    /// Updates the connections from the node list in the metadata. A bootstrap connection whose address matches a node
+    /// is reused as that node's connection.
     mutating func update(nodes: [(id: BrokerID, address: ServerAddress)], now: Instant) {
         for node in nodes {
             if let index = indexByPeer[.node(node.id)] {
@@ -62,7 +62,7 @@ extension NetworkClient {
         indexByPeer[.coordinator].map { links[$0].failures > 0 } ?? false
     }
 
-    /// Describes the mismatch if a connection reached another node or cluster than the one that `peer` stands for.
+    /// Returns an error message if the connection to `peer` reached the wrong node or cluster, and nil otherwise.
     func mismatch(of versions: NodeVersions, with peer: Peer) -> String? {
         let expected: BrokerID?
         switch peer {
@@ -127,7 +127,7 @@ extension NetworkClient {
     /// True if all servers accept connections but send no response.
     var isUnresponsive: Bool { links.allSatisfy(\.isUnresponsive) }
 
-    /// The reason for the last connection failure of the first link that has one.
+    /// The reason for a recent connection failure, from the first peer that has one, or nil if no peer has.
     var lastFailure: String? { links.lazy.compactMap(\.lastFailure).first }
 
     /// Chooses a peer for a request that any server can handle, like `leastLoadedNode` in Kafka's Java client. The
@@ -183,7 +183,8 @@ extension NetworkClient {
     }
 
     /// The earliest time at which a candidate's reconnect backoff ends, so that `leastLoadedPeer` may succeed again.
-    /// Forgotten nodes are excluded, because their long-expired backoffs would mask those of the other nodes.
+    /// Nodes that were removed from the metadata are excluded, because their long-expired backoffs would mask those of
+    /// the other nodes.
     var nextAttempt: Instant {
         candidates.reduce(.distantFuture) { next, index in
             guard case .idle(let notBefore) = links[index].state else { return next }

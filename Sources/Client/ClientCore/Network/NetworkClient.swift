@@ -11,7 +11,7 @@ internal import Wire
 struct NetworkClient: Sendable {
     let configuration: ClientConfiguration
     var links: [NodeConnection] = [] { didSet { knownDeadline = nil } }
-    /// The cached result of `nextDeadline`. Any change to a link invalidates it.
+    /// The cached result of `nextDeadline`. Any change to a connection invalidates it.
     private var knownDeadline: Instant?
     var indexByPeer: [Peer: Int] = [:]
     private(set) var indexByConnection: [ConnectionID: Int] = [:]
@@ -22,7 +22,7 @@ struct NetworkClient: Sendable {
     /// The wall-clock time, needed for credentials that expire.
     var wallTime = Timestamp(0)
 
-    /// The cluster of the latest metadata, and the node of the group coordinator. New connections must reach them.
+    /// The cluster ID in the latest metadata. A new connection must reach a node of this cluster.
     var clusterID: String?
     var coordinatorID: BrokerID?
 
@@ -50,7 +50,7 @@ extension NetworkClient {
         now: Instant
     ) {
         guard let index = indexByPeer[peer] else {
-            let unknownNode = ClientError.disconnected(peer: "\(peer)", cause: "no such node")
+            let unknownNode = ClientError.disconnected(peer: "\(peer)", cause: "unknown node")
             events.append(.failed(purpose, unknownNode, wasSent: false))
             return
         }
@@ -73,7 +73,7 @@ extension NetworkClient {
         advanceConnection(index, now: now)
     }
 
-    /// Makes progress on a link: connects, re-authenticates or sends the queued requests.
+    /// Advances the connection at `index`: connects, re-authenticates or sends the queued requests.
     private mutating func advanceConnection(_ index: Int, now: Instant) {
         switch links[index].state {
         case .idle(let notBefore):
@@ -225,7 +225,7 @@ extension NetworkClient {
         }
     }
 
-    /// Marks the link as ready and sends its queued requests.
+    /// Marks the connection as ready and sends its queued requests.
     mutating func markReady(_ index: Int, on id: ConnectionID, now: Instant) {
         links[index].state = .ready(id)
         links[index].failures = 0

@@ -3,7 +3,7 @@ internal import Model
 internal import SASL
 internal import Wire
 
-/// The connection state and request queues of one peer. A link persists across reconnects.
+/// The connection state and request queues of one peer. This state persists across reconnects.
 ///
 ///     idle ──open──► connecting ──connected──► negotiating ──► (authenticating) ───────► ready
 ///      ▲                 │                          │                        ▲│            ││
@@ -48,7 +48,7 @@ struct NodeConnection: Sendable {
     var authenticator: SASLClientAuthenticator?
     /// The time at which the connection must re-authenticate.
     var reauthenticationTime: Instant = .distantFuture
-    /// The API versions that the peer supports. Valid while the link is ready.
+    /// The API versions that the peer supports. Valid while the connection is ready.
     var versions = NodeVersions()
     var waiting: [QueuedRequest] = []
     var inFlight: [InFlightRequest] = []
@@ -59,7 +59,7 @@ struct NodeConnection: Sendable {
     var hasFailedQueuedRequests = false
     /// The end of the throttle time that the peer requested (KIP-219). Nothing is sent to the peer before then.
     var throttledUntil: Instant?
-    /// The number of failed connection attempts since the link was last ready.
+    /// The number of failed connection attempts since the connection was last ready.
     var failures = 0
     /// The reason for the last connection failure.
     var lastFailure: String?
@@ -108,7 +108,7 @@ struct NodeConnection: Sendable {
     /// The number of queued and in-flight requests.
     var load: Int { waiting.count + inFlight.count }
 
-    /// The next time at which the link needs attention if no event arrives.
+    /// The next time at which the connection has a timeout, backoff or other deadline to handle.
     var nextDeadline: Instant {
         var next = inFlight.first?.deadline ?? .distantFuture
         if isReady, let throttledUntil { return min(next, throttledUntil) }

@@ -5,7 +5,7 @@ internal import WireMessages
 /// The API versions that one node supports, from its ApiVersions response.
 public struct NodeVersions: Hashable, Sendable {
     private var ranges: [ApiKey: ClosedRange<Int16>] = [:]
-    /// Nil if the node does not report its identity.
+    /// The node ID and cluster ID that the node reported, or nil if it does not report them.
     private(set) var identity: NodeIdentity?
 
     init() {}

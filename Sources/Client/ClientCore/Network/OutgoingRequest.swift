@@ -5,9 +5,9 @@ public import Wire
 /// A request that has not been encoded yet. It is encoded once the peer's API versions are known.
 public struct OutgoingRequest: Sendable {
     public let apiKey: ApiKey
-    /// The versions that can express this request.
+    /// The API versions that can express this request.
     let versions: ClosedRange<Int16>
-    /// False for a produce request with acks=0.
+    /// Whether the server responds to this request. It is false only for a Produce request with acks=0.
     let expectsResponse: Bool
     /// The response timeout for a request that the server may hold for long. If nil, `request.timeout.ms` applies.
     let responseTimeout: Duration?

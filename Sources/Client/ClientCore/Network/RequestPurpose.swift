@@ -10,7 +10,8 @@ enum RequestPurpose: Hashable, Sendable {
     case produce(UInt64)
     case fetch(BrokerID)
     case listOffsets(BrokerID)
-    /// A consumer group request, with the value of `MembershipStateMachine.membership` at the time it was sent.
+    /// A consumer group request. `membership` is a counter that identifies responses sent before the membership was
+    /// reset.
     case group(CoordinatorRequestKind, membership: Int)
     /// A ShareFetch or ShareAcknowledge request to a partition leader.
     case share(BrokerID)

@@ -50,7 +50,7 @@ final class PartitionBatchQueue {
 
     private var openSize: Int { open?.sizeInBytes ?? 0 }
 
-    /// The append number of the oldest record in the queue.
+    /// The index of the queue's oldest record, counted over all records appended to the producer.
     var oldestAppend: UInt64? {
         let batches = (inFlight + closed).map(\.firstAppend)
         return (open == nil ? batches : batches + [openFirstAppend]).min()
@@ -94,7 +94,7 @@ final class PartitionBatchQueue {
         openFirstAppend = number
     }
 
-    /// Closes the open batch.
+    /// Closes the open batch for appends and queues it for sending.
     func close() {
         guard let builder = open.take() else { return }
         let count = builder.recordCount
@@ -134,7 +134,7 @@ final class PartitionBatchQueue {
             && Self.isBefore(last.base, sequence.base)
     }
 
-    /// Moves the first closed batch in flight and returns it. If `identity` is given, assigns the batch a sequence
+    /// Marks the first closed batch as in flight and returns it. If `identity` is given, assigns the batch a sequence
     /// number unless it already has one.
     func send(
         on connection: ConnectionID, leaderEpoch: LeaderEpoch, identity fresh: ProducerIDAndEpoch?
@@ -199,12 +199,12 @@ final class PartitionBatchQueue {
         for half in batch.halved() { reenqueue(half) }
     }
 
-    /// Requests an epoch bump because the broker has no state for the preceding sequence numbers. The bump happens once
-    /// no batch is in flight.
+    /// Requests a producer epoch bump because the broker has no state for the preceding sequence numbers. The bump
+    /// happens once no batch is in flight.
     func requestEpochBump() { needsEpochBump = true }
 
-    /// Bumps the epoch if that was requested and no batch is in flight. Queued batches get new sequence numbers. If the
-    /// epoch is exhausted, clears `identity` so that a new producer ID is used.
+    /// Bumps the producer epoch if that was requested and no batch is in flight. Queued batches get new sequence
+    /// numbers. If the epoch is exhausted, clears `identity` so that a new producer ID is used.
     func bumpEpochIfNeeded() {
         guard needsEpochBump, inFlight.isEmpty else { return }
         needsEpochBump = false

@@ -17,7 +17,8 @@ final class ProducerBatch {
     let bufferBytes: Int
     /// The time at which the producer received the first record. The delivery timeout starts then.
     let createdAt: Instant
-    /// The append number of the first record, counted over all of the producer's records. Flushes compare against it.
+    /// The index of the batch's first record, counted over all records appended to the producer. It determines whether
+    /// a flush must wait for this batch.
     let firstAppend: UInt64
 
     /// The base sequence number with its producer ID and epoch. Nil until the batch is first sent.
@@ -66,7 +67,7 @@ final class ProducerBatch {
             bytes: encodeRecords(range), tokens: Array(tokens[range]),
             recordCount: Int32(range.count),
             bufferBytes: range.lowerBound == 0 ? half : bufferBytes - half, createdAt: createdAt,
-            // Each preceding record in the batch used one append number.
+            // Each preceding record in the batch advanced the record index by one.
             firstAppend: firstAppend + UInt64(range.lowerBound))
         part.attempts = attempts
         part.mayBeWritten = mayBeWritten

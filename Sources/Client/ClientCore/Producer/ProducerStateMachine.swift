@@ -29,7 +29,7 @@ struct ProducerStateMachine {
     /// The producer's state for one topic.
     struct Topic {
         let name: Identifier
-        /// One queue for every partition that the topic has ever had.
+        /// One batch queue for every partition that the topic has ever had.
         var queues: [PartitionBatchQueue] = []
         /// The current partition count, or 0 while it is unknown.
         var count = 0
@@ -61,19 +61,19 @@ struct ProducerStateMachine {
     var nextOverdueCheck = Instant.zero
     var topics: [Topic] = []
     var topicIndex: [Identifier: Int] = [:]
-    /// The non-empty queues. New ones are added at the end.
+    /// The partition queues that hold records. New ones are added at the end.
     var active: [PartitionBatchQueue] = []
     var requests: [UInt64: Request] = [:]
     var requestsByNode: [BrokerID: Int] = [:]
     var nextRequest: UInt64 = 0
     var identity: ProducerIDState
     var random: PRNG
-    /// The number of records appended so far, which is also the next record's append number.
+    /// The number of records appended to the producer so far, which is also the index of the next record.
     var appended: UInt64 = 0
     private(set) var bufferUsed = 0
     private var isBufferExhausted = false
-    /// The append number that ends the pending flush. The producer does not linger during a flush, and emits `flushed`
-    /// once all records below this number have completed.
+    /// The number of records appended when the pending flush was requested. The producer does not linger during a
+    /// flush, and emits `flushed` once all those records have completed.
     var flushTarget: UInt64?
 
     init(_ configuration: ProducerConfiguration, client: ClientConfiguration, random: PRNG) {

@@ -29,13 +29,13 @@ struct AcquiredOffsets: Hashable, Sendable {
 /// The leader, share session and partition from which offsets were acquired. The locks end with that session.
 struct AcquisitionSource: Hashable, Sendable {
     let node: BrokerID
-    /// The value of `LeaderState.sessionCount` when the offsets were acquired.
+    /// The sequence number of the share session in which the offsets were acquired (`LeaderState.sessionCount`).
     let session: Int
     let partition: TopicPartition
     let topicID: TopicID
 }
 
-/// The offsets acquired from one `AcquisitionSource`, in ascending order.
+/// The offsets that a share consumer acquired from one partition in one share session, in ascending order.
 struct AcquiredPartitionRecords: Hashable, Sendable {
     let source: AcquisitionSource
     var items: [AcquiredOffsets]
@@ -53,7 +53,7 @@ struct AcquiredPartitionRecords: Hashable, Sendable {
         return index
     }
 
-    /// Adds acquired offsets and keeps the items sorted.
+    /// Adds acquired offset ranges and keeps all ranges in ascending order.
     mutating func add(_ more: some Sequence<AcquiredOffsets>) {
         let end = items.count
         items += more
@@ -61,7 +61,7 @@ struct AcquiredPartitionRecords: Hashable, Sendable {
         items.sort { $0.first < $1.first }
     }
 
-    /// Removes and returns the items that are no longer pending.
+    /// Removes and returns the acquired offset ranges that have been acknowledged or are gaps.
     mutating func takeAcknowledged() -> [AcquiredOffsets] {
         let marked = items.filter { $0.mark != .pending }
         if !marked.isEmpty { items.removeAll { $0.mark != .pending } }
@@ -75,9 +75,9 @@ struct AcquiredPartitionRecords: Hashable, Sendable {
     }
 }
 
-/// Queued or in-flight acknowledgements for one `AcquisitionSource`.
+/// Queued or in-flight acknowledgements for one partition in one share session.
 struct OutgoingAcknowledgements: Hashable, Sendable {
-    /// Consecutive offsets with the same type, which form one acknowledgement batch in a request.
+    /// Consecutive offsets with the same acknowledgement type, which form one acknowledgement batch in a request.
     struct AcknowledgementBatch: Hashable, Sendable {
         let first: Offset
         var last: Offset
@@ -92,7 +92,7 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
 
     var hasRenewals: Bool { items.contains { $0.mark == .acknowledged(.renew) } }
 
-    /// Merges the items into acknowledgement batches, in ascending order and without overlaps.
+    /// Merges acquired offset ranges into acknowledgement batches, in ascending order and without overlaps.
     static func runs(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch] {
         var runs: [AcknowledgementBatch] = []
         for item in items.sorted(by: { $0.first < $1.first }) {
@@ -111,7 +111,8 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
         return runs
     }
 
-    /// Returns the result for the delivered records, or nil if there are none. Gaps and corrupt ranges are omitted.
+    /// Returns the acknowledgement result for the delivered records, or nil if there are none. Gaps and corrupt ranges
+    /// are omitted.
     func outcome(_ failure: ClientError?) -> AcknowledgementOutcome? {
         let ranges = Self.runs(items.lazy.filter { $0.record != nil }).compactMap { run in
             AcknowledgeType(rawValue: run.type).map {

@@ -30,9 +30,9 @@ struct AcquiredRecordsDecoder {
     private let acquired: [AcquiredRange]
     private let checksCRC: Bool
     private var items: [AcquiredOffsets] = []
-    /// The index of the range that contains `next`.
+    /// The index of the acquired range that the decoder is processing.
     private var index = 0
-    /// The next acquired offset that has not been classified yet.
+    /// The next acquired offset that has not been decoded as a record, a gap or corrupt data yet.
     private var next = Offset.zero
     /// The first decoding error, which is reported to the application.
     private(set) var corruption: ClientError?
@@ -98,7 +98,7 @@ struct AcquiredRecordsDecoder {
         corruption = corruption ?? .corruptBatch(partition, offset: offset, reason: reason)
     }
 
-    /// Applies `mark` to all unclassified acquired offsets below `offset`.
+    /// Assigns the acknowledgement state `mark` to all remaining acquired offsets below `offset`.
     private mutating func markOffsets(
         to offset: Offset, _ mark: AcquiredOffsets.AcknowledgementState
     ) {
@@ -107,7 +107,7 @@ struct AcquiredRecordsDecoder {
         }
     }
 
-    /// Adds an item for the offsets from `next` through `last`, which must lie in one acquired range.
+    /// Adds a decoded entry for the offsets from `next` through `last`, which must lie in one acquired range.
     private mutating func add(
         to last: Offset, _ mark: AcquiredOffsets.AcknowledgementState, _ record: ShareRecord?
     ) {

@@ -3,7 +3,7 @@ internal import Model
 /// A pending commit, which waits for all acknowledgements that were queued before it.
 struct PendingShareCommit {
     let operationID: UInt64
-    /// The number of the last `OutgoingAcknowledgements` that the commit waits for.
+    /// The sequence number of the last `OutgoingAcknowledgements` that the commit waits for.
     let number: UInt64
     var outcomes: [AcknowledgementOutcome] = []
 }
@@ -32,7 +32,8 @@ extension ShareConsumerStateMachine {
         lastPoll = now
     }
 
-    /// - Throws: `recordNotAcquired` unless the record was delivered to the application and is still unacknowledged.
+    /// Acknowledges a record. Throws `recordNotAcquired` unless the record was delivered to the application and is
+    /// still unacknowledged.
     mutating func acknowledge(
         _ partition: TopicPartition, _ offset: Offset, _ type: AcknowledgeType
     ) throws(ClientError) {
@@ -56,7 +57,7 @@ extension ShareConsumerStateMachine {
         for index in delivered.indices { delivered[index].acceptAll() }
     }
 
-    /// Moves the acknowledged offsets from `delivered` to `outbox`.
+    /// Queues the application's acknowledgements of delivered records, to be sent to the partition leaders.
     mutating func queueAcknowledgements(deadline: Instant) {
         for index in delivered.indices {
             let items = delivered[index].takeAcknowledged()
@@ -72,12 +73,12 @@ extension ShareConsumerStateMachine {
 
     // MARK: Returning records
 
-    /// Removes and returns the oldest error.
+    /// Removes and returns the oldest error that a poll has yet to throw.
     mutating func takeFailure() -> ClientError? {
         failures.isEmpty ? nil : failures.removeFirst()
     }
 
-    /// Returns up to `max.poll.records` fetched records and moves them from `ready` to `delivered`.
+    /// Returns up to `max.poll.records` fetched records and marks them as delivered to the application.
     mutating func takeRecords() -> [ShareRecord] {
         let limit = max(configuration.maxPollRecords, 1)
         var taken: [ShareRecord] = []

@@ -170,7 +170,8 @@ extension ShareConsumerStateMachine {
         if inFlight[.leave] == nil { completeLeave() }
     }
 
-    /// Sends the leave heartbeat if the coordinator is known and this membership has sent a heartbeat before.
+    /// Sends the leave heartbeat if the coordinator is known and the member has sent a heartbeat since it began to
+    /// join.
     private mutating func sendLeaveRequest(_ network: inout NetworkClient, now: Instant) {
         guard case .known = discovery.state, sentTopics != nil else { return }
         var request = ShareGroupHeartbeatRequest()
@@ -180,7 +181,7 @@ extension ShareConsumerStateMachine {
         sendToCoordinator(OutgoingRequest(request), .leave, &network, now: now)
     }
 
-    /// Completes a leave. Does nothing outside the `leaving` phase, the only one that waits for the leave response.
+    /// Finishes leaving the share group. Does nothing unless the member is in the `leaving` phase.
     private mutating func completeLeave() {
         guard phase == .leaving else { return }
         phase = .unsubscribed
@@ -197,7 +198,7 @@ extension ShareConsumerStateMachine {
 // MARK: - Coordinator requests
 
 extension ShareConsumerStateMachine {
-    /// Returns true if the coordinator is known and no such request is in flight.
+    /// Returns true if the coordinator is known and no request of this kind is in flight.
     private func canSend(_ kind: ShareGroupRequestKind) -> Bool {
         guard case .known = discovery.state else { return false }
         return inFlight[kind] == nil

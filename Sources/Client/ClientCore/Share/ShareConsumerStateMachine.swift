@@ -46,7 +46,7 @@ struct ShareConsumerStateMachine {
     struct LeaderState: Sendable {
         let node: BrokerID
         var session = ShareSessionHandler()
-        /// A counter that each new session increments. Records acquired in an earlier session can no longer be
+        /// A counter that each new share session increments. Records acquired in an earlier session can no longer be
         /// acknowledged.
         var sessionCount = 0
         var inFlightRequest: InFlightRequest?
@@ -91,7 +91,7 @@ struct ShareConsumerStateMachine {
     var nextHeartbeat = Instant.zero
     /// The subscription last confirmed by the coordinator. If nil, the next heartbeat includes the subscription.
     var confirmedTopics: [Identifier]?
-    /// The subscription at the last heartbeat, or nil if this membership has not sent a heartbeat yet.
+    /// The subscription at the last heartbeat, or nil if the member has sent no heartbeat since it began to join.
     var sentTopics: [Identifier]?
     /// A received assignment with topic IDs that are not all resolved to names yet.
     var unresolved: [(topic: TopicID, partitions: [Int32])]?
@@ -100,11 +100,11 @@ struct ShareConsumerStateMachine {
 
     /// The assigned partitions, in ascending order.
     var assigned: [AssignedPartition] = []
-    /// The leaders, in order of first use.
+    /// The share session state for each partition leader, in order of first use.
     var leaders: [LeaderState] = []
     /// The fetched records that have not been delivered to the application yet.
     var ready: [AcquiredPartitionRecords] = []
-    /// The delivered records whose acknowledgements are missing or have not been moved to `outbox` yet.
+    /// The delivered records whose acknowledgements are missing or have not been queued for sending yet.
     var delivered: [AcquiredPartitionRecords] = []
     /// The acknowledgements that wait to be sent. In-flight acknowledgements are stored in their `InFlightRequest`.
     var outbox: [OutgoingAcknowledgements] = []

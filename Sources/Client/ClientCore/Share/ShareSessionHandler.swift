@@ -16,10 +16,10 @@ struct ShareSessionHandler: Hashable, Sendable {
         let forgotten: [TopicIDPartition]
     }
 
-    /// The epoch value that closes a session.
+    /// The epoch value that closes a share session.
     static let lastEpoch: Int32 = -1
 
-    /// The session epoch. 0 means that the next request is a fetch that opens a session.
+    /// The share session epoch. 0 means that the next request is a fetch that opens a session.
     private(set) var epoch: Int32 = 0
     /// The partitions in the session, in ascending order.
     private var known: [TopicIDPartition] = []
@@ -40,7 +40,7 @@ struct ShareSessionHandler: Hashable, Sendable {
             forgotten: known.filter { !after.contains($0) })
     }
 
-    /// Advances the epoch after a successful response.
+    /// Advances the share session epoch after a successful response.
     mutating func handleResponse() { epoch = epoch == .max ? 1 : epoch + 1 }
 }
 

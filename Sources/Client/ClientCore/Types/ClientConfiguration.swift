@@ -14,7 +14,7 @@ public struct ClientConfiguration: Hashable, Sendable {
     /// The servers used for the initial connection, and again when every known node has failed [`bootstrap.servers`].
     public var bootstrapServers: [ServerAddress]
     public var endpointType: EndpointType = .brokers
-    /// Encrypts all connections; nil for plaintext [`security.protocol`, `ssl.*`].
+    /// The TLS settings for all connections, or nil for plaintext [`security.protocol`, `ssl.*`].
     public var tls: TLSSettings?
     /// The SASL credentials [`sasl.mechanism`, `sasl.jaas.config`]. Nil disables SASL authentication
     /// [`security.protocol` without SASL].

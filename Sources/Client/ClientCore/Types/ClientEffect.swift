@@ -13,7 +13,7 @@ public enum ClientEffect: Sendable {
     case delivered(DeliveryReport)
     /// The producer's buffer was full and now has free space.
     case bufferAvailable
-    /// Everything given to the producer before a flush has been delivered or has failed.
+    /// All records appended to the producer before a flush have been acknowledged or have failed.
     case flushed
     /// The consumer has records or an error for the next poll.
     case recordsReady
@@ -31,7 +31,7 @@ public enum ClientEffect: Sendable {
     case left
 }
 
-/// The response to a call.
+/// The response to a one-off request, such as an admin request.
 public struct CallResponse: Sendable {
     public let version: Int16
     public let body: SharedBytes

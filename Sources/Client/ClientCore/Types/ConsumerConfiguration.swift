@@ -21,9 +21,9 @@ public enum IsolationLevel: Int8, Hashable, Sendable {
 
 /// The settings of a consumer. Names in brackets are the corresponding Kafka consumer properties.
 public struct ConsumerConfiguration: Hashable, Sendable {
-    /// [`auto.offset.reset`]
+    /// Where to start reading a partition that has no valid position [`auto.offset.reset`].
     public var offsetReset: OffsetReset = .latest
-    /// [`isolation.level`]
+    /// Whether the consumer reads all transactional records or only committed ones [`isolation.level`].
     public var isolationLevel: IsolationLevel = .readUncommitted
     /// The number of bytes a broker accumulates before it responds to a fetch [`fetch.min.bytes`].
     public var minBytes: Int = 1

@@ -10,7 +10,7 @@ public struct GroupConfiguration: Hashable, Sendable {
         case consumer
     }
 
-    /// [`group.id`]
+    /// The ID of the consumer group [`group.id`].
     public var id: Identifier
     public var groupProtocol: GroupProtocol = .classic
     /// The assignors this member supports, in order of preference [`partition.assignment.strategy`]. Rebalances are

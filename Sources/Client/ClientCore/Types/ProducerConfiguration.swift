@@ -13,7 +13,7 @@ public enum Acks: Int16, Hashable, Sendable {
 
 /// The settings of a producer. Names in brackets are the corresponding Kafka producer properties.
 public struct ProducerConfiguration: Hashable, Sendable {
-    /// [`acks`]
+    /// The acknowledgement that the producer requires for each batch [`acks`].
     public var acks: Acks = .all
     /// Whether batches carry sequence numbers, so that brokers discard duplicates and preserve order (KIP-98)
     /// [`enable.idempotence`]. Ignored unless `acks` is `all`.
@@ -33,7 +33,7 @@ public struct ProducerConfiguration: Hashable, Sendable {
     public var requestBytesMax: Int = 1 << 20
     /// The maximum number of in-flight requests per broker, from 1 to 5 [`max.in.flight.requests.per.connection`].
     public var inFlightMax: Int = 5
-    /// [`compression.type`]
+    /// The codec with which the producer compresses batches [`compression.type`].
     public var compression: CompressionCodec = .none
 
     /// The transactional ID. The caller begins and ends the transactions itself; the producer sends nothing before

@@ -2,7 +2,7 @@ public import Bytes
 public import Model
 public import Records
 
-/// A record to be written.
+/// A record that a producer sends to a topic.
 public struct ProducerRecord: Hashable, Sendable {
     public var topic: Identifier
     /// The target partition. If nil, the producer hashes the key, or uses the sticky partitioner if there is no key.

@@ -18,7 +18,7 @@ public struct ShareConfiguration: Hashable, Sendable {
         case recordLimit = 1
     }
 
-    /// [`group.id`]
+    /// The ID of the share group [`group.id`].
     public var groupID: Identifier
     public var acknowledgementMode: AcknowledgementMode = .implicit
     public var acquireMode: AcquireMode = .batchOptimized

@@ -17,7 +17,7 @@ public struct ConfigError: Error, Hashable, Sendable, CustomStringConvertible {
         self.allowed = allowed
     }
 
-    /// A dynamic update that is not allowed for any value.
+    /// Creates the error for a setting that cannot be updated dynamically in the requested way, whatever the value.
     ///
     /// - Parameter allowed: how the setting can be changed, as a phrase that follows "must be".
     public init(cannotUpdate name: String, allowed: String) {
@@ -46,7 +46,8 @@ public struct ConfigError: Error, Hashable, Sendable, CustomStringConvertible {
         unknownTo = kind
     }
 
-    /// `Invalid value 12 for configuration log.segment.bytes: must be int, at least 1048576`.
+    /// The error message, such as `Invalid value 12 for configuration log.segment.bytes: must be int, at least
+    /// 1048576`.
     public var description: String {
         if let unknownTo {
             return "Unknown \(unknownTo) config name: \(name); must be \(allowed)"
@@ -68,7 +69,7 @@ public struct InvalidConfiguration: Error, Hashable, Sendable, CustomStringConve
         self.problems = problems
     }
 
-    /// One line for each problem.
+    /// The error messages of all problems, one per line.
     public var description: String {
         problems.map(\.description).joined(separator: "\n")
     }

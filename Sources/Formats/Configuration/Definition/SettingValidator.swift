@@ -11,14 +11,14 @@ public enum SettingValidator: Sendable {
     case oneOfAnyCase([String])
     /// A list whose entries are all among the given values. It may be empty only if `mayBeEmpty` is true.
     case listOf([String], mayBeEmpty: Bool = false)
-    /// No entry is blank.
+    /// A list in which no entry is blank.
     case listOfNonEmpty
     case notBlank
-    /// `partition:broker,…`, or `*` for all (KIP-73).
+    /// A list of throttled replicas of the form `partition:broker,…`, or `*` for all replicas (KIP-73).
     case throttledReplicas
-    /// `host:count,…`, where a host is an IP address or a host name.
+    /// A list of per-host connection limits of the form `host:count,…`, where a host is an IP address or a host name.
     case connectionsByAddress
-    /// `latest`, `earliest` or `by_duration:` with an ISO-8601 duration (KIP-1106).
+    /// An offset reset strategy: `latest`, `earliest` or `by_duration:` with an ISO-8601 duration (KIP-1106).
     case offsetReset
 
     /// A description of the allowed values, or nil if every value of the type is allowed.

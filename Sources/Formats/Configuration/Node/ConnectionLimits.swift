@@ -1,10 +1,10 @@
 /// The limits on client connections of a broker (KIP-308, KIP-402). All of them can be changed dynamically.
 public struct ConnectionLimits: Sendable {
-    /// `max.connections`.
+    /// The maximum number of connections to the broker (`max.connections`).
     public let total: Int
-    /// `max.connections.per.ip`.
+    /// The maximum number of connections from one IP address (`max.connections.per.ip`).
     public let perAddress: Int
-    /// `max.connections.per.ip.overrides`, by IP address.
+    /// The connection limits of individual IP addresses (`max.connections.per.ip.overrides`).
     public let overrides: [String: Int]
 
     /// Reads the limits that are in force in `settings`.
@@ -24,6 +24,6 @@ public struct ConnectionLimits: Sendable {
         overrides = Dictionary(pairs, uniquingKeysWith: { $1 })
     }
 
-    /// The most connections that one IP address may have.
+    /// Returns the maximum number of connections from `address`.
     public func limit(of address: String) -> Int { overrides[address] ?? perAddress }
 }

@@ -110,7 +110,7 @@ extension NodeConfiguration {
             settings = BrokerSettings(fromFile: values)
         }
 
-        /// `broker.id` is the old name of `node.id`.
+        /// Reads `broker.id` as an alias of `node.id`, and records an error if the two conflict.
         private mutating func readOldNodeID(_ values: inout [String: String]) {
             guard let old = values["broker.id"], old != "-1" else { return }
             if let new = values["node.id"], new != old {

@@ -5,7 +5,7 @@ public import Model
 /// `parse` collects all errors before it throws, so an operator can fix the file in one pass. Harmless problems, such
 /// as an unknown name, become warnings. Parsing performs no I/O.
 public struct NodeConfiguration: Sendable {
-    /// `node.id`.
+    /// The id of this node (`node.id`).
     public let nodeID: BrokerID
     public let isBroker: Bool
     public let isController: Bool
@@ -22,20 +22,21 @@ public struct NodeConfiguration: Sendable {
     public internal(set) var advertisedControllerListeners: [Endpoint]
     /// The name of the inter-broker listener.
     public let interBrokerListener: String
-    /// `controller.listener.names`. The node connects to the controller quorum through the first one.
+    /// The controller listener names (`controller.listener.names`). The node connects to the controller quorum through
+    /// the first one.
     public let controllerListenerNames: [String]
 
     /// The security protocol by listener name, for this node's listeners and the first controller listener.
     public let securityProtocols: [String: SecurityProtocol]
 
-    /// `controller.quorum.voters`, by id; empty with a dynamic quorum.
+    /// The voters from `controller.quorum.voters`. Empty for a dynamic quorum.
     public let staticVoters: [StaticVoter]
-    /// `controller.quorum.bootstrap.servers`.
+    /// The addresses used to discover the controller quorum (`controller.quorum.bootstrap.servers`).
     public let bootstrapServers: [HostAndPort]
 
-    /// `log.dirs`, absolute or as written, without duplicates.
+    /// The log directories (`log.dirs`), without duplicates.
     public let logDirectories: [String]
-    /// `metadata.log.dir`, or the first log directory.
+    /// The directory of the metadata log: `metadata.log.dir` if it is set, and otherwise the first log directory.
     public let metadataDirectory: String
     /// All directories that must be formatted: the log directories and the metadata log directory.
     public var directories: [String] {

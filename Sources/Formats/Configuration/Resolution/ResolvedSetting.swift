@@ -33,7 +33,7 @@ public struct ResolvedSetting: Sendable {
     /// The value that may be displayed. It is nil for passwords.
     public var displayValue: String? { setting.isSensitive ? nil : value }
 
-    /// All settings of a client metrics subscription with `overrides`.
+    /// Returns the effective settings of a client metrics subscription with `overrides`.
     public static func clientMetrics(_ overrides: [String: String]) -> [ResolvedSetting] {
         Settings.clientMetrics.map { setting in
             var synonyms: [Synonym] = []

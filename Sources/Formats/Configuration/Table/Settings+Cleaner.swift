@@ -1,5 +1,5 @@
 extension Settings {
-    /// The log cleaner.
+    /// The broker settings for the log cleaner.
     static let cleaner: [Setting] = [
         .long(
             "log.cleaner.backoff.ms", 15_000, valid: .atLeast(0), update: .clusterWide,

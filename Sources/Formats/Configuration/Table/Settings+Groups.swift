@@ -1,5 +1,5 @@
 extension Settings {
-    /// The group coordinator.
+    /// The broker settings for the group coordinator.
     static let groupCoordinator: [Setting] = [
         .boolean(
             "errors.deadletterqueue.auto.create.topics.enable", false, update: .clusterWide,

@@ -1,5 +1,5 @@
 extension Settings {
-    /// The metadata log.
+    /// The settings for the metadata log.
     static let metadataLog: [Setting] = [
         .long(
             "internal.metadata.delete.delay.millis", 60_000, isInternal: true,

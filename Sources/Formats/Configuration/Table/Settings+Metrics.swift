@@ -1,5 +1,5 @@
 extension Settings {
-    /// Metrics and client telemetry.
+    /// The broker settings for metrics and client telemetry.
     static let metrics: [Setting] = [
         .int(
             "kafka.metrics.polling.interval.secs", 10, valid: .atLeast(1),

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Roles of a node and the controller quorum.
+    /// The settings for node roles and the controller quorum.
     static let quorum: [Setting] = [
         .int(
             "broker.heartbeat.interval.ms", 200, valid: .atLeast(1),

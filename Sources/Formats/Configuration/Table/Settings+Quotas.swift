@@ -1,5 +1,5 @@
 extension Settings {
-    /// Windows over which quotas are measured.
+    /// The settings for the time windows over which quota usage is measured.
     static let quotaWindows: [Setting] = [
         .int(
             "alter.log.dirs.replication.quota.window.num", 11, valid: .atLeast(1),

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Replication and leadership.
+    /// The broker settings for replication and partition leadership.
     static let replication: [Setting] = [
         .boolean(
             "auto.leader.rebalance.enable", true,

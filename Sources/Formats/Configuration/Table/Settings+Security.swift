@@ -1,5 +1,5 @@
 extension Settings {
-    /// TLS, SASL and tokens.
+    /// The settings for TLS, SASL and delegation tokens.
     static let security: [Setting] = [
         .boolean(
             "allow.everyone.if.no.acl.found", false,

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Share groups on the broker.
+    /// The broker settings for share groups.
     static let share: [Setting] = [
         .int(
             "group.share.delivery.count.limit", 5, valid: .within(2...10),

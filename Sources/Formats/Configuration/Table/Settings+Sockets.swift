@@ -1,5 +1,5 @@
 extension Settings {
-    /// Listeners, sockets and threads.
+    /// The settings for listeners, sockets and threads.
     static let sockets: [Setting] = [
         .list(
             "advertised.listeners", nil,

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Tiered storage.
+    /// The broker settings for tiered storage.
     static let tiered: [Setting] = [
         .long(
             "log.local.retention.bytes", -2, valid: .atLeast(-2), update: .clusterWide,

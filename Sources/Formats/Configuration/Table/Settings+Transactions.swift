@@ -1,5 +1,5 @@
 extension Settings {
-    /// Transactions.
+    /// The broker settings for transactions.
     static let transactions: [Setting] = [
         .int(
             "add.partitions.to.txn.retry.backoff.max.ms", 100, valid: .atLeast(0),

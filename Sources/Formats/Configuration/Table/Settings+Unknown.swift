@@ -27,7 +27,8 @@ extension Settings {
         case unknown(hint: String?)
     }
 
-    /// Recognises a broker's setting, with or without a listener's prefix.
+    /// Classifies a name from `server.properties` as a known, pass-through or unknown setting. The name may have a
+    /// listener prefix.
     public static func classify(_ name: String) -> NameClassification {
         if let setting = broker(withListenerPrefix: name) { return .known(setting) }
         let prefixes = ["config.providers.", "rsm.config.", "rlmm.config.", "metrics.context."]
@@ -50,7 +51,8 @@ extension Settings {
         return bare.firstIndex(of: ".").flatMap { broker(String(bare[bare.index(after: $0)...])) }
     }
 
-    /// `listener.name.external.ssl.key.password` → `external`, `ssl.key.password`.
+    /// Splits a listener-prefixed setting name. For example, `listener.name.external.ssl.key.password` becomes
+    /// `external` and `ssl.key.password`.
     public static func splitListenerPrefix(_ name: String) -> (listener: String, name: String)? {
         let prefix = "listener.name."
         guard name.hasPrefix(prefix) else { return nil }

@@ -35,7 +35,7 @@ public struct TopicConfiguration: Hashable, Sendable {
     public var flushMessages: Int64
     /// The time after which a sync is requested, or nil to disable time-based syncs.
     public var flushInterval: Duration?
-    /// Bytes of log between two index entries.
+    /// The number of log bytes between two offset index entries (`index.interval.bytes`).
     public var indexIntervalBytes: Int
     /// The maximum size of a record batch in bytes.
     public var maxMessageBytes: Int

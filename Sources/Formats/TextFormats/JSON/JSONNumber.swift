@@ -38,7 +38,7 @@ private struct Parts {
     private var digits: [UInt8]
     private var exponent = 0
 
-    /// Returns nil if `text` does not match the grammar.
+    /// Parses the components of a JSON number. Returns nil if `text` is not a JSON number.
     init?(_ text: String) {
         var rest = Array(text.utf8)[...]
         func take(_ characters: String) -> Bool {

@@ -7,7 +7,8 @@ struct JSONParser {
     private let bytes: [UInt8]
     private let options: JSONValue.ParseOptions
     private var index = 0
-    /// Callers compare and hash the strings, and a JWT is parsed before its signature is verified.
+    /// The limit on the Unicode normalization cost of the parsed strings. It is needed because callers compare and hash
+    /// them, and a JWT is parsed before its signature is verified.
     private var budget = NormalizationBudget()
 
     init(_ text: String, options: JSONValue.ParseOptions) {

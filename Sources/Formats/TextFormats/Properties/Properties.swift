@@ -3,9 +3,9 @@
 public struct Properties: Hashable, Sendable {
     /// A syntax error in a properties file or an override.
     public enum ParseError: Error, Hashable, Sendable, CustomStringConvertible {
-        /// `\u` without four hexadecimal digits after it.
+        /// A `\u` escape is not followed by four hexadecimal digits.
         case malformedEscape(line: Int)
-        /// `--override` without `=`.
+        /// An `--override` argument has no `=`.
         case malformedOverride(String)
 
         public var description: String {

@@ -25,7 +25,7 @@ public struct CleanedSegment: Sendable {
     }
 
     let directory: String
-    /// The base offsets of the segments that the group replaces, in ascending order.
+    /// The base offsets of the segments that this compacted segment replaces, in ascending order.
     let replaced: [Offset]
     let segmentInfo: SealedSegmentInfo
 
@@ -52,7 +52,7 @@ public struct CleanedSegment: Sendable {
         try remove([.log], [.cleaned], on: fileSystem)
     }
 
-    /// Removes the `.cleaned` files of a group that was never offered.
+    /// Removes the `.cleaned` files of a compacted segment that was never prepared for a swap.
     func discard(on fileSystem: any FileSystem) throws(LogError) {
         try remove(SegmentRewriter.kinds, [.cleaned], on: fileSystem)
     }

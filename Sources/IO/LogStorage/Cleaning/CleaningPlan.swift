@@ -4,14 +4,14 @@ internal import ProducerState
 
 /// The compaction settings of a topic.
 public struct CleanerConfig: Hashable, Sendable {
-    /// `min.cleanable.dirty.ratio`.
+    /// `min.cleanable.dirty.ratio`: the uncompacted fraction of a log at which compaction starts.
     public var minCleanableRatio = 0.5
     /// `min.compaction.lag.ms`: the minimum time for which a record stays uncompacted.
     public var minCompactionLag: Duration = .zero
     /// `max.compaction.lag.ms`: the age at which a record is compacted regardless of the dirty ratio. Nil means no
     /// limit.
     public var maxCompactionLag: Duration?
-    /// `delete.retention.ms`.
+    /// `delete.retention.ms`: how long compaction retains tombstones and transaction markers.
     public var deleteRetention: Duration = .hours(24)
 
     public init() {}
@@ -19,7 +19,7 @@ public struct CleanerConfig: Hashable, Sendable {
 
 /// The size and range of a log's dirty (not yet compacted) section, like Kafka's `LogToClean`.
 public struct LogToClean: Hashable, Sendable {
-    /// The start of the dirty section. `end` is the exclusive end of the range that can be compacted now.
+    /// The first offset of the log's dirty (not yet compacted) section.
     public let firstDirty: Offset
     public let end: Offset
     /// The size in bytes of the dirty section that can be compacted now.
@@ -56,7 +56,7 @@ public struct CleanerResources: Sendable {
 
 /// The inputs of one compaction, captured on the log's event loop so that another thread can run it.
 struct CleaningPlan: Sendable {
-    /// A sealed segment to be read.
+    /// A sealed segment that the compaction reads.
     struct SourceSegment: Sendable {
         let baseOffset: Offset
         let nextOffset: Offset

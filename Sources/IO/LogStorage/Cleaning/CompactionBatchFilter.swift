@@ -38,7 +38,7 @@ struct CompactionBatchFilter {
     /// A producer's current epoch and the offset of its last data record.
     struct LastProducerRecord: Sendable {
         let epoch: Int16
-        /// Nil if only a transaction marker is known for the producer.
+        /// The offset of the producer's last data record, or nil if only a transaction marker is known.
         let lastDataOffset: Offset?
     }
 

@@ -6,7 +6,7 @@ internal import Records
 
 /// The state machine of one compaction. It builds the offset map, then rewrites the segments group by group.
 struct CompactionTask: SegmentRewriteTask {
-    /// Bytes read in one step.
+    /// The number of bytes that one compaction step reads.
     static let stepSize = 1 << 20
     /// The maximum number of segments merged into one. It bounds the number of renames in one swap.
     static let groupMax = 32
@@ -14,7 +14,7 @@ struct CompactionTask: SegmentRewriteTask {
     private enum Phase {
         /// Building the offset map from the dirty section. The next step starts at `position` in segment `source`.
         case mapping(source: Int, position: Int)
-        /// Writing the retained records of a group. The next step starts at `position` in segment `source`.
+        /// Writing the retained records of a group of segments. The next step starts at `position` in segment `source`.
         case filtering(group: Int, source: Int, position: Int)
         case done
     }
@@ -46,7 +46,7 @@ struct CompactionTask: SegmentRewriteTask {
         outcome = CleanerStats(cleanedUpTo: plan.firstDirty)
     }
 
-    /// The group that is being written.
+    /// The compacted segment that is being written, if any.
     var partialOutput: CleanedSegment? {
         rewriter.map {
             CleanedSegment(directory: plan.directory, replaced: [], segmentInfo: $0.segmentInfo)
@@ -72,7 +72,7 @@ struct CompactionTask: SegmentRewriteTask {
         return BatchScanner(file, from: position, to: source.size, window: Self.stepSize)
     }
 
-    /// Validates the batch's offsets and leader epoch against its context, because the CRC does not cover them.
+    /// Validates the batch's offsets and leader epoch against the surrounding log, because the CRC does not cover them.
     private func check(
         _ header: RecordBatchHeader, in source: CleaningPlan.SourceSegment
     ) throws(LogError) {
@@ -247,7 +247,7 @@ struct CompactionTask: SegmentRewriteTask {
         let range = groups[group]
         try rewriter?.finish(aborted: transactions.takeRetainedAborted())
         guard let segmentInfo = rewriter?.segmentInfo else {
-            preconditionFailure("the group must be written first")
+            preconditionFailure("the compacted segment has not been written")
         }
         rewriter = nil
         phase = .filtering(group: group + 1, source: range.upperBound, position: 0)

@@ -12,7 +12,7 @@ struct OffsetMap {
 
     private struct Slot {
         var fingerprint: KeyFingerprint
-        /// -1 in a free slot.
+        /// The latest offset of the slot's key, or -1 if the slot is free.
         var offset: Int64
     }
 

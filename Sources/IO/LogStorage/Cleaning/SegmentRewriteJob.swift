@@ -12,7 +12,7 @@ protocol SegmentRewriteTask: Sendable {
     var verifiedUpTo: Offset { get }
     /// The output segment that is currently being written.
     var partialOutput: CleanedSegment? { get }
-    /// Accepts the batches that a step requested from another replica.
+    /// Accepts the batches that a segment repair requested from another replica.
     mutating func supply(_ bytes: SharedBytes) throws(LogError)
 }
 
@@ -25,17 +25,17 @@ extension SegmentRewriteTask {
 /// A compaction of one log, or a repair of one of its segments. A background thread runs it in steps that each read
 /// about one megabyte, while the log continues to serve reads and appends.
 ///
-///     mapping ── newest offset of each key ─▶ filtering ── a group is written ─▶ ready ── adopted ─▶ filtering
+///     mapping ── newest offset of each key ─▶ filtering ── a group is written ─▶ ready ── swapped ─▶ filtering
 ///                                                └──────────── no group is left ─▶ done
 ///
 /// Each group of adjacent segments becomes one segment (`CleanedSegment`), which the log swaps in on its own event loop
-/// (`PartitionLog.adopt`). Truncating or deleting the log closes the job, which prevents any further swap.
+/// (`PartitionLog.replaceSegments`). Truncating or deleting the log closes the job, which prevents any further swap.
 public final class SegmentRewriteJob: Sendable {
-    /// The result of one step.
+    /// The result of one step of a compaction or repair.
     public enum Progress: Sendable {
         /// More steps are needed. `bytes` is the amount that this step read and wrote.
         case inProgress(bytes: Int)
-        /// A group is ready for `PartitionLog.adopt`.
+        /// A rewritten segment is ready to be swapped into the log with `PartitionLog.replaceSegments`.
         case ready(CleanedSegment, bytes: Int)
         case done(CleanerStats)
         /// The repair needs another replica's batches, starting at `from` and ending at or before `below`. Pass them to
@@ -51,12 +51,13 @@ public final class SegmentRewriteJob: Sendable {
     private let state: Mutex<State>
 
     private struct State {
-        /// Nil while a step is running. The step takes the value so that it does not hold the lock during disk I/O.
+        /// The compaction or repair task, or nil while a step is running. The step takes the task so that it does not
+        /// hold the lock during disk I/O.
         var work: (any SegmentRewriteTask)?
         var isClosed = false
-        /// The most recently written group, until the log swaps it in.
+        /// The most recently rewritten segment, until the log swaps it in.
         var waiting: CleanedSegment?
-        /// True once renaming `waiting` to `.swap` has started, even if it did not complete.
+        /// True once renaming the rewritten segment to `.swap` has started, even if it did not complete.
         var isSwapPrepared = false
     }
 
@@ -66,7 +67,8 @@ public final class SegmentRewriteJob: Sendable {
         state = Mutex(State(work: work))
     }
 
-    /// Runs the next step. Blocks on disk I/O. After an error the job is closed and the caller must call `discard`.
+    /// Runs the next step of the compaction or repair. Blocks on disk I/O. After an error the job is closed and the
+    /// caller must call `discard`.
     public func step() throws(LogError) -> Progress {
         guard var work = take() else { return .closed }
         let outcome: Result<Progress, LogError>
@@ -78,7 +80,8 @@ public final class SegmentRewriteJob: Sendable {
         return try storeTask(work, after: outcome)
     }
 
-    /// Moves the work out of the lock for the calling thread. Returns nil if the log has closed the job.
+    /// Takes the rewrite task, so that the calling thread can run a step without holding the lock. Returns nil if the
+    /// log has closed the job.
     private func take() -> (any SegmentRewriteTask)? {
         state.withLock { state in
             guard !state.isClosed else { return nil }
@@ -87,8 +90,8 @@ public final class SegmentRewriteJob: Sendable {
         }
     }
 
-    /// Stores the work again and offers a finished group to the log. These renames are the only disk I/O that `close`
-    /// can block on.
+    /// Stores the rewrite task after a step, and renames a finished segment to `.swap`. These renames are the only disk
+    /// I/O that `close` can block on.
     private func storeTask(
         _ work: any SegmentRewriteTask, after outcome: Result<Progress, LogError>
     ) throws(LogError) -> Progress {
@@ -136,7 +139,7 @@ public final class SegmentRewriteJob: Sendable {
 
     var isClosed: Bool { state.withLock { $0.isClosed } }
 
-    /// Records that the log has started to swap the group in. The group can no longer be withdrawn.
+    /// Records that the log has started to swap the rewritten segment in. The swap can no longer be aborted.
     func markSwapStarted() {
         state.withLock { state in
             state.waiting = nil
@@ -144,8 +147,8 @@ public final class SegmentRewriteJob: Sendable {
         }
     }
 
-    /// Prevents further swaps and removes a group that is waiting to be swapped in. The result of a running step is
-    /// ignored.
+    /// Prevents further swaps and removes a rewritten segment that is waiting to be swapped in. The result of a running
+    /// step is ignored.
     func close() throws(LogError) {
         let waiting = state.withLock { state -> CleanedSegment? in
             state.isClosed = true

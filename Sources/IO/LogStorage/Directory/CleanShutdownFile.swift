@@ -8,7 +8,7 @@ internal import TextFormats
 public struct CleanShutdownFile: Sendable {
     public static let name = ".kafka_cleanshutdown"
 
-    /// The contents of the marker file.
+    /// The contents of the clean shutdown marker file.
     public struct Marker: Hashable, Sendable {
         /// The broker epoch at shutdown (KIP-966), or -1 if the file contains none.
         public let brokerEpoch: BrokerEpoch
@@ -20,13 +20,13 @@ public struct CleanShutdownFile: Sendable {
         file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.name))
     }
 
-    /// Reads the marker. Returns nil after an unclean shutdown.
+    /// Reads the clean shutdown marker. Returns nil after an unclean shutdown.
     public func read() throws(LogError) -> Marker? {
         try file.read().map { Marker(brokerEpoch: Self.epoch(in: $0.utf8 ?? "")) }
     }
 
-    /// Reads the marker and removes it durably, so that a later crash is detected. Returns nil after an unclean
-    /// shutdown. A marker with unparsable contents still indicates a clean shutdown, but has no broker epoch.
+    /// Reads the clean shutdown marker and removes it durably, so that a later crash is detected. Returns nil after an
+    /// unclean shutdown. A marker with unparsable contents still indicates a clean shutdown, but has no broker epoch.
     public func take() throws(LogError) -> Marker? {
         guard let mark = try read() else { return nil }
         try onDisk { () throws(FileError) in
@@ -36,7 +36,7 @@ public struct CleanShutdownFile: Sendable {
         return mark
     }
 
-    /// Writes the marker durably.
+    /// Writes the clean shutdown marker durably.
     public func write(brokerEpoch: BrokerEpoch) throws(FileError) {
         let text = "{\"version\":0,\"brokerEpoch\":\(brokerEpoch.rawValue)}"
         try file.replace(with: SharedBytes(utf8: text))

@@ -67,7 +67,7 @@ public final class LogDirectory: Sendable {
 
     /// The directory listing and checkpoint values that are read before the logs are opened.
     public struct Contents: Sendable {
-        /// The partitions' logs with their paths, sorted.
+        /// The partition logs in the log directory with their paths, sorted by partition.
         public var logs: [(partition: TopicPartition, path: String)] = []
         /// Paths of logs that were deleted and are still to be removed.
         public var deleted: [String] = []
@@ -75,7 +75,7 @@ public final class LogDirectory: Sendable {
         public var futures: [(partition: TopicPartition, path: String)] = []
         /// Paths of stray logs and of unrecognized directories.
         public var ignored: [String] = []
-        /// Names of plain files, sorted.
+        /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?

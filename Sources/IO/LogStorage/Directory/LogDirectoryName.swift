@@ -2,7 +2,7 @@ public import Model
 
 /// The parsed name of a subdirectory of a log directory.
 public enum LogDirectoryName: Hashable, Sendable {
-    /// A partition's log.
+    /// The directory of a partition's log.
     case log(TopicPartition)
     /// The metadata quorum's log.
     case metadata

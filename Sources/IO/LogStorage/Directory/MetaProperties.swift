@@ -24,8 +24,8 @@ public struct MetaProperties: Hashable, Sendable {
         self.directoryID = directoryID
     }
 
-    /// Reads the file in `directory`. Returns nil if the directory was never formatted. Throws `corruptFile` or
-    /// `.file`.
+    /// Reads `meta.properties` in `directory`. Returns nil if the directory was never formatted. Throws `corruptFile`
+    /// or `.file`.
     public static func read(
         in directory: String, on fileSystem: any FileSystem
     ) throws(LogError) -> MetaProperties? {
@@ -63,7 +63,7 @@ public struct MetaProperties: Hashable, Sendable {
         return result
     }
 
-    /// Replaces the file durably.
+    /// Replaces `meta.properties` durably.
     public func write(
         in directory: String, on fileSystem: any FileSystem, now: Timestamp
     ) throws(FileError) {

@@ -21,7 +21,7 @@ public struct LeaderEpochCache: Hashable, Sendable {
 
     public init(_ entries: [Entry] = []) { self.entries = entries }
 
-    /// The newest epoch, nil in a log that has had no leader yet.
+    /// The latest leader epoch and its start offset, or nil if the log has had no leader yet.
     public var latest: Entry? { entries.last }
 
     /// Records that `epoch` starts at `offset`. Conflicting entries (with an equal or higher epoch or start offset)
@@ -55,7 +55,7 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return OffsetAndEpoch(offset: entries[next].startOffset, epoch: entries[next - 1].epoch)
     }
 
-    /// The epoch of the record at `offset`, nil below the first entry.
+    /// Returns the leader epoch of the record at `offset`, or nil if the offset precedes all cached epochs.
     public func epoch(at offset: Offset) -> LeaderEpoch? {
         let next = entries.firstIndexAfter { $0.startOffset > offset }
         return next == 0 ? nil : entries[next - 1].epoch
@@ -80,6 +80,6 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return true
     }
 
-    /// Removes all entries.
+    /// Removes all leader epochs from the cache.
     public mutating func removeAll() { entries.removeAll() }
 }

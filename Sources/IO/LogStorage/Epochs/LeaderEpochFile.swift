@@ -13,7 +13,8 @@ struct LeaderEpochFile {
         file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.name))
     }
 
-    /// Returns the entries, or nil if the file does not exist. Throws if the epochs or the offsets do not ascend.
+    /// Reads the leader epochs and their start offsets. Returns nil if the file does not exist. Throws if the epochs or
+    /// the offsets do not ascend.
     func read() throws(LogError) -> [LeaderEpochCache.Entry]? {
         guard let bytes = try file.read() else { return nil }
         var entries: [LeaderEpochCache.Entry] = []
@@ -32,7 +33,7 @@ struct LeaderEpochFile {
         return entries
     }
 
-    /// Replaces the file. Unless `isDurable`, the caller syncs it later.
+    /// Replaces the leader epoch checkpoint file. If `isDurable` is false, the caller must sync it later.
     func write(_ entries: [LeaderEpochCache.Entry], isDurable: Bool) throws(FileError) {
         let lines = entries.map { "\($0.epoch.rawValue) \($0.startOffset.rawValue)" }
         try file.replace(with: CheckpointFileFormat.render(lines), isDurable: isDurable)

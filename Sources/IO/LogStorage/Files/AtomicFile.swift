@@ -20,7 +20,7 @@ struct AtomicFile {
             guard size <= Int64(limit) else {
                 throw FileError(
                     .failed, operation: "read", path: path,
-                    reason: "\(size) bytes, where at most \(limit) are expected")
+                    reason: "the file has \(size) bytes, but the limit is \(limit)")
             }
             return try file.read(at: 0, count: Int(size))
         } catch {
@@ -29,8 +29,8 @@ struct AtomicFile {
         }
     }
 
-    /// Replaces the contents. With `isDurable`, they survive a power failure once this returns. Otherwise the caller
-    /// must later sync the returned file and the directory.
+    /// Replaces the file's contents atomically. With `isDurable`, they survive a power failure once this returns.
+    /// Otherwise the caller must later sync the returned file and the directory.
     @discardableResult
     func replace(with bytes: SharedBytes, isDurable: Bool = true) throws(FileError) -> any File {
         let temporary = path + Self.temporarySuffix

@@ -26,7 +26,7 @@ enum CheckpointFileFormat {
         }
         guard let second = lines.popFirst(), let count = Int(Substring(second).trimmed), count >= 0
         else {
-            throw .corruptFile(path: path, reason: "the second line is not a count")
+            throw .corruptFile(path: path, reason: "the second line is not an entry count")
         }
         guard lines.count == count else {
             throw .corruptFile(

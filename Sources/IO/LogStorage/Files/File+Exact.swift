@@ -9,12 +9,12 @@ extension File {
             throw .file(
                 FileError(
                     .failed, operation: "read", path: path,
-                    reason: "the file ends at \(offset + Int64(bytes.count))"))
+                    reason: "unexpected end of file at byte \(offset + Int64(bytes.count))"))
         }
         return bytes
     }
 
-    /// Current length in bytes.
+    /// Returns the file's current size in bytes.
     func sizeOnDisk() throws(LogError) -> Int64 {
         try onDisk { () throws(FileError) in try size() }
     }

@@ -12,7 +12,7 @@ struct PartitionMetadataFile {
         file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.name))
     }
 
-    /// The topic's id, or nil if there is no file.
+    /// Reads the topic ID from `partition.metadata`. Returns nil if the file does not exist.
     func read() throws(LogError) -> TopicID? {
         guard let bytes = try file.read(limit: 4096) else { return nil }
         var version: Int?
@@ -36,7 +36,7 @@ struct PartitionMetadataFile {
         return TopicID(topicID)
     }
 
-    /// Writes the file. It is synced with the first batch of the log.
+    /// Writes the topic ID to `partition.metadata`. The file is synced with the first batch of the log.
     func write(_ topicID: TopicID) throws(FileError) {
         try file.replace(
             with: SharedBytes(utf8: "version: 0\ntopic_id: \(topicID)"), isDurable: false)

@@ -1,6 +1,6 @@
 /// String operations on paths and file names. None of them accesses the file system.
 enum PathName {
-    /// Everything before the last slash.
+    /// Returns the parent directory of `path`: everything before the last slash.
     static func parent(of path: String) -> String {
         guard let slash = path.lastIndex(of: "/") else { return "." }
         return slash == path.startIndex ? "/" : String(path[..<slash])

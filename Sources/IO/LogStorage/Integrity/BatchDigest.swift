@@ -15,7 +15,8 @@ public struct BatchDigest: Hashable, Sendable {
         mix(UInt64(batch.crc) << 32 | UInt64(UInt32(truncatingIfNeeded: batch.sizeInBytes)))
     }
 
-    /// Mixes in one word. The step is invertible, so a difference in a single word always changes the digest.
+    /// Mixes one 64-bit word into the digest. The step is invertible, so a difference in a single word always changes
+    /// the digest.
     private mutating func mix(_ word: UInt64) {
         value = (value ^ word) &* 0x9E37_79B9_7F4A_7C15
         value ^= value >> 32

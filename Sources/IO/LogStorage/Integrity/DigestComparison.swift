@@ -10,7 +10,7 @@ public struct DigestComparison: Sendable {
     private let marks: [RangeDigest]
     private var index = 0
     private var digest = BatchDigest()
-    /// The start offset of the current range.
+    /// The start offset of the range that is being compared.
     private var start: Offset
     /// True if the other replica has had every offset of the current range so far.
     private var hasAllRecords = true

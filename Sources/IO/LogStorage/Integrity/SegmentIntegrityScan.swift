@@ -10,7 +10,7 @@ internal import Records
 /// is compacted or deleted meanwhile. The result then no longer applies to the log (see
 /// `PartitionLog.containsSegment`).
 public struct SegmentIntegrityScan: Sendable {
-    /// The result of one step.
+    /// The result of one step of a segment integrity scan.
     public enum Progress: Sendable {
         case inProgress(bytes: Int)
         case intact(bytes: Int)
@@ -32,7 +32,7 @@ public struct SegmentIntegrityScan: Sendable {
         public var isInRecords: Bool { offset < end }
     }
 
-    /// Bytes read in one step.
+    /// The number of bytes that one scan step reads.
     public static let stepSize = 1 << 20
 
     public let baseOffset: Offset
@@ -53,7 +53,7 @@ public struct SegmentIntegrityScan: Sendable {
     /// it.
     private var previous: Offset
     private let isSealed: Bool
-    /// The digest of the current step's batches. `hasAllRecords` is true if they have a record at every offset.
+    /// The digest of the batches that the current scan step has verified.
     private var digest = BatchDigest()
     private var hasAllRecords = true
     /// The digests of the verified batches, one per step, for comparison with other replicas.
@@ -75,7 +75,7 @@ public struct SegmentIntegrityScan: Sendable {
         times = IndexEntryCursor(path: segment.path(.timeIndex))
     }
 
-    /// Verifies the next part of the segment. Blocks on disk I/O.
+    /// Verifies about one megabyte more of the segment. Blocks on disk I/O.
     public mutating func step() throws(LogError) -> Progress {
         let file: any File
         do throws(LogError) {
@@ -220,7 +220,7 @@ private struct IndexEntryCursor<Entry: Sendable>: Sendable {
         return taken
     }
 
-    /// Reports corruption if entries remain after the last batch.
+    /// Reports corruption if index entries remain after the last batch.
     func leftover(at end: Offset) -> SegmentIntegrityScan.Corruption? {
         entries.isEmpty ? nil : corruption(at: end)
     }

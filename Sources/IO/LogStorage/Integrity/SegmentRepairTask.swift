@@ -15,12 +15,12 @@ internal import Records
 struct SegmentRepairTask: SegmentRewriteTask {
     /// A corrupt range, which extends to the next valid batch in the local file.
     private struct CorruptRange {
-        /// The exclusive end offset. It is the end of the segment if no valid batch follows.
+        /// The exclusive end offset of the corrupt range. It is the end of the segment if no valid batch follows.
         let end: Offset
         let position: Int?
         /// The local batches in the range, or nil if the corruption hides the batch boundaries.
         var batches: [CorruptBatchIdentity]?
-        /// True if only the batches listed in `batches` are accepted.
+        /// True if the repair accepts only exact copies of the local corrupt batches from another replica.
         var isExact: Bool
         /// The next offset to fetch from the other replica.
         var next: Offset
@@ -57,14 +57,14 @@ struct SegmentRepairTask: SegmentRewriteTask {
     private let source: CleaningPlan.SourceSegment
     private let isCompacted: Bool
     private let directory: String
-    /// Computes the entries of the new transaction index.
+    /// The verifier that computes the entries of the repaired segment's transaction index.
     private var transactions: TransactionIndexVerifier
     private let epochs: LeaderEpochCache
     private let indexInterval: Int
     private let fileSystem: any FileSystem
     private var phase = Phase.copying(position: 0)
     private var rewriter: SegmentRewriter?
-    /// The next offset to be written.
+    /// The next offset to write to the repaired segment.
     private var expected: Offset
     /// The last batch read from the local file. It is written once the next batch confirms its offsets.
     private var held: RecordBatchView?
@@ -182,8 +182,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
         return try scanner.batch(header).isCRCValid()
     }
 
-    /// Writes the held batch and returns nil. Used when the next batch is itself corrupt, so the held one is not
-    /// suspect.
+    /// Writes the last batch read from the local file and returns nil. Used when the next batch is itself corrupt, so
+    /// the last one is not suspect.
     private mutating func writeHeld() throws(LogError) -> RecordBatchView? {
         if let held { try write(held) }
         held = nil
@@ -222,7 +222,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// Accepts another replica's batches, starting at the requested offset.
     mutating func supply(_ bytes: SharedBytes) throws(LogError) {
         guard case .awaitingBatches(var corruptRange) = phase else {
-            preconditionFailure("no batches were requested")
+            preconditionFailure("the repair received batches that it did not request")
         }
         held = nil
         do throws(LogError) {
@@ -300,7 +300,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
         try rewriter?.finish(aborted: transactions.expectedEntries)
         guard let segmentInfo = rewriter?.segmentInfo else {
-            preconditionFailure("the segment must be written first")
+            preconditionFailure("the repaired segment has not been written")
         }
         rewriter = nil
         phase = .done

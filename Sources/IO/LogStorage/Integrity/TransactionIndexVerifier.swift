@@ -10,7 +10,7 @@ internal import Records
 /// stored entry is accepted if it is plausible.
 struct TransactionIndexVerifier: Sendable {
     private let base: Offset
-    /// The stored entries whose markers have not been reached yet.
+    /// The transaction index entries on disk whose abort markers have not been reached yet.
     private var storedEntries: ArraySlice<AbortedTransaction>
     /// The first offset of each open transaction.
     private var open: [ProducerID: Offset] = [:]

@@ -5,7 +5,7 @@ public import ProducerState
 public struct AppendResult: Hashable, Sendable {
     /// The offset of the first appended record.
     public let firstOffset: Offset
-    /// Last offset that was written.
+    /// The offset of the last appended record.
     public let lastOffset: Offset
     /// The largest timestamp of the appended records.
     public let maxTimestamp: Timestamp
@@ -13,9 +13,9 @@ public struct AppendResult: Hashable, Sendable {
     public let logAppendTime: Timestamp
     /// The log start offset at the time of the append.
     public let logStartOffset: Offset
-    /// Bytes written.
+    /// The number of bytes appended to the log.
     public let bytes: Int
-    /// Batches written.
+    /// The number of batches appended to the log.
     public let batches: Int
     /// True if the append rolled a new segment.
     public let didRoll: Bool

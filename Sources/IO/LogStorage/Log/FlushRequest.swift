@@ -5,10 +5,11 @@ public import Ports
 /// the directory's flusher and then to `PartitionLog.flushCompleted`.
 public struct FlushRequest: Sendable {
     public let partition: TopicPartition
-    /// Files with bytes that may not be on the disk.
+    /// The files to sync, which may have data that is not on disk yet.
     public let files: [any File]
     /// Paths to sync after `files`: modified directories, and small files that are not kept open because thousands of
-    /// logs may have one at the same time. Often empty. A parent directory that many tickets list needs only one sync.
+    /// logs may have one at the same time. Often empty. A parent directory that many flush requests list needs only one
+    /// sync.
     public let paths: [SyncPath]
     /// The offset below which the log is durable after the sync.
     public let endOffset: Offset
@@ -29,7 +30,7 @@ public struct FlushRequest: Sendable {
 
 /// The record of a log's unsynced changes, other than the bytes of the active segment.
 struct FlushState {
-    /// Incremented by every truncation, which invalidates earlier tickets.
+    /// A counter that every log truncation increments, which invalidates earlier flush requests.
     var generation = 0
     /// True if the log was truncated since its last sync, or may have been by a killed process.
     var isTruncationUnsynced = false
@@ -41,7 +42,7 @@ struct FlushState {
     /// Counts changes to the log directory's own entry in its parent. `parentSynced` counts the durable ones.
     var parentChanges = 0
     var parentSynced = 0
-    /// Counts changes to the leader epoch cache. `epochsSaved` counts those in the synced checkpoint file.
+    /// The number of changes to the leader epoch cache. The checkpoint file is stale while it exceeds `epochsSaved`.
     var epochsChanged = 0
     var epochsSaved = 0
     /// The number of bytes appended since the last producer snapshot.
@@ -66,7 +67,7 @@ struct FlushState {
         }
     }
 
-    /// Removes the files that the completed `ticket` has made durable.
+    /// Removes the files that a completed flush request has made durable.
     mutating func removeSynced(_ ticket: FlushRequest) {
         waiting.removeAll { waits in
             waits.end <= ticket.endOffset && ticket.files.contains { $0 === waits.file }

@@ -7,7 +7,7 @@ public import Ports
 public struct LogPosition: Hashable, Sendable {
     public let offset: Offset
     public let segmentBaseOffset: Offset
-    /// Bytes from the start of the segment.
+    /// The byte position from the start of the segment file.
     public let position: Int
 }
 
@@ -18,16 +18,17 @@ public struct LogPosition: Hashable, Sendable {
 public struct LogSlice: Sendable {
     /// The position of the first batch. Its base offset may be below the fetch offset; consumers skip those records.
     public let start: LogPosition
-    /// All records in it lie below this offset.
+    /// The exclusive upper bound of the offsets in the slice.
     public let end: Offset
     /// The size of the slice in bytes, or 0 if there is nothing to read.
     public let count: Int
-    /// The file, nil in an empty slice.
+    /// The segment file that contains the slice, or nil if the slice is empty.
     public let file: (any File)?
 
     public var isEmpty: Bool { count == 0 }
 
-    /// Returns the slice as part of a response, or nil if it is empty. `check` verifies data that is read from disk.
+    /// Returns the slice as a chunk to send in a response, or nil if it is empty. `check` verifies data that is read
+    /// from disk.
     public func piece(_ check: FileRegionVerifier?) -> OutgoingChunk? {
         guard let file, count > 0 else { return nil }
         return .file(file, offset: Int64(start.position), count: count, check: check)

@@ -130,22 +130,22 @@ extension PartitionLog {
         return removal
     }
 
-    /// Ends a completed job and advances `cleanedUpTo`, unless the job was closed.
+    /// Ends a completed compaction or repair job and advances `cleanedUpTo`, unless the job was closed.
     public func cleaningEnded(_ job: SegmentRewriteJob, _ outcome: CleanerStats) {
         guard cleaning === job else { return }
         cleaning = nil
         if !job.isClosed { cleanedUpTo = max(cleanedUpTo, outcome.cleanedUpTo) }
     }
 
-    /// Ends a job that failed, was abandoned or was closed, so that another job can start. The caller must discard the
-    /// job's files before the next job runs.
+    /// Ends a compaction or repair job that failed, was abandoned or was closed, so that another job can start. The
+    /// caller must discard the job's files before the next job runs.
     public func cleaningFailed(_ job: SegmentRewriteJob) throws(LogError) {
         if cleaning === job { cleaning = nil }
         try job.close()
     }
 
-    /// Closes the current job because the log is being truncated or closed, so that its stale output is never swapped
-    /// in. The job stays registered until its runner calls `cleaningFailed`.
+    /// Closes the running compaction or repair because the log is being truncated or closed, so that its stale output
+    /// is never swapped in. The job stays registered until its runner calls `cleaningFailed`.
     func endCleaning() throws(LogError) { try cleaning?.close() }
 
     /// Closes a running compaction because the log is about to be copied and must not lose records. A repair continues.

@@ -9,7 +9,8 @@ internal import Ports
 extension PartitionLog {
     private static let copyMarkPrefix = ".martlet_copied."
 
-    /// Writes the copy marker with the log end offset. The whole log must be durable. Blocks on disk I/O.
+    /// Writes a marker file that records that this copy of a log is complete up to the log end offset. The whole log
+    /// must be durable. Blocks on disk I/O.
     public func writeCopyMarker() throws(LogError) {
         guard isOnDisk else { return }
         precondition(durableOffset == logEndOffset, "the copy must be durable before it is marked")
@@ -19,7 +20,8 @@ extension PartitionLog {
         copiedUpTo = logEndOffset
     }
 
-    /// Removes the copy marker, if any. Call this once the recovery point is checkpointed, or when the copy restarts.
+    /// Removes the marker file of a log copied from another log directory, if there is one. Call this once the recovery
+    /// point is checkpointed, or when the copy restarts.
     public func removeCopyMarker() throws(LogError) {
         guard let end = copiedUpTo, isOnDisk else { return }
         try removeIfPresent(PathName.join(directory, Self.copyMarkPrefix + "\(end.rawValue)"))

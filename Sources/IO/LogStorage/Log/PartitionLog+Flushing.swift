@@ -3,11 +3,11 @@ internal import Ports
 
 /// Group commit and checkpoints: selecting the files to sync and applying the result.
 ///
-/// A commit makes batches durable by syncing the segment files and any directories with new files. It runs for every
-/// event loop iteration that has appends. A checkpoint runs once a minute. It also writes and syncs the state that
-/// recovery would otherwise rebuild (leader epochs and producer state), so that the recovery point can advance.
+/// A group commit makes batches durable by syncing the segment files and any directories with new files. It runs for
+/// every event loop iteration that has appends. A checkpoint runs once a minute. It also writes and syncs the state
+/// that recovery would otherwise rebuild (leader epochs and producer state), so that the recovery point can advance.
 extension PartitionLog {
-    /// True if a power failure could restore truncated records. The next commit makes the truncation durable.
+    /// True if a power failure could restore truncated records. The next flush makes the truncation durable.
     public var isTruncationUnsynced: Bool { flushState.isTruncationUnsynced && isOnDisk }
 
     /// Returns the files to sync to make all appends so far durable, or nil if they already are.
@@ -43,8 +43,8 @@ extension PartitionLog {
             paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
     }
 
-    /// Records that the ticket's files and directories were synced. Returns true if the durable offset advanced. A
-    /// ticket issued before a truncation is ignored.
+    /// Records that the flush request's files and directories were synced. Returns true if the durable offset advanced.
+    /// A flush request created before a truncation is ignored.
     @discardableResult
     public func flushCompleted(_ ticket: FlushRequest) -> Bool {
         guard ticket.generation == flushState.generation else { return false }
@@ -75,20 +75,20 @@ extension PartitionLog {
         return ticket(isCheckpoint: false, files: files, paths: paths)
     }
 
-    /// Takes a checkpoint synchronously. Blocks on disk I/O.
+    /// Syncs the log and advances its recovery point on the calling thread. Blocks on disk I/O.
     public func flush() throws(LogError) {
         try checkOpen()
         try complete(try prepareCheckpoint())
     }
 
-    /// Syncs the ticket's files and applies the result. Blocks on disk I/O.
+    /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
     func complete(_ ticket: FlushRequest?) throws(LogError) {
         guard let ticket else { return }
         try syncing { () throws(FileError) in try ticket.sync(on: fileSystem) }
         flushCompleted(ticket)
     }
 
-    /// Adds unsynced files found at startup to the next commit, or syncs them immediately if file descriptors are
+    /// Adds unsynced files found at startup to the next flush, or syncs them immediately if file descriptors are
     /// scarce.
     func keepForCommit(_ files: [any File], of sealed: Segment) throws(LogError) {
         guard fileSystem.descriptorPressure > .ample else {

@@ -86,7 +86,8 @@ extension PartitionLog {
         }
     }
 
-    /// Returns true if the part of `range` within some sector is all zeros, which indicates that it was never written.
+    /// Returns true if `range` contains only zeros within some disk sector, which indicates that the sector was never
+    /// written.
     private static func lacksSector(
         _ file: any File, _ range: Range<Int>
     ) throws(LogError) -> Bool {

@@ -8,7 +8,7 @@ extension PartitionLog {
     /// without verification. The others are verified batch by batch.
     ///
     /// The first corrupt batch above the recovery point ends the log, because it may be a torn write.
-    /// A check begins at an index entry, which may lie far below the recovery point. A batch there was
+    /// Verification begins at an index entry, which may lie far below the recovery point. A batch there was
     /// synced, so a CRC mismatch is not a torn write: recovery keeps the batch for the scrubber to repair.
     ///
     /// Returns the offset at which verification started, or nil if no segment was verified.
@@ -45,8 +45,8 @@ extension PartitionLog {
         return try segment.openSealed(nextOffset: next, configuration)
     }
 
-    /// Verifies a segment from the position set by `resume`. Returns false if the log ends in this segment, so that the
-    /// later segments must be removed.
+    /// Verifies a segment's batches during log recovery, from the position set by `resume`. Returns false if the log
+    /// ends in this segment, so that the later segments must be removed.
     private func recover(
         _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogCheckpointState
     ) throws(LogError) -> Bool {
@@ -182,8 +182,8 @@ extension PartitionLog {
         for name in cleaned { try removeLeftover(removing: "\(name).cleaned") }
     }
 
-    /// Completes interrupted swaps. Removes the source segments, renames the log files, and then renames the indexes,
-    /// syncing the directory after each step.
+    /// Completes the segment swaps of interrupted compactions. Removes the source segments, renames the log files, and
+    /// then renames the indexes, syncing the directory after each step.
     private func complete(
         _ swaps: [SegmentFileName], _ files: inout Set<SegmentFileName>
     ) throws(LogError) {
@@ -217,7 +217,7 @@ extension PartitionLog {
         if !swaps.isEmpty { try syncDirectory() }
     }
 
-    /// The offset after the last batch of a compacted segment.
+    /// Returns the offset after the last batch of a compacted `.swap` segment.
     private func swapEnd(_ swap: SegmentFileName) throws(LogError) -> Offset {
         let path = PathName.join(directory, swap.description + ".swap")
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }

@@ -8,7 +8,7 @@ internal import Records
 public struct TimestampOffset: Hashable, Sendable {
     public let timestamp: Timestamp
     public let offset: Offset
-    /// Epoch of the batch, -1 if unknown.
+    /// The leader epoch of the record's batch, or -1 if it is unknown.
     public let epoch: LeaderEpoch
 
     public init(timestamp: Timestamp, offset: Offset, epoch: LeaderEpoch) {
@@ -62,7 +62,7 @@ public struct BatchTimestampSearch: Sendable {
 }
 
 extension PartitionLog {
-    /// The first record whose timestamp is at or after `target`, nil if there is none.
+    /// Returns the first record whose timestamp is at or after `target`, or nil if there is none.
     ///
     /// This method decompresses one batch and may scan several headers, so avoid it on hot paths. It may block on disk
     /// I/O.
@@ -96,7 +96,7 @@ extension PartitionLog {
         return .finished(nil)
     }
 
-    /// The first record with the largest timestamp of the log (KIP-734), nil in an empty log.
+    /// Returns the first record with the log's largest timestamp (KIP-734), or nil if the log is empty.
     public func offsetOfMaxTimestamp() throws(LogError) -> TimestampOffset? {
         try checkOpen()
         guard let largestTimestamp else { return nil }

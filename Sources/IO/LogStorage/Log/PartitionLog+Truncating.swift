@@ -48,7 +48,7 @@ extension PartitionLog {
     }
 
     /// Removes all records and restarts the log at `offset`. Blocks briefly on disk I/O. If the log's directory has not
-    /// been synced yet, the durable offset stays at zero until the next commit.
+    /// been synced yet, the durable offset stays at zero until the next flush.
     public func truncateFully(andStartAt offset: Offset, now: Timestamp) throws(LogError) {
         try checkOpen()
         precondition(offset >= .zero, "the offset must not be negative")

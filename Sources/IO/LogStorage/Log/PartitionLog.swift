@@ -38,10 +38,10 @@ public final class PartitionLog {
     var epochs = LeaderEpochCache()
     /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
     public internal(set) var producers: ProducerStateTable?
-    /// Offsets of the producer snapshots on the disk, ascending.
+    /// The offsets of the producer state snapshots on disk, in ascending order.
     var snapshots: [Offset] = []
 
-    /// The first retained offset.
+    /// The first offset that the log retains. Lower offsets have been deleted.
     public internal(set) var logStartOffset: Offset
     /// The offset below which all batches have been synced to disk.
     public internal(set) var durableOffset: Offset
@@ -57,13 +57,14 @@ public final class PartitionLog {
     /// Called during opening with the number of segments that remain to be opened or recovered.
     var openingProgress: ((Int) -> Void)?
 
-    /// The highest recovery point that the checkpoint file may contain, as reported by the owner.
+    /// The highest recovery point that the checkpoint file may contain, as reported by the log's owner.
     public internal(set) var maxCheckpointedRecoveryPoint: Offset
     /// The lowest recovery point that the checkpoint file may contain. No recovery verifies segments below it.
     public internal(set) var minCheckpointedRecoveryPoint: Offset
-    /// True if the directory may contain the truncation marker `truncationMarker`.
+    /// True if the log's directory may contain the marker file that records an intentional truncation.
     var hasTruncationMarker = false
-    /// The offset in the copy marker, or nil if the directory has none. See `writeCopyMarker`.
+    /// The offset up to which this log was completely copied from another log directory, or nil if it has no copy
+    /// marker file. See `writeCopyMarker`.
     var copiedUpTo: Offset?
 
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
@@ -76,9 +77,9 @@ public final class PartitionLog {
     /// Deleted segments whose files may not have been renamed yet.
     var removals: [SegmentRemoval] = []
 
-    /// absent → present, at the first append; any → closed.
+    /// The lifecycle state of a log. The first append changes it from `absent` to `present`; it can close in any state.
     enum State {
-        /// Nothing is on the disk yet.
+        /// The log's directory has not been created yet.
         case absent
         /// The directory exists. `hasMetadata` is true if `partition.metadata` exists too, or is not needed.
         case present(hasMetadata: Bool)
@@ -111,7 +112,7 @@ public final class PartitionLog {
 
     // MARK: Queries
 
-    /// The segment that is appended to.
+    /// The active segment, which receives all appends.
     var active: Segment { segments[segments.count - 1] }
 
     /// The next offset to write.
@@ -142,10 +143,10 @@ public final class PartitionLog {
         segments.reduce(.none) { max($0, $1.maxTimestamp) }
     }
 
-    /// The newest leader epoch of the log, nil if there has been none.
+    /// The latest leader epoch of the log, or nil if there has been none.
     public var latestEpoch: LeaderEpoch? { epochs.latest?.epoch }
 
-    /// The newest epoch with its first offset.
+    /// The latest leader epoch and its start offset, or nil if there has been none.
     public var latestEpochEntry: LeaderEpochCache.Entry? { epochs.latest }
 
     /// The epoch of the record before the log end, as a follower reports it (`LastFetchedEpoch`).
@@ -156,7 +157,7 @@ public final class PartitionLog {
         epochs.endOffset(of: epoch, logEndOffset: logEndOffset)
     }
 
-    /// The epoch of the record at `offset`, nil if it is not known.
+    /// Returns the leader epoch of the record at `offset`, or nil if it is not known.
     public func epoch(at offset: Offset) -> LeaderEpoch? { epochs.epoch(at: offset) }
 
     /// True if a truncation lowered the recovery point below the checkpointed value. The owner must then write the
@@ -177,8 +178,8 @@ public final class PartitionLog {
         return recoveryPoint
     }
 
-    /// Records that the checkpointed value is unknown, because the file may have an entry from an earlier log with the
-    /// same name.
+    /// Records that the checkpointed recovery point is unknown, because the file may have an entry from an earlier log
+    /// with the same name.
     public func markRecoveryPointUnknown() {
         maxCheckpointedRecoveryPoint = Offset(.max)
         minCheckpointedRecoveryPoint = .zero

@@ -20,10 +20,10 @@ public final class SegmentRemoval: Sendable {
     private let filesToSync: Mutex<FlushRequest?>
     private let names: Mutex<Names>
     private let isDone = Atomic<Bool>(false)
-    /// The initial number of paths. Some of the files may never have existed.
+    /// The total number of files to delete. Some of the files may never have existed.
     public let count: Int
 
-    /// - Parameter filesToSync: the files to sync before the first file is renamed.
+    /// Creates a deletion of the files at `paths`. `filesToSync` is synced before the first file is renamed.
     init(renaming paths: [String], after filesToSync: FlushRequest? = nil) {
         count = paths.count
         self.filesToSync = Mutex(filesToSync)

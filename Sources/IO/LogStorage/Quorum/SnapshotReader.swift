@@ -6,7 +6,7 @@ public import Ports
 public struct SnapshotReader: Sendable {
     public let id: OffsetAndEpoch
     public let file: any File
-    /// Length in bytes.
+    /// The size of the snapshot in bytes.
     public let size: Int64
 
     /// Reads up to `count` bytes at `position`, which must be inside the file. Returns fewer at the end of the file.
@@ -34,7 +34,7 @@ public struct SnapshotWriter: Sendable {
         self.fileSystem = fileSystem
     }
 
-    /// Adds `bytes` at the end.
+    /// Appends `bytes` to the snapshot file.
     public mutating func append(_ bytes: SharedBytes) throws(LogError) {
         guard !bytes.isEmpty else { return }
         let end = size

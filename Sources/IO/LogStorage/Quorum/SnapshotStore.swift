@@ -15,11 +15,11 @@ public struct SnapshotStore: Sendable {
     /// directory.
     public static let bootstrapName = "bootstrap.checkpoint"
 
-    /// `…/__cluster_metadata-0`.
+    /// The path of the `__cluster_metadata-0` directory, which contains the snapshots.
     public let directory: String
     let fileSystem: any FileSystem
 
-    /// - Parameter metadataLogDirectory: `metadata.log.dir`, or the first of `log.dirs`.
+    /// Creates the store in `metadataLogDirectory`, which is `metadata.log.dir` or the first of `log.dirs`.
     public init(in metadataLogDirectory: String, on fileSystem: any FileSystem) {
         directory = PathName.join(metadataLogDirectory, Self.directoryName)
         self.fileSystem = fileSystem
@@ -75,7 +75,7 @@ public struct SnapshotStore: Sendable {
     /// Returns the path of a snapshot, for use in messages to the operator.
     public func path(_ id: OffsetAndEpoch) -> String { PathName.join(directory, Self.name(id)) }
 
-    /// Opens a snapshot for reading; nil if it is not there.
+    /// Opens a snapshot for reading. Returns nil if it does not exist.
     public func open(_ id: OffsetAndEpoch) throws(LogError) -> SnapshotReader? {
         do throws(FileError) {
             let file = try fileSystem.open(path(id), .read)
@@ -133,7 +133,7 @@ public struct SnapshotStore: Sendable {
 
     // MARK: Bootstrap
 
-    /// The bytes of `bootstrap.checkpoint` in a metadata log directory, nil if there is none.
+    /// Reads `bootstrap.checkpoint` in a metadata log directory. Returns nil if the file does not exist.
     public static func readBootstrap(
         in metadataLogDirectory: String, on fileSystem: any FileSystem
     ) throws(LogError) -> SharedBytes? {

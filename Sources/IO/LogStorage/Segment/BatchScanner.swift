@@ -27,7 +27,7 @@ struct BatchScanner {
         windowSize = max(window, RecordBatchHeader.size)
     }
 
-    /// Returns the next batch's header without advancing. Returns nil at the end and after a `fault`.
+    /// Returns the next batch's header without advancing. Returns nil at the end of the scan or at an invalid batch.
     mutating func header() throws(LogError) -> RecordBatchHeader? {
         guard position < end, fault == nil else { return nil }
         try load(atLeast: RecordBatchHeader.size)
@@ -56,7 +56,7 @@ struct BatchScanner {
     /// Advances past the batch whose header `header()` just returned.
     mutating func skip(_ header: RecordBatchHeader) { position += header.sizeInBytes }
 
-    /// Ensures that the window holds `count` bytes from `position`, or all bytes up to `end` if there are fewer.
+    /// Ensures that the read buffer holds `count` bytes from `position`, or all bytes up to `end` if there are fewer.
     private mutating func load(atLeast count: Int) throws(LogError) {
         let needed = min(count, end - position)
         let isInside =

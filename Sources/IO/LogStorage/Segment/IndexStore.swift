@@ -18,7 +18,7 @@ struct IndexStore {
     private var file: (any File)?
     /// The index of the entry that the previous search found.
     private var lastFound = 0
-    /// The block of the last search, and the index of its first entry.
+    /// The cached block of index entries that the last search read.
     private var block = SharedBytes.empty
     private var blockStart = 0
 
@@ -80,8 +80,8 @@ struct IndexStore {
         return point == 0 ? nil : (block, (point - 1 - start) * entrySize)
     }
 
-    /// Returns the partition point and a block that contains the entry before it, if any. `start` is the index of the
-    /// block's first entry.
+    /// Returns the index of the first entry for which `isAfter` is true, and a block that contains the entry before it,
+    /// if any. `start` is the index of the block's first entry.
     private mutating func search(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> (point: Int, block: SharedBytes, start: Int) {
@@ -108,7 +108,7 @@ struct IndexStore {
         blockStart = entries.lowerBound
     }
 
-    /// Whether the block in memory holds the partition point and the entry before it.
+    /// Returns true if the cached block holds the first entry for which `isAfter` is true, and the entry before it.
     private func isInBlock(_ isAfter: (SharedBytes, _ at: Int) -> Bool) -> Bool {
         guard !block.isEmpty else { return false }
         return (blockStart == 0 || !isAfter(block, 0))
@@ -116,7 +116,8 @@ struct IndexStore {
                 || isAfter(block, block.count - entrySize))
     }
 
-    /// Narrows the search to a range of at most one block that contains the partition point and the entry before it.
+    /// Narrows a binary search to at most one block that contains the first entry for which `isAfter` is true, and the
+    /// entry before it.
     private mutating func narrowed(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> Range<Int> {

@@ -4,7 +4,7 @@ internal import Model
 /// The `.index` file, which maps offsets to batch positions with one entry per few KiB of log.
 typealias OffsetIndex = SparseIndex<OffsetIndexEntry>
 
-/// A batch's last offset, relative to the segment's base (int32), and its position (int32); both ascend.
+/// An offset index entry: a batch's last offset relative to the segment's base offset, and its byte position.
 struct OffsetIndexEntry: IndexEntry {
     static let size = 8
 
@@ -39,12 +39,12 @@ extension SparseIndex<OffsetIndexEntry> {
     /// Whether another entry would exceed `segment.index.bytes`.
     func isFull(limit: Int) -> Bool { count >= limit / Self.entrySize }
 
-    /// The last entry at or below `offset`.
+    /// Returns the last index entry at or below `offset`.
     mutating func floor(offset: Offset) throws(LogError) -> Entry? {
         try last { $0.offset > offset }
     }
 
-    /// The last entry whose batch begins at or below `position`.
+    /// Returns the last index entry whose batch begins at or below `position`.
     mutating func floor(position: Int) throws(LogError) -> Entry? {
         try last { $0.position > position }
     }

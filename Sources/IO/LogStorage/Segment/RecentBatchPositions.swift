@@ -47,9 +47,9 @@ struct RecentBatchPositions {
 /// A cache of the positions at which recent reads ended, so that sequential reads need no index lookup.
 struct ReadPositionCache {
     private struct Hint {
-        /// The first batch whose last offset is at or above any of these offsets …
+        /// The fetch offsets for which a read starts at `position`.
         let offsets: ClosedRange<Offset>
-        /// … begins here.
+        /// The byte position of the first batch whose last offset is at or above any offset in `offsets`.
         let position: Int
     }
 

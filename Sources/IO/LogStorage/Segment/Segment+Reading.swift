@@ -5,7 +5,7 @@ internal import Records
 
 /// Finding batches by offset and by size.
 extension Segment {
-    /// The position of the first batch whose last offset is at or above `offset`; `size` if there
+    /// Returns the position of the first batch whose last offset is at or above `offset`, or `size` if there
     /// is none.
     func position(of offset: Offset) throws(LogError) -> Int {
         if offset >= nextOffset { return size }
@@ -83,7 +83,7 @@ extension Segment {
         return (end, nil)
     }
 
-    /// The header of the batch at `position`, nil if there is none.
+    /// Returns the header of the batch at `position`, or nil if there is none.
     func header(at position: Int) throws(LogError) -> RecordBatchHeader? {
         var scanner = BatchScanner(
             try file(), from: position, to: size, window: RecordBatchHeader.size)

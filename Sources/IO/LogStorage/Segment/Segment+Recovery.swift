@@ -7,7 +7,7 @@ internal import Records
 extension Segment {
     /// The result of verifying a segment.
     struct VerificationResult {
-        /// The number of invalid bytes to truncate at the end. `fault` is the reason why they are invalid.
+        /// The number of invalid bytes to truncate at the end of the segment.
         let bytesToTruncate: Int
         let fault: RecordBatchError?
     }
@@ -137,7 +137,7 @@ extension Segment {
         return VerificationResult(bytesToTruncate: bytesToTruncate, fault: fault ?? scanner.fault)
     }
 
-    /// Keeps the corrupt batch at which `check` stopped, if all of it lies below `synced` and so cannot be a torn
+    /// Keeps the corrupt batch at which recovery stopped, if all of it lies below `synced` and so cannot be a torn
     /// write.
     ///
     /// The batch's own last offset is not trusted. Its end is the base offset of the following batch or segment. If

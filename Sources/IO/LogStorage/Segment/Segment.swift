@@ -23,7 +23,7 @@ final class Segment {
     var size = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
-    /// Largest timestamp of a batch, -1 in an empty segment, and the last offset of that batch.
+    /// The largest timestamp of any batch in the segment, or -1 if the segment is empty.
     var maxTimestamp = Timestamp.none
     var offsetOfMaxTimestamp: Offset
 
@@ -40,12 +40,12 @@ final class Segment {
     var recents = RecentBatchPositions()
     var hints = ReadPositionCache()
 
-    /// Whether there is a `.log` file.
+    /// Whether the segment's `.log` file has been created.
     private(set) var isOnDisk: Bool
     private var openFile: (any File)?
-    /// Bytes for which the disk has reserved blocks.
+    /// The number of bytes of disk space that are preallocated for the segment file.
     private var reserved = 0
-    /// The last attempt to write index entries failed.
+    /// True if the last attempt to write index entries failed.
     private(set) var isIndexUnwritable = false
     /// True if a failed write left bytes beyond `size`.
     private var hasPartialWrite = false

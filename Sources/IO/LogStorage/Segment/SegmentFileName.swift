@@ -6,7 +6,7 @@ public enum SegmentFileKind: String, Sendable, CaseIterable {
     case offsetIndex = ".index"
     case timeIndex = ".timeindex"
     case transactionIndex = ".txnindex"
-    /// State of the producers as of the offset in the name.
+    /// A snapshot of the producer state at the offset in the file name.
     case producerSnapshot = ".snapshot"
 }
 

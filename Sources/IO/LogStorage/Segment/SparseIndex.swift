@@ -4,7 +4,7 @@ internal import Ports
 
 /// An entry of a sparse segment index, which describes one batch per few KiB of log.
 protocol IndexEntry: Hashable, Sendable {
-    /// The encoded size in bytes.
+    /// The size of an encoded index entry in bytes.
     static var size: Int { get }
     var offset: Offset { get }
 
@@ -32,7 +32,7 @@ struct SparseIndex<Element: IndexEntry> {
     let baseOffset: Offset
     private var store: IndexStore
     private var pending: [Element] = []
-    /// The newest entry.
+    /// The last entry of the index, or nil if the index is empty.
     private(set) var last: Element?
 
     init(baseOffset: Offset, path: String, on fileSystem: any FileSystem) {
@@ -66,7 +66,7 @@ struct SparseIndex<Element: IndexEntry> {
 
     // MARK: Writing
 
-    /// Buffers an entry, which must be greater than the last one.
+    /// Buffers an index entry, which must be greater than the last one.
     mutating func append(_ entry: Element) {
         pending.append(entry)
         last = entry

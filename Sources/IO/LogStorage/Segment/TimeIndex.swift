@@ -4,7 +4,7 @@ internal import Model
 /// The `.timeindex` file. No record at or below an entry's offset has a timestamp greater than the entry's.
 typealias TimeIndex = SparseIndex<TimeIndexEntry>
 
-/// A timestamp (int64) and an offset relative to the segment's base (int32); both ascend.
+/// A time index entry: a timestamp (int64) and an offset relative to the segment's base offset (int32).
 struct TimeIndexEntry: IndexEntry {
     static let size = 12
 
@@ -42,7 +42,7 @@ extension SparseIndex<TimeIndexEntry> {
     /// the segment adds.
     func isFull(limit: Int) -> Bool { count >= limit / Self.entrySize - 1 }
 
-    /// The last entry at or below `timestamp`.
+    /// Returns the last index entry at or below `timestamp`.
     mutating func floor(_ timestamp: Timestamp) throws(LogError) -> Entry? {
         try last { $0.timestamp > timestamp }
     }

@@ -9,10 +9,11 @@ internal import ProducerState
 /// the segment is sealed. After a crash, recovery rebuilds them from the markers in the log.
 struct TransactionIndex {
     private var store: IndexStore
-    /// The entries, or nil until they are loaded. Those beyond `store.count` have not been written yet.
+    /// The aborted transactions in the index, or nil until they are loaded. Those beyond `store.count` have not been
+    /// written yet.
     private var entries: [AbortedTransaction]?
 
-    /// With `isNew` there is no file to read.
+    /// Creates the transaction index at `path`. If `isNew` is true, the index starts empty and no file is read.
     init(path: String, on fileSystem: any FileSystem, isNew: Bool) {
         store = IndexStore(
             fileSystem: fileSystem, path: path, entrySize: AbortedTransaction.size)

@@ -6,14 +6,15 @@ package import ServerCore
 /// A group, transaction or share coordinator for one partition of an internal topic, valid for one leader epoch.
 package protocol Coordinator: PartitionCoordinator, SendableMetatype {
     var context: ShardContext { get }
-    /// Calls `body` with `rejection` once the log is loaded, or earlier if loading takes too long.
+    /// Calls `body` once the log is loaded, or earlier if loading takes too long. `body` receives the coordinator's
+    /// error, or nil if it serves requests.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void)
     /// Loads the partition's log and then starts to serve requests.
     func load()
 }
 
 extension Coordinator {
-    /// Ignores the marker. Only the group coordinator has transactional state in its partition.
+    /// Ignores a transaction marker by default. Only the group coordinator has transactional state in its partition.
     package func transactionEnded(_ end: TransactionMarkerWrite, requiredOffset: Offset) {}
 
     /// Attaches the coordinator to `partition`. Loading starts in a later loop iteration, because the current one may

@@ -26,10 +26,12 @@ final class CoordinatorLog {
         case leadershipLost
     }
 
-    /// The largest batch, whatever `max.message.bytes` allows. A small request can expand to gigabytes of records.
+    /// The maximum size of a coordinator's batch, regardless of `max.message.bytes`. A small request can expand to
+    /// gigabytes of records.
     static let batchBytesMax = 64 << 20
 
-    /// A strong reference, because a load or a write may still be in flight when the partition is deleted.
+    /// The coordinator's partition. The reference is strong because a load or a write may still be in flight when the
+    /// partition is deleted.
     private let partition: Partition
     let epoch: LeaderEpoch
 

@@ -59,8 +59,8 @@ final class CoordinatorRuntime<Reply> {
         }
     }
 
-    /// Calls `body` with `rejection`. While the log is loading, the call is delayed by up to
-    /// `RequestsAwaitingLoad.writeTimeout`.
+    /// Calls `body` with the coordinator's current error, or with nil if it serves requests. While the log is loading,
+    /// the call is delayed by up to `RequestsAwaitingLoad.timeout`.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) {
         let isWaiting = isLoading && awaitingLoad.add { [self] in body(rejection) }
         if !isWaiting { body(rejection) }
@@ -113,8 +113,8 @@ final class CoordinatorRuntime<Reply> {
 
     // MARK: Requests
 
-    /// Registers a request for `key` and returns its ticket. If too many requests are pending, responds with
-    /// COORDINATOR_NOT_AVAILABLE and returns nil.
+    /// Registers a request for `key` and returns the `RequestTicket` that identifies it. If too many requests are
+    /// pending, responds with COORDINATOR_NOT_AVAILABLE and returns nil.
     func register(_ key: Identifier, _ respond: @escaping (Reply) -> Void) -> RequestTicket? {
         guard pendingRequests.count < DeferredEventQueue.waitingMax else {
             respond(makeErrorReply(.coordinatorNotAvailable))

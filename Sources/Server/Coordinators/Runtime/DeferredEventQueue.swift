@@ -4,10 +4,10 @@ internal import Ports
 /// A queue of callbacks that wait for a coordinator's writes to be committed, like Kafka's `DeferredEventQueue`. A
 /// response waits for its own write, or for the last write to its key. Confined to the partition's loop.
 final class DeferredEventQueue {
-    /// The most requests that can wait in one partition. The coordinator rejects further requests.
+    /// The maximum number of requests that can wait in one partition. The coordinator rejects further requests.
     static let waitingMax = 100_000
 
-    /// The limit for an extended write timeout.
+    /// The upper bound for the write timeout, which is extended while commits are slow.
     static let timeoutMax = Duration.seconds(30)
 
     private struct Entry {

@@ -4,7 +4,7 @@ internal import Ports
 /// A queue of requests that arrive while a coordinator loads its log. They wait briefly, because loading is usually
 /// fast and a rejected client backs off for much longer. Confined to the partition's loop.
 final class RequestsAwaitingLoad {
-    /// The most requests that can wait. Further requests are rejected.
+    /// The maximum number of requests that can wait for the coordinator to load. Further requests are rejected.
     static let waitingMax = 10_000
     /// The time after the first request's arrival at which all waiting requests are released.
     static let timeout = Duration.milliseconds(200)

@@ -6,7 +6,8 @@ package import WireMessages
 /// Handles DeleteShareGroupState (v0), which a group coordinator sends when a share group or some of its offsets are
 /// deleted (KIP-932).
 extension DeleteShareGroupStateRequest: ShareStateRequest {
-    /// False, because a group's state must be deletable after its topics have been deleted.
+    /// DeleteShareGroupState does not require the partition to exist, because a group's state must be deletable after
+    /// its topics have been deleted.
     package static var needsPartition: Bool { false }
 
     package static func apply(

@@ -48,7 +48,7 @@ extension ShareStateRequest {
 
     package static var needsPartition: Bool { true }
 
-    /// Does nothing by default, because most requests return no state.
+    /// Copies no state into the result by default, because most share state requests return none.
     package static func copyState(_ state: StoredShareState, in result: inout Result) {}
 
     /// The partitions of the request, in order.
@@ -61,14 +61,14 @@ extension ShareStateRequest {
         }
     }
 
-    /// Creates a request from the given parts, for example a subset of another request.
+    /// Creates a request from the given partition entries, for example a subset of another request.
     init(_ group: Identifier, _ parts: [(key: ShareStateKey, part: Topic.Part)]) {
         self.init()
         groupID = group
         topics = parts.map { ($0.key.partition.topicID.uuid, $0.part) }.byShareTopic()
     }
 
-    /// Creates a request for `partitions`. `fill` sets each part's fields other than the partition index.
+    /// Creates a request for `partitions`. `fill` sets each entry's fields other than the partition index.
     package init(
         _ group: Identifier, about partitions: [PartitionKey],
         _ fill: (PartitionKey, inout Topic.Part) -> Void = { _, _ in }

@@ -16,13 +16,14 @@ package import Telemetry
 package final class ControllerDriver {
     /// The default and maximum time that a response waits for a commit.
     static let commitTimeout = Duration.seconds(30)
-    /// The most expired deadlines that the driver processes before it yields to other events on the loop.
+    /// The maximum number of expired deadlines that the driver processes before it yields to other events on the loop.
     static let roundsMax = 100
     /// The backoff before the driver retries a deadline whose records could not be appended.
     static let retryBackoff = Duration.milliseconds(50)
 
     package let loop: any EventLoop
-    /// Spreads the admin requests of clients over turns, so that they do not delay the quorum and heartbeats.
+    /// Spreads the admin requests of clients over several event loop iterations, so that they do not delay the quorum
+    /// and heartbeats.
     package let turns: TimeSliceScheduler
     private let log: Log
     private let metrics: ControllerMetrics

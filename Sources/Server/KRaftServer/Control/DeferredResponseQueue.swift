@@ -3,7 +3,7 @@ internal import Model
 
 /// A queue of controller responses that wait for a commit, in offset order, like Kafka's `DeferredEventQueue`.
 struct DeferredResponseQueue {
-    /// The most responses that can wait. The controller rejects further requests.
+    /// The maximum number of responses that can wait for a commit. The controller rejects further requests.
     static let countMax = 10_000
 
     private struct Entry {

@@ -45,7 +45,7 @@ package final class MetadataStore {
     package let dataLossMarker: DataLossMarker
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
-    /// A snapshot that is being received.
+    /// The writer of the snapshot that is being downloaded from the leader, if any.
     private var download: SnapshotWriter?
     /// The size in bytes that the last failed download reached. A retry starts only if that much space is free.
     var requiredFreeBytes: Int64 = 0
@@ -134,7 +134,7 @@ package final class MetadataStore {
 // MARK: - Snapshots
 
 extension MetadataStore {
-    /// Ids of the snapshots on disk, oldest first.
+    /// Returns the IDs of the snapshots on disk, oldest first.
     func snapshots() throws(MetadataStoreError) -> [OffsetAndEpoch] {
         do throws(LogError) {
             return try files.list()

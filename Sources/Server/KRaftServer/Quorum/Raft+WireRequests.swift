@@ -6,13 +6,13 @@ package import WireMessages
 /// them address `__cluster_metadata-0`.
 package enum QuorumProtocol {
     package static let topic = TopicPartition.metadata.topic
-    /// Version 2 adds pre-vote (KIP-996).
+    /// The supported Vote versions. Version 2 adds pre-vote (KIP-996).
     static let voteVersions: ClosedRange<Int16> = 2...2
-    /// Version 1 adds directory IDs (KIP-853).
+    /// The supported BeginQuorumEpoch versions. Version 1 adds directory IDs (KIP-853).
     static let beginVersions: ClosedRange<Int16> = 1...1
     static let endVersions: ClosedRange<Int16> = 1...1
-    /// Version 17 adds directory IDs and version 18 the high watermark, both as tagged fields. The replica ID is in
-    /// `replicaState` from version 15 on.
+    /// The supported Fetch versions. Version 17 adds directory IDs and version 18 the high watermark, both as tagged
+    /// fields. The replica ID is in `replicaState` from version 15 on.
     static let fetchVersions: ClosedRange<Int16> = 17...18
     static let fetchSnapshotVersions: ClosedRange<Int16> = 1...1
 }

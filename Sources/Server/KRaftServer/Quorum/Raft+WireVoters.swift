@@ -6,11 +6,12 @@ package import WireMessages
 /// The protocol versions of the voter change requests (KIP-853). This file converts them between their `Raft` and wire
 /// types.
 extension QuorumProtocol {
-    /// Version 1 allows a response before the change is committed.
+    /// The supported AddRaftVoter versions. Version 1 allows a response before the change is committed.
     static let addVoterVersions: ClosedRange<Int16> = 1...1
     static let removeVoterVersions: ClosedRange<Int16> = 0...0
     static let updateVoterVersions: ClosedRange<Int16> = 0...0
-    /// ApiVersions reports features with a minimum level of 0 from version 4 on (KAFKA-17492).
+    /// The ApiVersions versions used to query a voter's features. Features with a minimum level of 0 are reported only
+    /// from version 4 on (KAFKA-17492).
     static let featuresVersions: ClosedRange<Int16> = 4...4
 }
 

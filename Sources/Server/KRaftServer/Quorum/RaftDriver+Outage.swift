@@ -6,7 +6,7 @@ internal import Telemetry
 
 /// Logging of elections and of a lost quorum (`QuorumOutage`).
 extension RaftDriver {
-    /// Starts an outage unless one is in progress. It lasts until `leaderConfirmed`.
+    /// Records the start of a quorum outage, unless one is in progress. `leaderConfirmed` ends it.
     func beginOutage() {
         guard outage == nil else { return }
         outage = QuorumOutage(since: loop.now)

@@ -76,7 +76,7 @@ extension RaftDriver {
         }
     }
 
-    /// Offset that the next record gets.
+    /// The offset that the next record appended to the metadata log will get.
     package var logEndOffset: Offset { store.log.logEndOffset }
 }
 

@@ -21,7 +21,7 @@ internal import Wire
 /// Appends are written immediately and synced in groups. One sync runs at a time and starts at the end of a loop
 /// iteration. Everything written during a sync shares the next one.
 package final class RaftDriver {
-    /// The most events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
+    /// The maximum number of events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000
 
     package typealias Event = (inout Raft, Instant, inout [Raft.Effect]) -> Void
@@ -52,7 +52,7 @@ package final class RaftDriver {
 
     var peers: [Raft.Peer: PeerConnection] = [:]
     var leaderContact = LeaderConnectionState()
-    /// Present while this node has no working quorum leader.
+    /// The current quorum outage, or nil while this node has a working quorum leader.
     var outage: QuorumOutage?
     var outageTimer: TimerID?
     /// The peers that reported a different cluster ID, each with a message for operators.

@@ -11,9 +11,10 @@ struct SnapshotRetention {
         let timestamp: Timestamp
     }
 
-    /// `metadata.max.retention.bytes`; nil for no limit.
+    /// The maximum total size of the metadata log and its snapshots (`metadata.max.retention.bytes`), or nil for no
+    /// limit.
     let bytesMax: Int64?
-    /// `metadata.max.retention.ms`; nil for no limit.
+    /// The maximum age of a snapshot (`metadata.max.retention.ms`), or nil for no limit.
     let age: Duration?
 
     /// Returns how many of the oldest `snapshots` can be deleted.

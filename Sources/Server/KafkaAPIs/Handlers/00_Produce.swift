@@ -83,7 +83,7 @@ private struct ProducePlan {
     private let request: ProduceRequest
     /// The number of partition entries in the request.
     private(set) var count = 0
-    /// The entries to append.
+    /// The partition entries of the Produce request that will be appended to their logs.
     private(set) var parts: [PartitionProduceRequest] = []
     /// The positions and keys of the entries that hold a producer's first batch (sequence number 0).
     private(set) var firstBatches: [(Int, UnackedFirstBatches.Key)] = []
@@ -144,8 +144,8 @@ private struct ProducePlan {
         }
     }
 
-    /// Tracks a batch of an idempotent producer. Returns true if the log must already have state for that producer in
-    /// order to accept the batch.
+    /// Records the batch if it is an idempotent producer's first (sequence number 0). Returns true if the log must
+    /// already have state for that producer in order to accept the batch.
     private mutating func trackFirstBatch(
         _ position: Int, _ topic: ProduceRequest.TopicProduceData, _ partition: Int32,
         _ header: RecordBatchHeader, _ connection: ClientConnection?

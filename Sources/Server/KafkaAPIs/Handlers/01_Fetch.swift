@@ -78,7 +78,7 @@ enum FetchHandler {
         return budget.used > budget.limit / 2 ? memoryPressureWaitMs : wanted
     }
 
-    /// Serves a request on the loop that holds its session, and returns the operation if it has to wait.
+    /// Serves a Fetch request on the event loop that holds its fetch session. Returns the operation if it is delayed.
     ///
     /// - Parameter completed: called after the response, with its throttle time.
     private static func begin(
@@ -186,7 +186,8 @@ enum FetchHandler {
 }
 
 extension RequestAuthorizer {
-    /// A topic that is named is authorized whether or not it exists, so that the error does not reveal its existence.
+    /// Returns whether the client may fetch a topic. A topic given by name is authorized whether or not it exists, so
+    /// that the error does not reveal its existence.
     fileprivate func mayFetch(
         _ reference: TopicReference, _ topic: TopicImage?, isFromNode: Bool
     ) -> Bool {
@@ -214,7 +215,7 @@ private struct FetchResultsByTopic {
 }
 
 extension FetchClient {
-    /// A replica id of -2, which debugging tools send, reads from any replica.
+    /// Identifies the sender of a Fetch request. Replica ID -2, which debugging tools send, may read from any replica.
     init(_ request: FetchRequest, version: Int16, listener: String) {
         let replica = version >= 15 ? request.replicaState.replicaID : request.replicaID
         if replica >= 0 {

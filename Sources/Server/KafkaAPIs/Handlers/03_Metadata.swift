@@ -122,7 +122,8 @@ private struct RequestedTopicKey: Hashable {
     let name: Identifier
     let id: UUID
 
-    /// The id of an entry that has a name is ignored, so varying it must not make the entry distinct.
+    /// Creates the key of a requested topic. The topic ID is ignored if the entry has a name, so entries that differ
+    /// only in their ID are duplicates.
     init(_ topic: MetadataRequest.MetadataRequestTopic) {
         name = topic.name ?? ""
         id = name.isEmpty ? topic.topicID : .zero

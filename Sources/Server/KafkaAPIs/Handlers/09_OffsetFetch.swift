@@ -63,7 +63,7 @@ struct GroupOffsetFetchRequest: Sendable {
     struct Topic: Sendable {
         var name: Identifier
         var id: TopicID
-        /// The error from resolving or authorizing the topic.
+        /// The error code if the topic could not be resolved or the client is not authorized for it.
         var error = ErrorCode.none
         let partitions: [Int32]
 
@@ -84,7 +84,7 @@ struct GroupOffsetFetchRequest: Sendable {
     /// The metadata image that resolves topic names to IDs in a request for all offsets.
     let image: MetadataImage
     let usesIDs: Bool
-    /// Decides which topics a request for all offsets returns.
+    /// The authorizer that filters the topics in the response to a request for all offsets.
     let access: RequestAuthorizer?
 
     init(_ wire: OffsetFetchRequest, _ image: MetadataImage, _ access: RequestAuthorizer?) {
@@ -191,7 +191,7 @@ extension GroupCoordinator {
         return result
     }
 
-    /// Returns the result for a partition whose committed offset is `found`.
+    /// Returns the OffsetFetch result for a partition whose committed offset is `found`.
     private func partition(
         _ index: Int32, of topic: Identifier, _ request: GroupOffsetFetchRequest,
         _ found: CommittedOffset?

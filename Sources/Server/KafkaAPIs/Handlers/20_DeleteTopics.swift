@@ -22,6 +22,8 @@ enum DeleteTopicsHandler {
         }
     }
 
+    /// Deletes the requested topics and responds with a result for each.
+    ///
     /// - Parameter access: The client's authorization checks. Nil if no authorizer is configured.
     static func handle(
         _ request: DeleteTopicsRequest, version: Int16, _ driver: ControllerDriver,
@@ -67,7 +69,7 @@ enum DeleteTopicsHandler {
         return state
     }
 
-    /// Returns nil unless the entry has exactly one of a topic name and a topic ID.
+    /// Returns the topic that a DeleteTopics entry selects, or nil unless it has exactly one of a name and an ID.
     private static func selector(_ state: DeleteTopicsRequest.DeleteTopicState) -> TopicSelector? {
         switch (state.name, state.topicID.isZero) {
         case (let name?, true): .name(name)

@@ -54,7 +54,8 @@ extension AclBindingFilter {
     static let unknownCodeMessage =
         "The resource type, pattern type, operation or permission type is unknown."
 
-    /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
+    /// Converts ACL fields from the wire. Returns nil if the resource type, pattern type, operation or permission code
+    /// is unknown.
     private init?(
         kind: Int8, name: Identifier?, pattern: Int8, principal: Identifier?, host: Identifier?,
         operation: Int8, permission: Int8

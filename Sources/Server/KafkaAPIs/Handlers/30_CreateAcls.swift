@@ -40,7 +40,8 @@ enum CreateAclsHandler {
 }
 
 extension AclBinding {
-    /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
+    /// Converts ACL fields from the wire. Returns nil if the resource type, pattern type, operation or permission code
+    /// is unknown.
     fileprivate init?(_ wire: CreateAclsRequest.AclCreation) {
         self.init(
             kind: wire.resourceType, name: wire.resourceName, pattern: wire.resourcePatternType,

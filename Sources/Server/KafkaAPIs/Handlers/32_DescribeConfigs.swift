@@ -20,7 +20,7 @@ internal import WireMessages
 /// - v1: adds config sources and synonyms (KIP-226).
 /// - v3: adds config types and documentation (KIP-569).
 enum DescribeConfigsHandler {
-    /// The node state from which a response is built.
+    /// The node state from which a DescribeConfigs response is built.
     struct NodeConfigView {
         let nodeID: BrokerID
         let image: MetadataImage
@@ -128,7 +128,7 @@ enum DescribeConfigsHandler {
 }
 
 extension DescribeConfigsHandler.NodeConfigView {
-    /// Creates the view of a broker's shard.
+    /// Captures the state that DescribeConfigs needs from a broker's shard.
     init(_ shard: Shard) {
         self.init(
             nodeID: shard.context.nodeID, image: shard.context.image,
@@ -136,7 +136,7 @@ extension DescribeConfigsHandler.NodeConfigView {
             logging: shard.context.node.logging)
     }
 
-    /// Creates the view of a controller from its metadata image.
+    /// Captures the state that DescribeConfigs needs from a controller and its metadata image.
     init(_ node: Node, _ image: MetadataImage) {
         let id = node.configuration.nodeID
         var settings = node.configuration.settings

@@ -63,7 +63,7 @@ enum CreateDelegationTokenHandler {
         }
     }
 
-    /// The owner and the requester of a token, which every response includes.
+    /// The owner and the requester of a delegation token, which every CreateDelegationToken response includes.
     private struct TokenPrincipals {
         let owner: Principal
         let requester: Principal

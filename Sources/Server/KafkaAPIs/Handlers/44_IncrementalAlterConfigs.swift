@@ -34,7 +34,8 @@ enum IncrementalAlterConfigsHandler {
         }
     }
 
-    /// Converts the changes to one resource. Returns nil if an operation code is unknown.
+    /// Converts the requested config changes of one resource for the controller. Returns nil if an operation code is
+    /// unknown.
     private static func alteration(
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource
     ) -> ConfigAlteration? {

@@ -114,7 +114,8 @@ private struct TransactionFilter: Sendable {
         self.access = access
     }
 
-    /// An empty filter matches everything. The duration selects transactions that have run for longer.
+    /// Returns whether a transaction passes the filters. An empty filter matches everything, and the duration filter
+    /// selects transactions that have run for longer than that duration.
     func matches(_ id: Identifier, _ transaction: TransactionMetadata, at now: Timestamp) -> Bool {
         (states.isEmpty || states.contains(transaction.state.name))
             && (producerIDs.isEmpty || producerIDs.contains(transaction.producerID.rawValue))

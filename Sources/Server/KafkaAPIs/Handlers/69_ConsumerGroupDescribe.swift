@@ -61,7 +61,7 @@ enum ConsumerGroupDescribeHandler {
 }
 
 extension ConsumerGroupDescribeResponse.DescribedGroup {
-    /// Every topic that the description names.
+    /// The names of all topics that appear in the group's description.
     fileprivate var topicNames: [Identifier] {
         members.flatMap { member in
             member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)

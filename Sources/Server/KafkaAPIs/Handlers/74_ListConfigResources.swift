@@ -43,6 +43,8 @@ enum ListConfigResourcesHandler {
         }
     }
 
+    /// Builds the ListConfigResources response.
+    ///
     /// - Parameter nodes: The node IDs to list as broker and broker logger resources.
     private static func response(
         to request: ListConfigResourcesRequest, version: Int16, _ image: MetadataImage,

@@ -61,7 +61,7 @@ enum ShareGroupDescribeHandler {
 }
 
 extension ShareGroupDescribeResponse.DescribedGroup {
-    /// Every topic that the description names.
+    /// The names of all topics that appear in the group's description.
     fileprivate var topicNames: [Identifier] {
         members.flatMap { $0.subscribedTopicNames + $0.assignment.topicPartitions.map(\.topicName) }
     }

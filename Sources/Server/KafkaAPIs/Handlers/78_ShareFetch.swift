@@ -230,7 +230,8 @@ private struct ShareFetchResponsePartitions {
 }
 
 extension SharePartitionResult {
-    /// A copy with only the current leader. The response reports the error in the acknowledgement error code instead.
+    /// A copy of this partition result with only the current leader set. The response reports the error in the
+    /// acknowledgement error code instead.
     fileprivate var leaderOnly: SharePartitionResult {
         var result = SharePartitionResult()
         result.currentLeader = currentLeader
@@ -239,7 +240,7 @@ extension SharePartitionResult {
 }
 
 extension ShareFetchRequest {
-    /// The partitions in the request, which join the session or carry acknowledgements.
+    /// The partitions listed in the ShareFetch request, which are added to the share session or carry acknowledgements.
     fileprivate var named: [PartitionKey] {
         topics.flatMap { topic in
             topic.partitions.map { PartitionKey(TopicID(topic.topicID), $0.partitionIndex) }

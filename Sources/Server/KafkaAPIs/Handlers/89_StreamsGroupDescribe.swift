@@ -59,7 +59,7 @@ enum StreamsGroupDescribeHandler {
 }
 
 extension StreamsGroupDescribeResponse.DescribedGroup {
-    /// Every topic that the description names.
+    /// The names of all topics that appear in the group's description.
     fileprivate var topicNames: [Identifier] {
         (topology?.subtopologies ?? []).flatMap { part in
             part.sourceTopics + part.repartitionSinkTopics

@@ -63,7 +63,7 @@ enum ControllerAPIs {
             Request, Int16, ControllerDriver, @escaping (Request.Response) -> Void
         ) -> Void
 
-    /// Returns the entry for an inter-node API, which only controller listeners serve.
+    /// Returns the API table entry for an inter-node API, which only controller listeners serve.
     private static func entry<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>
     ) -> APIEntry {
@@ -72,8 +72,8 @@ enum ControllerAPIs {
         }
     }
 
-    /// Returns the entry for an admin API, which brokers forward. If `localResponse` returns a response, the node sends that
-    /// response without involving the controller.
+    /// Returns the API table entry for an admin API, which brokers forward. If `localResponse` returns a response, the
+    /// node sends that response without involving the controller.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>,
         localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in
@@ -84,7 +84,8 @@ enum ControllerAPIs {
         admin(key, versions, by: { _ in handler }, localResponse: localResponse, forward: forward)
     }
 
-    /// Returns the entry for an admin API whose handler needs the request scope, for example for the principal.
+    /// Returns the API table entry for an admin API whose handler needs the request scope, for example for the
+    /// principal.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>,
         by handler: @escaping @Sendable (RequestScope) -> Handler<Request>,

@@ -11,7 +11,7 @@ struct ConfigCache {
 
     private struct Key: Hashable {
         let type: Int8
-        /// Nil for a resource without overrides.
+        /// The resource whose configs are cached. Nil for the result that resources without overrides share.
         let resource: ConfigResource?
     }
 

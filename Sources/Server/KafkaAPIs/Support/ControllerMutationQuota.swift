@@ -19,10 +19,10 @@ struct ControllerMutationQuota {
     private let key: ClientQuotaManager.Key
     private let rate: Double
     private let burstSeconds: Double
-    /// The time of the request.
+    /// The time at which the request is charged to the quota.
     private let now: Instant
 
-    /// Returns nil if no quota applies to the client.
+    /// Looks up the client's controller mutation quota. Returns nil if no quota applies to the client.
     ///
     /// - Parameter version: The first request version that supports THROTTLING_QUOTA_EXCEEDED.
     init?(

@@ -10,7 +10,7 @@ internal import ServerCore
 /// Lives on the connection's loop. Work posted to a loop keeps its order, so the session receives the requests of one
 /// connection in order, and an interruption never overtakes its request.
 final class ForwardedFetch: ParkedFetch {
-    /// The part that lives on the session's loop.
+    /// The state of a forwarded fetch that is confined to the event loop of its fetch session.
     private final class Remote {
         var operation: FetchOperation?
     }
@@ -18,7 +18,7 @@ final class ForwardedFetch: ParkedFetch {
     private(set) var isCompleted = false
     private let remote: LoopBound<Remote>
 
-    /// Starts a fetch on `owner`.
+    /// Starts a fetch on `owner`, the shard that holds the fetch session.
     ///
     /// - Parameter begin: runs on the loop of `owner` and returns the operation if it has to wait. It calls `completed`
     ///   once, with the throttle time of the response.
@@ -46,6 +46,6 @@ final class ForwardedFetch: ParkedFetch {
         remote.postCoalesced { $0.operation?.interrupt() }
     }
 
-    /// The session's cache ends the operation, on its own loop.
+    /// Does nothing. The fetch session cache ends the operation on its own event loop.
     func processEnded() {}
 }

@@ -3,14 +3,15 @@ internal import Synchronization
 
 /// The node's log directories and their replica counts, shared by all shards.
 package final class BrokerStorage: Sendable {
-    /// In the order of `log.dirs`.
+    /// The node's log directories, in the order of `log.dirs`.
     package let directories: [LogDirectoryHandle]
     /// The number of replicas in each directory. A moving replica counts in both. Locked because all loops place
     /// replicas.
     private let counts: Mutex<[Int]>
     /// The directories that AlterReplicaLogDirs requested for replicas that this broker does not host yet.
     private let preferred = Mutex<[TopicPartition: LogDirectoryHandle]>([:])
-    /// The limit of `preferred`. At the limit the earlier preferences are dropped: their replicas may never arrive.
+    /// The maximum number of entries in `preferred`. At the limit all earlier entries are dropped, because their
+    /// replicas may never be assigned to this broker.
     static let preferredMax = 10_000
 
     package init(directories: [LogDirectoryHandle]) {
@@ -50,7 +51,8 @@ package final class BrokerStorage: Sendable {
         }
     }
 
-    /// Like `place()`, but uses the preferred directory of `name` if it has one that is online and not full.
+    /// Chooses the log directory for the new replica `name`. Its preferred directory is used if that is online and not
+    /// full. Otherwise this method falls back to `place()`.
     package func place(_ name: TopicPartition) -> LogDirectoryHandle? {
         guard let directory = preferred.withLock({ $0.removeValue(forKey: name) }),
             !directory.isOffline, !directory.isFull

@@ -9,6 +9,6 @@ package struct LoadedLog {
     package let highWatermark: Offset
     /// True for a future log that is being copied into `directory` from another directory.
     package var isFuture = false
-    /// Another directory has a log of that name too.
+    /// True if another log directory also has a log for this partition.
     package var isDuplicate = false
 }

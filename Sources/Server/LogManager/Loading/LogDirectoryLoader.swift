@@ -8,7 +8,7 @@ internal import Telemetry
 /// A loader that opens the logs of one directory on several threads. Each thread takes the next log when it finishes
 /// one, so a large log does not delay the others.
 final class LogDirectoryLoader: Sendable {
-    /// The remaining work.
+    /// The logs and segments of one directory that remain to be loaded.
     struct RemainingWork: Equatable, Sendable {
         var logs = 0
         /// For each thread, the number of segments left to recover in its current log.

@@ -1,6 +1,6 @@
 package import Model
 
-/// Receives what `StartupLogLoader` finds for the partitions of one shard. All methods are called on that shard's loop.
+/// A listener for the logs that `StartupLogLoader` finds for one shard. All methods are called on that shard's loop.
 package protocol LogReceiver: AnyObject, SendableMetatype {
     /// Takes ownership of an opened log.
     func adopt(_ found: LoadedLog)

@@ -42,7 +42,7 @@ package final class StartupLogLoader: Sendable {
     private let now: Timestamp
     private let finished: @Sendable (Outcome) -> Void
 
-    /// `finished` is called once, on an unspecified thread.
+    /// Creates a loader that calls `finished` once, on an unspecified thread, when loading ends.
     package init(
         node: Node, shards: [LoopBound<any LogReceiver>], directories: [LockedLogDirectory],
         now: Timestamp,
@@ -59,7 +59,7 @@ package final class StartupLogLoader: Sendable {
         state = Mutex(State(missing: directories.count))
     }
 
-    /// The remaining work in each directory.
+    /// The logs and segments that remain to be loaded in each directory.
     var progress: [(path: String, remaining: LogDirectoryLoader.RemainingWork)] {
         zip(directories, loads).map { ($0.handle.path, $1.remaining) }
     }

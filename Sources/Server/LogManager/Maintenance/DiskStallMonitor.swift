@@ -16,7 +16,7 @@ package final class DiskStallMonitor {
     private struct MonitoredDirectory {
         let path: String
         let flusher: any Flusher
-        /// Nil for the metadata log.
+        /// The monitored log directory, or nil if this entry monitors the metadata log.
         let handle: LogDirectoryHandle?
         var detector: SyncStallDetector
         var stalledSince: Instant?

@@ -20,7 +20,7 @@ package final class LogMaintenanceScheduler {
     private var isRoundWanted = false
     /// The number of times that offsets have been collected from the logs.
     private var gatherings = 0
-    /// For each checkpoint file, the number of the newest gathering that has completed.
+    /// For each checkpoint file, the sequence number of the newest completed offset collection.
     private var newestGathering: [OffsetCheckpoint.Kind: Int] = [:]
     private let space: DiskSpaceMonitor
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
@@ -127,7 +127,8 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Ends a round, and retries it after a delay if a full disk prevented a write. The blocked logs keep waiting.
+    /// Ends a checkpoint round, and retries it after a delay if a full disk prevented a write. The blocked logs keep
+    /// waiting.
     private func roundEnded(_ isAllWritten: Bool) {
         isRoundRunning = false
         guard isAllWritten else {
@@ -145,7 +146,7 @@ package final class LogMaintenanceScheduler {
         OffsetCheckpoint.Kind.recoveryPoint, .logStart, .highWatermark, .cleaner,
     ]
 
-    /// The offsets of all logs from the `number`-th collection.
+    /// The offsets collected from all logs for a checkpoint, with the sequence number of that collection.
     private struct CollectedOffsets {
         let number: Int
         let offsets: CheckpointOffsetCollector.Offsets
@@ -182,8 +183,8 @@ package final class LogMaintenanceScheduler {
         let me = LoopBound((self, done), on: loop)
         let id = open.handle.id
         let number = gathered.number
-        // Gatherings can complete out of order. An older one must not overwrite a newer one, because it
-        // could raise a recovery point that a truncation has lowered since.
+        // Offset collections can complete out of order. An older one must not overwrite a newer one, because it could
+        // raise a recovery point that a truncation has lowered since.
         let own = kinds.filter { newestGathering[$0] == number }
             .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
         open.handle.flusher.perform { [shards] in

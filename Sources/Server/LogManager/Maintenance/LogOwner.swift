@@ -1,18 +1,19 @@
 package import LogStorage
 package import Model
 
-/// Performs the periodic maintenance on one shard's open logs. All methods are called on that shard's loop.
+/// The periodic maintenance operations on one shard's open logs. All methods are called on that shard's loop.
 package protocol LogOwner: AnyObject, SendableMetatype {
-    /// The last round in which recovery points were gathered for the checkpoint files.
+    /// The number of the last checkpoint round that collected the logs' recovery points.
     var recoveryRound: Int { get set }
     /// Returns the offsets of the given checkpoint kind for every log, by directory.
     func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]]
-    /// Reports that the directory's checkpoint files now contain the `points` of `round`.
+    /// Reports that the recovery points collected in checkpoint round `round` have been written to the directory's
+    /// checkpoint file.
     func recoveryPointsWritten(
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
-    /// Starts a round unless one of the same kind is in progress.
+    /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     func begin(_ round: MaintenanceRound)
-    /// Starts the rounds that release file descriptors on all shards, if descriptors are scarce.
+    /// Starts the maintenance passes that close files on all shards, if file descriptors are scarce.
     func releaseDescriptorsIfDue()
     /// Removes the state of expired producers.
     func removeExpiredProducers()
@@ -33,6 +34,6 @@ package protocol LogOwner: AnyObject, SendableMetatype {
 package enum MaintenanceRound {
     /// Deletes segments that exceed the retention limits or are below the log start offset.
     case retention
-    /// Syncs everything that recovery would otherwise have to validate.
+    /// Syncs each log's unsynced files so that recovery does not have to validate them.
     case checkpoints
 }

@@ -9,7 +9,7 @@ internal import Model
 /// After an overdue sync completes, the next ones may take twice as long. A disk that is permanently slower than
 /// `limit` therefore counts as slow and not as stalled.
 struct SyncStallDetector: Sendable {
-    /// The limit for the raised threshold.
+    /// The upper bound for the stall threshold, which doubles after an overdue sync completes.
     static let raisedLimitMax = Duration.seconds(120)
     /// How long the threshold stays raised after the last sync that exceeded `limit`.
     static let raisedLimitLifetime = Duration.seconds(60)

@@ -21,7 +21,7 @@ final class LogCleaner {
         private let log: PartitionLog
         let job: SegmentRewriteJob
         let dirtiness: LogToClean
-        /// Bytes of the node's `CleanerMemoryPool`.
+        /// The number of bytes that this compaction has reserved from the node's `CleanerMemoryPool`.
         let memory: Int
         let began: Instant
 

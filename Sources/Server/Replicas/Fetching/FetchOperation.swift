@@ -33,9 +33,9 @@ package struct FetchParams: Sendable {
 
 /// The resolved partitions of a fetch and their current results.
 package struct FetchPlan {
-    /// Parts by owning shard.
+    /// The resolved partitions, grouped by the shard that owns them.
     package var partsByShard: [(shard: Int, parts: [ResolvedFetchPartition])]
-    /// One result per target. Targets that could not be resolved to a part keep their initial result.
+    /// One result per requested partition. A partition that could not be resolved keeps its initial result.
     package var results: [FetchPartitionResult]
     /// True if idle partitions of the fetch session may join the fetch later.
     package let mayGainTargets: Bool
@@ -52,7 +52,7 @@ package struct FetchPlan {
 
 /// One resolved partition of a fetch, which is passed to that partition's event loop.
 package struct ResolvedFetchPartition: Sendable {
-    /// Position in the operation's list of targets.
+    /// The index of this partition among the partitions of the fetch.
     package let index: Int
     package let key: PartitionKey
     package let target: FetchTarget
@@ -85,8 +85,8 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
 
     private let home: ReplicaManager
     private let params: FetchParams
-    /// Nil after completion. The connection retains the operation a little longer, and must not retain the request with
-    /// it.
+    /// The callbacks, or nil after completion. The connection retains the operation a little longer, and must not
+    /// retain the request with it.
     private var callbacks: Callbacks?
     private var plan: FetchPlan?
     private var phase = Phase.completed
@@ -94,9 +94,10 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
     private var isOverdue = false
     private var timer: TimerID?
     private var watches: [LoopBound<FetchWatch>] = []
-    /// True if targets have joined since the plan was built.
+    /// True if idle partitions of the session have joined the fetch since its partitions were last resolved.
     private var hasNewTargets = false
-    /// The charge for the records that the fetch has copied and keeps while it waits for `minBytes`.
+    /// The `ResponseBudget` reservation for the records that the fetch has copied and holds while it waits for
+    /// `minBytes`.
     private var copies: ResponseReservation?
 
     /// - Parameter finish: Called once, with a result for each target that was read.
@@ -260,7 +261,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         watches.append(watch)
     }
 
-    /// Starts the next round after a watched partition has changed.
+    /// Reads the partitions again after a watched partition has changed. A wakeup from an earlier `round` is ignored.
     func woken(round: Int) {
         guard case .waiting = phase, round == self.round else { return }
         cancelWatches()

@@ -7,7 +7,7 @@ package import Wire
 /// An encoder for Fetch responses that leaves the records in their files or shared buffers instead of copying them.
 ///
 /// The generated `FetchResponse` needs the records in memory. This encoder writes the same bytes, which a test verifies
-/// for every version, and inserts each run of records by reference.
+/// for every version, and inserts each record set by reference.
 package struct FetchResponseEncoder: ~Copyable {
     /// The partition results of one topic, in response order.
     package struct Topic {

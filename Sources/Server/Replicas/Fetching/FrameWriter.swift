@@ -2,11 +2,11 @@ package import Bytes
 package import Ports
 package import Wire
 
-/// A writer for response frames that include records without copying them. The bytes between runs of records become
-/// separate pieces.
+/// A writer for response frames that include records without copying them. The bytes between record sets become
+/// separate chunks.
 package struct FrameWriter: ~Copyable {
     package var writer: ByteWriter
-    /// The runs of records, each with the number of bytes written before it.
+    /// The record sets to insert into the frame, each with the number of bytes written before it.
     private var gaps: [(position: Int, records: [OutgoingChunk])] = []
 
     /// Starts a frame with a length placeholder and the response header.
@@ -41,7 +41,8 @@ package struct FrameWriter: ~Copyable {
 }
 
 extension ByteWriter {
-    /// A compact string: unsigned varint of length + 1, then UTF-8; 0 for none.
+    /// Writes a compact nullable string: the length + 1 as an unsigned varint, then the UTF-8 bytes. Nil is written as
+    /// 0.
     package mutating func compact(_ text: String?) {
         guard let text else { return unsignedVarint(0) }
         unsignedVarint(UInt32(text.utf8.count + 1))

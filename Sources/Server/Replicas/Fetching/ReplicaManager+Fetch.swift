@@ -4,7 +4,7 @@ internal import ServerCore
 internal import Telemetry
 
 extension ReplicaManager {
-    /// Reads the parts of a fetch that belong to this shard.
+    /// Reads the partitions of a fetch that this shard owns.
     func read(
         _ parts: [ResolvedFetchPartition], for reader: FetchClient, limit: Int, isFirstRead: Bool
     ) -> [(Int, FetchPartitionResult)] {

@@ -19,7 +19,7 @@ extension ReplicaFetcher {
         let wait = sessionID == 0 && !isWithoutSession ? .zero : settings.waitMax
         request.maxWaitMs = Int32(wait.inMilliseconds)
         request.minBytes = 1
-        // All members are in one directory.
+        // All partitions of a fetcher are in one log directory.
         let directory = members.values.first?.partition.directory
         let isFull = directory?.isFull == true || directory?.isStalled == true
         let least = Int32(FetchParams.fullDiskMaxBytes)
@@ -58,7 +58,8 @@ extension ReplicaFetcher {
         return request
     }
 
-    /// All members by name, so that a full request does not depend on hash order.
+    /// Returns all of the fetcher's partitions sorted by name, so that a full fetch request does not depend on hash
+    /// order.
     private func fullKeys() -> [PartitionKey] {
         for member in members.values { member.isChanged = false }
         return members.values.sorted { $0.partition.name < $1.partition.name }

@@ -27,9 +27,9 @@ final class ReplicaFetcher {
     unowned let replicaManager: ReplicaManager
     var context: ShardContext { replicaManager.context }
     var connection: PeerConnection?
-    /// The backoff of the previous connection, which the next one continues.
+    /// The timeout backoff state of the previous connection to the leader. The next connection inherits it.
     var peerBackoff = PeerBackoff()
-    /// The next request is sent without waiting for syncs, to report a stalled directory.
+    /// True if the next fetch must be sent without waiting for syncs, to report a stalled directory.
     private var isStallReportDue = false
     var sessionID: Int32 = 0
     var sessionEpoch: Int32 = 0

@@ -45,7 +45,7 @@ package final class ReplicaFetcherManager: FollowerListener {
         fetchers.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// Has the fetchers of a stalled directory report the stall to their leaders.
+    /// Makes the fetchers of a stalled directory report the stall to their leaders.
     package func directoryStalled(_ directory: DirectoryID) {
         for (key, fetcher) in fetchers.sorted(by: { $0.key < $1.key })
         where key.directory == directory {
@@ -53,12 +53,12 @@ package final class ReplicaFetcherManager: FollowerListener {
         }
     }
 
-    /// Has the fetchers of a leader reconnect after its registration has changed.
+    /// Makes the fetchers of a leader reconnect after its registration has changed.
     package func brokerChanged(_ id: BrokerID) {
         for fetcher in fetchersInOrder where fetcher.leader == id { fetcher.leaderChanged() }
     }
 
-    /// Has all fetchers send a request soon, after this broker has registered.
+    /// Makes all fetchers send a request soon, after this broker has registered.
     package func brokerRegistered() {
         for fetcher in fetchersInOrder { fetcher.scheduleFetch() }
     }

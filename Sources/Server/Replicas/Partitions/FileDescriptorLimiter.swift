@@ -13,7 +13,8 @@ internal import Telemetry
 package final class FileDescriptorLimiter {
     /// The minimum interval between two checkpoint rounds. Each round syncs all written data.
     private static let interval = Duration.seconds(1)
-    /// The minimum interval while descriptors are too scarce to accept connections from other nodes.
+    /// The minimum interval between checkpoint rounds while file descriptors are too scarce to accept connections from
+    /// other nodes.
     private static let urgentInterval = Duration.milliseconds(50)
 
     private unowned let replicaManager: ReplicaManager

@@ -20,8 +20,8 @@ internal import Telemetry
 /// The partition rejects appends between the last chunk and the swap, and producers and fetchers retry. If the target
 /// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
-/// If the current log has a corrupt range that cannot be repaired in place, the first part of the copy is fetched from
-/// the leader (`ReplicaResync`).
+/// If the current log has a corrupt range that cannot be repaired in place, the first section of the copy is fetched
+/// from the leader (`ReplicaResync`).
 package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
@@ -38,10 +38,10 @@ package final class FutureReplica {
     private unowned let partition: Partition
     private let loop: any EventLoop
     private var state = State.copying
-    /// The part of the log to fetch from the leader, or nil for an ordinary move.
+    /// The section of the log to refetch from the leader, or nil for an ordinary move between log directories.
     package let resync: ReplicaResync?
     private var hasFetchedLeaderRange = false
-    /// True while the copy waits for corrupt source data to be repaired.
+    /// True while the future log waits for corrupt source data to be repaired.
     private var waitsForRepair = false
     /// Incremented when the source log changes in a way that invalidates a chunk in flight.
     private var generation = 0
@@ -57,12 +57,12 @@ package final class FutureReplica {
         loop = partition.context.loop
     }
 
-    /// The number of offsets by which the copy lags behind the current log.
+    /// The number of offsets by which the future log lags behind the current log.
     package var lag: Int64 { max(0, partition.log.logEndOffset - log.logEndOffset) }
 
     func start() { step() }
 
-    /// Stops the copy. The results of operations in flight are ignored.
+    /// Stops copying to the future log. The results of operations in flight are ignored.
     func stop() {
         state = .stopped
         resync?.reader.close()
@@ -70,7 +70,7 @@ package final class FutureReplica {
 
     /// Handles a truncation of the source log, or its restart at another offset.
     func sourceChanged() {
-        // The local records that were to follow the leader's part may have been truncated.
+        // The local records that were to follow the section fetched from the leader may have been truncated.
         guard resync == nil else { return abandonResync() }
         generation += 1
         guard state == .copying else { return }
@@ -184,7 +184,7 @@ package final class FutureReplica {
         }
     }
 
-    /// Abandons the resync and has the scrubber re-examine the corrupt ranges.
+    /// Abandons the resync and makes the scrubber re-examine the corrupt ranges.
     private func abandonResync() {
         partition.endResync()
         partition.retryUnrepairedRanges()
@@ -207,15 +207,15 @@ package final class FutureReplica {
 
     // MARK: Swapping the logs
 
-    /// Syncs the copy once it has caught up. The first sync runs while the partition still accepts appends, which keeps
-    /// the pause for the swap short.
+    /// Syncs the future log once it has caught up. The first sync runs while the partition still accepts appends, which
+    /// keeps the pause for the swap short.
     private func syncBeforeSwap() throws(LogError) {
         guard let ticket = try log.prepareCheckpoint() else { return try catchUpAndSwap() }
         sync(ticket, coversSource: true)
     }
 
-    /// Syncs the copy. Copying resumes afterwards unless `coversSource` indicates that the ticket covers the whole
-    /// source log.
+    /// Syncs the future log. Copying resumes afterwards, unless `coversSource` indicates that the flush request covers
+    /// all records of the source log.
     private func sync(_ ticket: FlushRequest, coversSource: Bool) {
         let (me, began) = (LoopBound(self, on: loop), generation)
         directory.flusher.sync([ticket], on: loop) { failure in
@@ -235,8 +235,8 @@ package final class FutureReplica {
         }
     }
 
-    /// Continues after the copy has been synced to its end: copies the remaining records, or swaps the logs if none
-    /// remain.
+    /// Continues after the future log has been synced to its end: copies the remaining records, or swaps the logs if
+    /// none remain.
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard state == .copying else {
@@ -262,7 +262,7 @@ package final class FutureReplica {
             }
             _ = try log.append(replicated: bytes, now: loop.wallTime)
         }
-        // The leader's part may end before the local log end offset if no local records follow it.
+        // The section fetched from the leader may end before the local log end offset if no local records follow it.
         guard log.logEndOffset == source.logEndOffset else { return partition.endResync() }
         if source.isOnDisk { try log.createFiles() }
         try syncBeforeSwap()
@@ -332,7 +332,7 @@ package final class FutureReplica {
     }
 }
 
-/// The part of a log that is fetched again from the leader because the local replica has a corrupt range in its
+/// The section of a log that is fetched again from the leader because the local replica has a corrupt range in its
 /// compacted section.
 package struct ReplicaResync {
     let leader: BrokerID

@@ -94,8 +94,8 @@ final class GroupCommit {
         }
     }
 
-    /// Syncs everything in a log that recovery would otherwise have to validate. The flusher batches the checkpoints of
-    /// one round.
+    /// Syncs a log's unsynced files so that recovery does not have to validate them. The flusher batches the
+    /// checkpoints of one maintenance pass.
     func checkpoint(_ partition: Partition) {
         guard !partition.isOffline else { return }
         do throws(LogError) {
@@ -138,7 +138,7 @@ private struct PartitionSyncRequest {
         log.flushCompleted(ticket)
         // The replica may have moved to another directory in the meantime. All its records are already durable there.
         guard partition.log === log else { return }
-        // Use the log's durable offset rather than the ticket's, because the log may have been truncated since.
+        // Use the log's durable offset rather than the flush request's, because the log may have been truncated since.
         partition.acknowledged(upTo: log.durableOffset)
     }
 }

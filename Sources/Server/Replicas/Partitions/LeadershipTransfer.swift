@@ -22,7 +22,7 @@ final class LeadershipTransfer {
     private unowned let replicaManager: ReplicaManager
     private var context: ShardContext { replicaManager.context }
     private let reader: ReplicaReader
-    /// The ISR members that have not been tried yet. The next one is last.
+    /// The ISR members that have not been tried as the new leader yet. The last element is tried next.
     private var candidates: [BrokerID]
     private var timer: TimerID?
     private let completion: () -> Void

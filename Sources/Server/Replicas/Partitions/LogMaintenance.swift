@@ -10,9 +10,9 @@ internal import Telemetry
 package final class LogMaintenance: LogOwner {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
-    /// The last round in which recovery points were gathered for the checkpoint files.
+    /// The number of the last checkpoint round that collected the logs' recovery points.
     package var recoveryRound = 0
-    /// The maintenance rounds in progress.
+    /// The kinds of maintenance passes that are in progress.
     var rounds: Set<MaintenanceRound> = []
 
     init(_ replicaManager: ReplicaManager) {
@@ -58,7 +58,8 @@ package final class LogMaintenance: LogOwner {
         return offsets
     }
 
-    /// Unblocks logs that were waiting for the directory's checkpoint files, which now contain the `points` of `round`.
+    /// Unblocks the logs that were waiting for their recovery points from checkpoint round `round` to be written to the
+    /// directory's checkpoint file.
     package func recoveryPointsWritten(
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int
     ) {
@@ -83,14 +84,15 @@ package final class LogMaintenance: LogOwner {
         }
     }
 
-    /// Starts a round unless one of the same kind is in progress.
+    /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     package func begin(_ round: MaintenanceRound) {
         if rounds.insert(round).inserted {
             continueRound(round, with: replicaManager.partitionsInOrder[...])
         }
     }
 
-    /// The longest time that a round may occupy the loop at once. Also the retry delay when the round is blocked.
+    /// The longest time that a maintenance pass may occupy the event loop at once. Also the retry delay when the pass
+    /// is blocked.
     private static let maintenanceTimeSlice = Duration.milliseconds(2)
     /// The limit on checkpoints in flight when descriptors are scarce. Each may open three files before it closes any.
     private static let checkpointsMaxWhenScarce = 4
@@ -120,7 +122,7 @@ package final class LogMaintenance: LogOwner {
         rounds.remove(round)
     }
 
-    /// Processes one partition. Returns false if the round must wait for file descriptors.
+    /// Runs a maintenance pass on one partition. Returns false if the pass must wait for file descriptors.
     private func visit(_ partition: Partition, in round: MaintenanceRound) -> Bool {
         switch round {
         case .retention:

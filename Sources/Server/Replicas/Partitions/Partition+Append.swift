@@ -85,7 +85,7 @@ extension Partition {
             mustStartAtZero: part.requiresProducerState)
     }
 
-    /// Returns the configuration for validating `part` on the event loop, which limits decompression.
+    /// Returns the configuration for validating a partition's records on the event loop, which limits decompression.
     private func inlineValidationConfig(
         for part: PartitionProduceRequest, version: Int16
     ) -> BatchValidationConfig {

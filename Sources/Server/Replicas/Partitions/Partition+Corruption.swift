@@ -28,7 +28,8 @@ extension Partition {
         fetchWatches.recordChange()
     }
 
-    /// Has the scrubber retry the unrepaired ranges. Called when the leader changes or a replica comes back.
+    /// Makes the log scrubber retry the repair of the unrepaired corrupt ranges. Called when the leader changes or a
+    /// replica comes back.
     func retryUnrepairedRanges() {
         for corruptRange in corruptRanges where corruptRange.isUnrepaired {
             replicaManager.corruptionListener?.reportCorruption(
@@ -46,19 +47,20 @@ extension Partition {
 
     func removeCorruptRange(at offset: Offset) { corruptRanges.removeAll { $0.from == offset } }
 
-    /// Marks the range that starts at `offset` as unrepaired because no replica could supply its records.
+    /// Marks the corrupt range that starts at `offset` as unrepaired because no replica could supply its records.
     func markUnrepaired(at offset: Offset) {
         for index in corruptRanges.indices where corruptRanges[index].from == offset {
             corruptRanges[index].isUnrepaired = true
         }
     }
 
-    /// Marks all ranges as unrepaired after a resync from the leader was abandoned.
+    /// Marks all corrupt ranges as unrepaired after a resync from the leader was abandoned.
     func markAllUnrepaired() {
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
     }
 
-    /// Removes the suspected ranges in `range` once the scrubber has checked it or it is no longer part of the log.
+    /// Removes the suspected corrupt ranges in `range` once the scrubber has checked it or it is no longer part of the
+    /// log.
     func clearSuspectedRanges(in range: Range<Offset>) {
         corruptRanges.removeAll { $0.isSuspected && range.contains($0.from) }
     }

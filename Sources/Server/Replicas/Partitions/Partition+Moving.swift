@@ -104,7 +104,8 @@ extension Partition {
     /// True if the log is compacted now or was compacted earlier, so its offsets may have gaps.
     var mayHaveGaps: Bool { settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset }
 
-    /// Prepares a copy left by a previous run for reuse. Empties the copy if it may no longer match the log.
+    /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
+    /// current log.
     private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
         try copy.removeCopyMarker()
@@ -115,9 +116,9 @@ extension Partition {
         return copy
     }
 
-    /// Returns true if the copy is a prefix of the log from the log start offset on. A power loss can drop different
-    /// data from each and can undo a truncation. Two logs that have the same leader epoch at an offset are identical up
-    /// to that offset (KIP-101).
+    /// Returns true if the future log `copy` is a prefix of the current log from the log start offset on. A power loss
+    /// can drop different data from each and can undo a truncation. Two logs that have the same leader epoch at an
+    /// offset are identical up to that offset (KIP-101).
     private func begins(with copy: PartitionLog) -> Bool {
         guard let epoch = copy.latestEpoch, copy.logStartOffset <= log.logStartOffset else {
             return false
@@ -138,7 +139,8 @@ extension Partition {
         return copy
     }
 
-    /// Cancels a move. The partial copy has no readers, so it is deleted immediately unless its directory is offline.
+    /// Cancels a move between log directories. The partial future log has no readers, so it is deleted immediately
+    /// unless its directory is offline.
     func endMove() {
         guard let ended = future else { return }
         future = nil
@@ -168,8 +170,8 @@ extension Partition {
         }
     }
 
-    /// Replaces the current log, which has already been renamed, with the complete and durable copy. Blocks briefly on
-    /// disk I/O. Restores the old log if the copy cannot be renamed or opened.
+    /// Replaces the current log, which has already been renamed, with the complete and durable future log. Blocks
+    /// briefly on disk I/O. Restores the old log if the future log cannot be renamed or opened.
     ///
     /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
     /// log without a current log and promotes it.
@@ -202,7 +204,7 @@ extension Partition {
             "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
     }
 
-    /// Renames the copy to the partition's directory name and reopens it there.
+    /// Renames the future log to the partition's directory name and reopens it there.
     private func openInPlace(_ moved: FutureReplica) throws(LogError) -> PartitionLog {
         let (fileSystem, new) = (context.node.world.fileSystem, moved.directory)
         let target = new.path(of: name)
@@ -230,7 +232,8 @@ extension Partition {
         return opened
     }
 
-    /// Rolls back a failed swap. The copy gets its future name back, or the next startup would find two current logs.
+    /// Rolls back a failed log swap. The future log is renamed back, because otherwise the next startup would find two
+    /// current logs.
     private func rollBackSwap(from path: String?, instead moved: FutureReplica) {
         let (fileSystem, target) = (context.node.world.fileSystem, moved.directory.path(of: name))
         do throws(FileError) {

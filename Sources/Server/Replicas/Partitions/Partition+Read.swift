@@ -10,7 +10,7 @@ internal import Replication
 internal import ServerCore
 
 extension Partition {
-    /// The largest run of records, in bytes, that is copied into the response. One socket write sends many copied runs,
+    /// The largest record set, in bytes, that is copied into a fetch response. One socket write sends many copied sets,
     /// whereas each file region costs its own system call.
     private static let copiedRunMax = 16 << 10
 
@@ -48,8 +48,9 @@ extension Partition {
         }
     }
 
-    /// Returns a value if the reader's next fetch can skip this partition as long as it does not change. The reader
-    /// must be caught up and have received no error. A follower must also be in the ISR with its fetch offset recorded.
+    /// Returns a `CaughtUpState` if the reader's next fetch can skip this partition while it is unchanged, or else nil.
+    /// The reader must be caught up and have received no error. A follower must also be in the ISR with its fetch
+    /// offset recorded.
     func caughtUpState(
         after result: FetchPartitionResult, to target: FetchTarget, of reader: FetchClient
     ) -> CaughtUpState? {
@@ -198,7 +199,7 @@ extension Partition {
         }
     }
 
-    /// Returns the response pieces for `slice`, or nil if it is corrupt. The client retries while the scrubber checks
+    /// Returns the response chunks for `slice`, or nil if it is corrupt. The client retries while the scrubber checks
     /// it.
     package func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
@@ -220,7 +221,8 @@ extension Partition {
     }
 
     /// Returns a check that verifies batch CRCs before sending. It applies to the data that passes through this
-    /// process, which is the data that has to be read from disk. A failed check has the segment scrubbed immediately.
+    /// process, which is the data that has to be read from disk. A failed check triggers an immediate scrub of the
+    /// segment.
     private func crcCheck(from start: Offset) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)
         return FileRegionVerifier { bytes in

@@ -39,7 +39,7 @@ package final class Partition {
     package var leader: LeaderReplica?
     /// The follower state machine, or nil if this replica is not a follower.
     package var follower: FollowerReplica?
-    /// The cache ticket of the last batch appended as leader, if that batch was small enough to cache.
+    /// The `TailBatchCache` handle of the last batch appended as leader, if that batch was small enough to cache.
     var tailBatchTicket: TailBatchCache.Ticket?
     /// The high watermark while the replica is neither leader nor follower.
     private var idleHighWatermark: Offset
@@ -255,9 +255,9 @@ package final class Partition {
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
     }
 
-    /// Applies relaxed settings once the partition state is as recent as they are. Applied earlier, they could commit
-    /// records wrongly: a leader that was cut off may receive a lower `min.insync.replicas` and its successor's
-    /// election in the same metadata update.
+    /// Applies relaxed topic settings, such as a lower `min.insync.replicas`, after the partition changes of the same
+    /// metadata update. Applying them earlier could commit records wrongly, because that update may also contain the
+    /// election of a new leader.
     func useNewSettings() {
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
         // `flush.before.ack` may have changed.
@@ -376,7 +376,7 @@ package final class Partition {
         replicaManager.failDirectory(directory, .file(error), name)
     }
 
-    /// Called by the shard for every replica of a failed directory.
+    /// Takes the replica offline. The shard calls this for every replica in a failed log directory.
     func goOffline() {
         guard !isOffline else { return }
         stepDown()

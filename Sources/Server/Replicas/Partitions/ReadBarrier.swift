@@ -9,7 +9,7 @@ internal import ServerCore
 /// own `acks=1` write. Here the high watermark waits for the sync and `acks=1` does not. The barrier closes that gap on
 /// the read path, so that producers do not wait and consumers never see records that are not on disk (decision 0080).
 final class ReadBarrier {
-    /// The longest delay. After it the read is served from the current high watermark.
+    /// The maximum time that a read waits at the barrier. The read is then served from the current high watermark.
     static let waitMax = Duration.seconds(2)
 
     private let loop: any EventLoop
@@ -38,9 +38,8 @@ final class ReadBarrier {
 }
 
 extension ReplicaManager {
-    /// Runs `read` once the high watermarks of `keys` cover the records that are acknowledged now, as far as they only
-    /// wait for this broker's disk. Runs it immediately if they already do, and after `ReadBarrier.waitMax` at the
-    /// latest.
+    /// Runs `read` once the high watermarks of `keys` cover all records acknowledged so far. It waits only for records
+    /// that depend on this broker's disk alone, and for at most `ReadBarrier.waitMax`.
     func afterAcknowledgedWrites(to keys: some Sequence<PartitionKey>, read: @escaping () -> Void) {
         var seen: Set<PartitionKey> = []
         var lagging: [(partition: Partition, offset: Offset)] = []
@@ -72,7 +71,7 @@ extension Partition {
         return uncommittedAckEnd
     }
 
-    /// Releases the barriers that wait for `offset` or an earlier one.
+    /// Releases the read barriers that wait for `offset` or a lower offset.
     func releaseReadBarriers(upTo offset: Offset) {
         guard !readBarriers.isEmpty else { return }
         let passed = readBarriers.filter { $0.offset <= offset }

@@ -42,7 +42,7 @@ package protocol TransactionCoordinatorClient: AnyObject {
     func verificationFailed()
 }
 
-/// A coordinator that stores its state in a partition, as that partition sees it.
+/// The interface through which a partition notifies the coordinator that stores its state in it.
 package protocol PartitionCoordinator: AnyObject {
     /// The error with which the coordinator rejects requests, or nil if it accepts them.
     var rejection: ErrorCode? { get }
@@ -52,7 +52,7 @@ package protocol PartitionCoordinator: AnyObject {
     func transactionEnded(_ end: TransactionMarkerWrite, requiredOffset: Offset)
 }
 
-/// A reader that keeps state for a partition while this broker leads it, such as a share partition.
+/// A listener that keeps state for a partition while this broker leads it, such as a share partition.
 package protocol PartitionReader: AnyObject {
     /// Called after the partition's high watermark has advanced.
     func logAdvanced()

@@ -12,7 +12,7 @@ extension ReplicaManager {
         return isIsolatedLeader(of: state)
     }
 
-    /// Returns the same for a partition whose state the caller has already looked up.
+    /// Returns true if this broker is the leader in `state`, but has probably been replaced.
     package func isIsolatedLeader(of state: PartitionImage) -> Bool {
         guard !isolation.isEmpty, state.leader == context.nodeID else { return false }
         return (state.isr + state.eligibleLeaderReplicas).contains(

@@ -32,7 +32,7 @@ package final class ReplicaManager {
     package private(set) lazy var maintenance = LogMaintenance(self)
     /// The transactional batches that are waiting for their coordinator.
     package private(set) lazy var transactionVerifier = TransactionVerifier(self)
-    /// The replica managers of all shards by index, this one included. Set before the loops serve.
+    /// The replica managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<ReplicaManager>] = []
 
     package unowned var partitionListener: (any PartitionListener)?
@@ -167,7 +167,8 @@ package final class ReplicaManager {
         }
     }
 
-    /// Has the partitions act on their new settings, once the partition changes of the same update have been applied.
+    /// Makes the partitions use their new topic settings, after the partition changes of the same metadata update have
+    /// been applied.
     package func useNewSettings() {
         for partition in partitionsWithNewSettings { partition.useNewSettings() }
         partitionsWithNewSettings = []

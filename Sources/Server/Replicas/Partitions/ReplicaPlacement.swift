@@ -390,7 +390,7 @@ package final class ReplicaPlacement: LogReceiver {
         }
     }
 
-    /// Records the marker of a move that was found on disk at startup.
+    /// Records the marker file of a log directory move that was found on disk at startup.
     package func adopt(_ mark: ReplicaMoveMarker) { moveMarkers.append(mark) }
 
     /// Records a log that could not be opened at startup, so that no empty log replaces it.
@@ -403,14 +403,14 @@ package final class ReplicaPlacement: LogReceiver {
 }
 
 extension DirectoryID {
-    /// True for the reserved IDs that do not identify a directory.
+    /// True for the reserved directory IDs (UNASSIGNED, MIGRATING and LOST), which do not identify a directory.
     fileprivate var isUnknown: Bool {
         self == .unassigned || self == .migrating || self == .lost
     }
 }
 
 extension ReplicaAssignmentState {
-    /// Creates the state from a partition's metadata image.
+    /// Creates the replica assignment state from a partition's metadata image.
     init(_ partition: PartitionImage) {
         self.init(
             leader: partition.leader ?? .none, leaderEpoch: partition.leaderEpoch,

@@ -6,7 +6,7 @@ internal import Model
 /// caught-up consumers fetch these batches next, and the cache serves them without a file read. The oldest batch is
 /// evicted first.
 struct TailBatchCache {
-    /// The number of cached batches. Together with `bytesMax`, this limits the cache to 1 MiB per loop.
+    /// The maximum number of cached batches. Together with `bytesMax`, this limits the cache to 1 MiB per loop.
     static let countMax = 256
     static let bytesMax = 4 << 10
 
@@ -21,7 +21,7 @@ struct TailBatchCache {
     private var ring = [SharedBytes](repeating: .empty, count: countMax)
     private var insertedCount = 0
 
-    /// Caches a batch and returns its ticket, or nil if the batch is too large.
+    /// Caches a batch and returns a handle to it, or nil if the batch is too large.
     ///
     /// - Parameter bytes: The batch as written to the log. It is copied because it is a slice of a larger buffer.
     mutating func insert(

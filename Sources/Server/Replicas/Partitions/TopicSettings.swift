@@ -14,13 +14,13 @@ package struct TopicSettings: Sendable {
     let flushMessages: Int64
     /// `flush.ms`: the longest time that records stay unsynced, or nil for no limit.
     let flushInterval: Duration?
-    /// `file.delete.delay.ms`.
+    /// The delay before the files of a deleted segment are removed (`file.delete.delay.ms`).
     let deleteDelay: Duration
     /// The compaction settings, or nil if the topic is not compacted.
     package let cleaning: CleanerConfig?
     /// False if `cleanup.policy` is `compact` alone, in which case DeleteRecords is rejected.
     let mayDeleteRecords: Bool
-    /// Replication throttles (KIP-73).
+    /// The replicas whose replication traffic is throttled on the leader side (KIP-73).
     let throttledLeaders: ThrottledReplicas
     let throttledFollowers: ThrottledReplicas
     private let validation: BatchValidationConfig
@@ -62,7 +62,7 @@ package struct TopicSettings: Sendable {
 }
 
 extension TopicConfiguration {
-    /// `max.compaction.lag.ms`, or nil for no limit.
+    /// The longest time that a record may stay uncompacted (`max.compaction.lag.ms`), or nil for no limit.
     fileprivate var compactionLagMax: Duration? {
         maxCompactionLag.inMilliseconds == .max ? nil : maxCompactionLag
     }

@@ -6,7 +6,8 @@ internal import ServerCore
 internal import Synchronization
 
 extension RecordAppender {
-    /// Queues `part` and returns true if it must wait for earlier parts or for a later turn.
+    /// Queues a partition's records and returns true if they must wait for earlier appends to that partition or for a
+    /// later event loop iteration.
     func defers(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) -> Bool {
         guard
             validationQueue.queueCount > 0
@@ -32,10 +33,11 @@ extension RecordAppender {
         context.turns.enqueue(isExpensive: true) { [unowned self] in appendQueued(key) }
     }
 
-    /// Appends the queued parts of a partition until one is large or a quarter of an allowance is used.
+    /// Appends a partition's queued records until it reaches a large batch or has used a quarter of the append work
+    /// budget.
     private func appendQueued(_ key: PartitionKey) {
         guard !context.isClosed else { return }
-        // The scheduler limits this work, so it does not count against the requests that arrive in this turn.
+        // The scheduler limits this work, so it does not count against the requests that arrive in this loop iteration.
         let workBefore = replicaManager.appendAllowance.work
         defer { replicaManager.appendAllowance.work = workBefore }
         while !validationQueue.isValidating(key) {

@@ -10,7 +10,7 @@ package final class RecordAppender {
     var validationQueue = OffloadedValidationQueue()
     /// The producers whose last batch failed with a retriable error.
     var retriableErrors = RetriableErrorTracker()
-    /// The appenders of all shards by index, this one included. Set before the loops serve.
+    /// The record appenders of all shards, including this one, by shard index. Set before the loops serve requests.
     package var peers: [LoopBound<RecordAppender>] = []
 
     package init(_ replicaManager: ReplicaManager) {
@@ -18,7 +18,7 @@ package final class RecordAppender {
         context = replicaManager.context
     }
 
-    /// Appends the parts of a Produce request that belong to this shard.
+    /// Appends the records of a Produce request to the partitions that this shard owns.
     func produce(_ batch: ShardProduceRequest) {
         var outcomes: [(Int, ProducePartitionResult)] = []
         var waiters: [DelayedProduce] = []
@@ -136,7 +136,7 @@ extension RecordAppender {
     /// threads are not woken if this loop is otherwise idle, because waking them would cost up to 10% more.
     private static let smallRequestWeightMax = 1 << 20
 
-    /// Hands the parts of a request to the loops that own their partitions.
+    /// Dispatches the per-partition data of a Produce request to the event loops that own the partitions.
     package func produce(
         _ parts: [PartitionProduceRequest], _ acknowledgement: RequiredAcks, version: Int16,
         deadline: Instant, for operation: ProduceOperation

@@ -62,8 +62,8 @@ struct RetriableErrorTracker {
 }
 
 extension RecordAppender {
-    /// Returns the result to send for a rejected part. A sequence error caused by an earlier retriable error is
-    /// replaced with that error.
+    /// Returns the result to send for a partition whose records were rejected. A sequence error caused by an earlier
+    /// retriable error is replaced with that error.
     func rejectionOutcome(_ outcome: ProducePartitionResult, to part: PartitionProduceRequest)
         -> ProducePartitionResult
     {
@@ -78,7 +78,7 @@ extension RecordAppender {
                 + "Retry in sequence order.")
     }
 
-    /// Records that the log accepted `part`.
+    /// Clears the producer's tracked error after the log has accepted its batch.
     func recordAppended(_ part: PartitionProduceRequest) {
         guard !retriableErrors.isEmpty, let key = RetriableErrorTracker.Key(part) else { return }
         retriableErrors.recordAppend(key)
@@ -86,7 +86,8 @@ extension RecordAppender {
 }
 
 extension RetriableErrorTracker.Key {
-    /// Returns nil for records without a producer ID and sequence numbers.
+    /// Creates the key for the producer and partition of `part`. Returns nil if its records have no producer ID and
+    /// sequence numbers.
     fileprivate init?(_ part: PartitionProduceRequest) {
         guard let header = RecordBatchHeader.idempotentHeader(part.records) else { return nil }
         self.init(partition: part.key, producer: header.producerID)

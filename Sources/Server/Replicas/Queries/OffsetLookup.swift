@@ -75,8 +75,8 @@ package enum OffsetLookup {
         }
     }
 
-    /// Replies for a partition of this loop. A batch that is too large to decompress on the loop is searched on the
-    /// background thread of its log directory.
+    /// Looks up the offset in a partition that this event loop owns, and passes the result to `reply`. A batch that is
+    /// too large to decompress on the loop is searched on the background thread of its log directory.
     package static func resolve(
         _ replicaManager: ReplicaManager, _ key: PartitionKey, _ lookup: PartitionLookup,
         reply: @escaping (PartitionLookupResult) -> Void

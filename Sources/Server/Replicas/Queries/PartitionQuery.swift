@@ -31,8 +31,8 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
             finish: finish)
     }
 
-    /// Like `run(on:_:unresolved:handler:finish:)`, but `asyncHandler` may reply later, on the same loop. Each loop
-    /// handles its partitions one at a time and yields when its time slice is used up.
+    /// Runs `asyncHandler` on each partition's loop, then calls `finish` with all results. The handler may reply later,
+    /// on the same loop. Each loop handles its partitions one at a time and yields when its time slice is used up.
     package static func run(
         on home: ReplicaManager, _ items: [Item], readsHighWatermark: Bool = false,
         unresolved: (Query) -> Output,
@@ -71,7 +71,7 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
     package typealias Handler =
         @Sendable (ReplicaManager, PartitionKey, Query, @escaping (Output) -> Void) -> Void
 
-    /// The progress of one loop through its partitions.
+    /// The progress of one event loop through its partitions in a `PartitionQuery`.
     private final class Cursor {
         private let replicaManager: ReplicaManager
         private let queries: [(index: Int, key: PartitionKey, query: Query)]
@@ -92,7 +92,7 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
             self.finish = finish
         }
 
-        /// - Parameter isScheduled: True if the `TimeSliceScheduler` has given the query its turn.
+        /// - Parameter isScheduled: True if the `TimeSliceScheduler` is running this call.
         func advance(isScheduled: Bool = false) {
             let first = results.count
             while results.count < queries.count {

@@ -14,9 +14,9 @@ package struct DeleteRecordsResult: Sendable, Equatable {
     }
 }
 
-/// One partition's part of a DeleteRecords request, which is passed to that partition's event loop.
+/// The data of a DeleteRecords request for one partition, which is passed to that partition's event loop.
 package struct DeleteRecordsPartition: Sendable {
-    /// Position in the operation's list of outcomes.
+    /// The index of this partition's result among the results of the request.
     package let index: Int
     package let key: PartitionKey
     /// Records below this offset are deleted. -1 means the high watermark.

@@ -28,9 +28,9 @@ package struct FetchTarget: Sendable {
     package let key: FetchKey
     var fetchOffset: Offset
     var maxBytes: Int
-    /// `.none` skips the leader epoch check.
+    /// The leader epoch that the client knows. `.none` skips the leader epoch check.
     var currentLeaderEpoch: LeaderEpoch
-    /// `.none` if the client does not send it.
+    /// The leader epoch of the last record that the client fetched, or `.none` if the client does not send it.
     var lastFetchedEpoch: LeaderEpoch
     /// The follower's log start offset. `.none` for consumers.
     var logStartOffset = Offset.none
@@ -68,10 +68,10 @@ package struct ClientLocation: Equatable, Sendable {
 
 /// The kind of client that sent a fetch, which determines how far it may read.
 package enum FetchClient: Equatable, Sendable {
-    /// Reads up to the high watermark, or up to the last stable offset with `read_committed`. A consumer without a
-    /// `ClientLocation` is served only by leaders.
+    /// A consumer, which reads up to the high watermark, or up to the last stable offset with `read_committed`. A
+    /// consumer without a `ClientLocation` is served only by leaders.
     case consumer(readCommitted: Bool, at: ClientLocation?)
-    /// Reads up to the log end offset. Its fetch offset acknowledges all earlier offsets.
+    /// A follower, which reads up to the log end offset. Its fetch offset acknowledges all earlier offsets.
     case follower(BrokerID, BrokerEpoch)
 
     package var isFollower: Bool {
@@ -102,9 +102,10 @@ package struct FetchPartitionResult: Sendable {
     var preferredReplica: BrokerID?
     /// True if the result carries a newer high watermark that the follower must receive immediately.
     var hasNewHighWatermark = false
-    /// Nil if the response has no such list, as with `read_uncommitted`.
+    /// The aborted transactions in the returned records. Nil if the response omits the list, as with
+    /// `read_uncommitted`.
     var abortedTransactions: [AbortedTransaction]?
-    /// Whole batches, in order.
+    /// The record batches to return, in offset order.
     var records: [OutgoingChunk] = []
     /// True if the records were trimmed to fit the response's size limit.
     private(set) var isTrimmed = false
@@ -115,9 +116,11 @@ package struct FetchPartitionResult: Sendable {
     var hasMore = false
     /// True if acknowledged records become visible with the leader's next syncs (see `ReadBarrier`).
     var omitsAcknowledgedRecords = false
-    /// The offset up to which the reader could read at that time. A parked fetch is woken when it changes.
+    /// The offset up to which the reader could read when this result was built. A parked fetch is woken when it
+    /// changes.
     var readableEnd: Offset = .none
-    /// Set if another read would return nothing and have no effect until the partition changes.
+    /// The partition's state if the reader is caught up, meaning that another read returns nothing and has no effect
+    /// until the partition changes. Otherwise nil.
     var caughtUpState: CaughtUpState?
 
     package init() {}
@@ -173,7 +176,8 @@ package struct FetchPartitionResult: Sendable {
         records = kept
     }
 
-    /// Returns the size of the first batch in `piece`, or nil if it cannot be read. The next read reports that error.
+    /// Returns the size of the first batch in a response chunk, or nil if it cannot be read. The next read reports that
+    /// error.
     private static func firstBatchBytes(of piece: OutgoingChunk) -> Int? {
         let head: SharedBytes
         switch piece {

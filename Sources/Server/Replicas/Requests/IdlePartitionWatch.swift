@@ -9,7 +9,8 @@ internal import Synchronization
 final class IdlePartitionWatch: Sendable {
     let key: FetchKey
     let isFollower: Bool
-    /// An ID rather than a reference, because partitions remove dead watches lazily and would retain the session.
+    /// The ID of the fetch session. It is not a reference, because partitions remove dead watches lazily and would
+    /// retain the session.
     private let sessionID: Int32
     private let home: LoopBound<any SessionWatchListener>
     private let dead = Atomic(false)
@@ -36,10 +37,11 @@ final class IdlePartitionWatch: Sendable {
     func cancel() { dead.store(true, ordering: .relaxed) }
 }
 
-/// A record that a partition was read and has nothing more for its reader until it changes.
+/// The state of a partition at the time when a reader had fetched everything. It stays valid until the partition
+/// changes.
 struct CaughtUpState: Sendable {
     let partition: PartitionKey
-    /// `PartitionWatchers.changeCount` at that time.
+    /// The partition's `PartitionWatchers.changeCount` when the reader caught up.
     let changeCount: Int
 }
 

@@ -3,7 +3,8 @@ internal import Ports
 package import ServerCore
 
 extension Node {
-    /// Groups the parts of a request by the shard that owns their partition. Shards without parts are omitted.
+    /// Groups the per-partition entries of a request by the shard that owns the partition. Shards without entries are
+    /// omitted.
     package func byShard<Part>(
         _ parts: [Part], _ key: (Part) -> PartitionKey
     ) -> [(shard: Int, parts: [Part])] {

@@ -4,7 +4,7 @@ internal import Model
 /// hundreds of megabytes and take a second to validate.
 ///
 /// The log directory's background thread validates such batches one at a time, and later batches for the same partition
-/// wait. The same queues hold the parts that exceed the `AppendWorkBudget` of a turn.
+/// wait. The same queues hold the appends that exceed the `AppendWorkBudget` of one event loop iteration.
 package struct OffloadedValidationQueue {
     /// The largest decompressed size, in bytes, that is validated on the partition's event loop.
     package static let inlineDecompressedBytesMax = 4 << 20
@@ -12,7 +12,7 @@ package struct OffloadedValidationQueue {
     typealias Entry = (part: PartitionProduceRequest, batch: ShardProduceRequest)
 
     private struct Queue {
-        /// The parts in order. Those before `head` have been removed.
+        /// The queued appends in order. Entries before `head` have been removed.
         var entries: [Entry?] = []
         var head = 0
         /// True while a background thread validates the batch that precedes the entries.
@@ -23,14 +23,14 @@ package struct OffloadedValidationQueue {
     /// The number of queues. The produce path reads it to skip the lookup.
     private(set) var queueCount = 0
 
-    /// Queues `part` if earlier parts of its partition are waiting.
+    /// Queues an append and returns true if earlier appends to its partition are waiting.
     mutating func enqueueIfBlocked(_ part: PartitionProduceRequest, of batch: ShardProduceRequest)
         -> Bool
     {
         guard let count = queues[part.key]?.entries.count, let head = queues[part.key]?.head else {
             return false
         }
-        // A part that has waited for its transaction coordinator is older than the parts that have not.
+        // An append that has waited for its transaction coordinator is older than those that have not.
         var position = count
         while part.isVerified, position > head,
             queues[part.key]?.entries[position - 1]?.part.isVerified == false
@@ -54,7 +54,7 @@ package struct OffloadedValidationQueue {
         queues[key]?.isValidating = isValidating
     }
 
-    /// Removes and returns the next part. Removes the queue and returns nil if it is empty.
+    /// Removes and returns the partition's next queued append. If there is none, removes the queue and returns nil.
     mutating func next(_ key: PartitionKey) -> Entry? {
         guard var queue = queues.removeValue(forKey: key) else { return nil }
         guard queue.head < queue.entries.count else {
@@ -72,23 +72,24 @@ package struct OffloadedValidationQueue {
     }
 }
 
-/// Limits the validating and appending that one loop does in one turn.
+/// A limit on the batch validation and append work that an event loop performs in one iteration.
 ///
 /// A few kilobytes of compressed records can take milliseconds, and a request can hold thousands of batches. Work is
 /// counted in bytes rather than time, which costs no clock reads and is deterministic in the simulator.
 struct AppendWorkBudget {
-    /// The work of one turn, in uncompressed bytes.
+    /// The maximum append work per event loop iteration, in uncompressed bytes.
     static let workMax = 16 << 20
-    /// The work of a batch in addition to its bytes.
+    /// The fixed cost that each batch counts in addition to its size, in bytes.
     static let workPerBatch = 4 << 10
-    /// How many times a byte counts if the topic's `compression.type` makes the broker compress it.
+    /// The cost multiplier for bytes that the broker must compress because of the topic's `compression.type`.
     static let recompressionFactor = 8
 
-    /// The work since the allowance was last renewed.
+    /// The append work, in bytes, since the budget was last reset.
     var work = 0
     private var turn = Instant.distantFuture
 
-    /// Renews a spent allowance unless that has already happened in the turn that began at `now`.
+    /// Resets the used-up budget, at most once per event loop iteration. `now` is the start time of the current
+    /// iteration.
     mutating func renew(at now: Instant) -> Bool {
         guard now != turn else { return false }
         turn = now

@@ -2,8 +2,8 @@ internal import Ports
 
 /// A watch that wakes a parked fetch when one of its partitions on one event loop changes. It fires at most once.
 final class FetchWatch {
-    /// Nil once the watch has fired or been cancelled. Partitions remove dead watches lazily, and those must not retain
-    /// a completed fetch.
+    /// The fetch to wake, or nil once the watch has fired or been cancelled. Partitions remove dead watches lazily, and
+    /// those must not retain a completed fetch.
     private var operation: LoopBound<any FetchWatchListener>?
     private let round: Int
     let isFollower: Bool

@@ -14,7 +14,7 @@ package struct ProducePartitionResult: Sendable {
 
     package var error: ErrorCode = .none
     package var baseOffset: Offset = .none
-    /// Set only if the topic uses `LogAppendTime`.
+    /// The timestamp that the broker assigned to the records. Set only if the topic uses `LogAppendTime`.
     package var logAppendTime: Timestamp = .none
     package var logStartOffset: Offset = .none
     package var recordErrors: [RecordError] = []
@@ -39,9 +39,9 @@ package enum RequiredAcks: Int16, Sendable {
     case all = -1
 }
 
-/// One partition's part of a Produce request, which is passed to that partition's event loop.
+/// The data of a Produce request for one partition, which is passed to that partition's event loop.
 package struct PartitionProduceRequest: Sendable {
-    /// Position in the operation's list of outcomes.
+    /// The index of this partition's result among the results of the request.
     package let index: Int
     package let key: PartitionKey
     package let records: SharedBytes
@@ -59,7 +59,7 @@ package struct PartitionProduceRequest: Sendable {
     /// The result of background validation, for a batch that was too large to decompress on the event loop.
     var validationResult: Result<ValidatedBatch, BatchRejection>?
 
-    /// True if the part has left its partition's queue in `OffloadedValidationQueue` and must not be queued again.
+    /// True if this request has left its partition's queue in `OffloadedValidationQueue` and must not be queued again.
     var isDequeued = false
 
     package init(
@@ -103,7 +103,7 @@ package struct TransactionMarkerWrite: Sendable, Equatable {
     }
 }
 
-/// The parts of a Produce request that one loop serves.
+/// The partitions of a Produce request that one shard owns.
 struct ShardProduceRequest: Sendable {
     let parts: [PartitionProduceRequest]
     let acknowledgement: RequiredAcks

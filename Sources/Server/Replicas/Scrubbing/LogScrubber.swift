@@ -32,7 +32,7 @@ final class LogScrubber {
 
     /// The progress of one pass over a directory's logs.
     private struct ScrubRound {
-        /// The logs that remain to be read. The current one is last.
+        /// The partitions whose logs remain to be scrubbed. The current one is the last element.
         var partitions: [PartitionKey]
         /// The offset of the next segment to read in the current log.
         var offset = Offset.zero
@@ -53,7 +53,7 @@ final class LogScrubber {
     private var connections: [DirectoryID: ReplicaConnections] = [:]
     /// The positions at which reads found corruption. They are checked before the regular round.
     private var urgent: [SegmentKey] = []
-    /// The limit of `urgent`. Further positions wait for the next round.
+    /// The maximum number of queued urgent checks. Further corrupt positions wait for the next scrub round.
     private static let urgentMax = 64
     private static let recheckDelay = Duration.seconds(1)
     private var isRecheckScheduled = false
@@ -151,7 +151,7 @@ final class LogScrubber {
         }
     }
 
-    /// Starts the next urgent check, or the next segment of the round.
+    /// Starts the next urgent check in `directory`, or else scrubs the next segment of the regular round.
     func scrubNext(in directory: LogDirectoryHandle) {
         runs[directory.id] = nil
         guard !context.isClosed, !directory.isOffline, !directory.isFull else {
@@ -226,7 +226,7 @@ final class LogScrubber {
         }
     }
 
-    /// Clears the suspected ranges in a segment that has been scanned.
+    /// Clears the suspected corrupt ranges in a segment that the scrubber has scanned.
     func clearSuspectedRanges(_ run: SegmentScrub) {
         run.partition.clearSuspectedRanges(in: run.scan.baseOffset..<run.scan.nextOffset)
     }

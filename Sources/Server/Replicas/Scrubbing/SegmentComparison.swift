@@ -24,7 +24,8 @@ final class SegmentComparison {
     private let reader: ReplicaReader
     private var walk: DigestComparison
     private let completion: (Outcome) -> Void
-    /// Calls its closure after the throttling delay for the given number of bytes.
+    /// A function that takes a byte count and a closure, and calls the closure after the throttling delay for those
+    /// bytes.
     private let throttle: (Int, @escaping () -> Void) -> Void
 
     init(
@@ -41,7 +42,7 @@ final class SegmentComparison {
         walk = DigestComparison(from: scan.baseOffset, marks: scan.rangeDigests)
     }
 
-    /// Fetches and compares the next chunk.
+    /// Fetches the next batches from the leader and compares them with the local segment.
     func step() {
         guard partition.role == .follower(of: leader) else { return completion(.unknown) }
         reader.read(from: walk.next, at: leader) { [weak self] result in

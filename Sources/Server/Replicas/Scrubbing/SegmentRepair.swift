@@ -167,7 +167,7 @@ final class SegmentRepair {
         }
     }
 
-    /// Rules out `replica`. The next source continues from the same offset.
+    /// Removes `replica` from the repair sources. The next source continues from the same offset.
     private func dropSource(by replica: BrokerID, _ cause: String, from offset: Offset) {
         context.node.log.warn(
             "repairFetchFailed",

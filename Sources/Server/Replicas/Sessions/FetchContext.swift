@@ -12,7 +12,7 @@ package final class FetchContext {
     /// True if the fetch started without some of the session's partitions.
     package let isPartial: Bool
     package private(set) var targets: [FetchTarget]
-    /// For each target its position in the session; empty without a session.
+    /// The position in the fetch session of each partition in `targets`. Empty for a sessionless fetch.
     private(set) var positions: [Int]
     /// The operation to notify when a partition joins. The two objects retain each other until the fetch completes.
     package var operation: FetchOperation?
@@ -32,7 +32,7 @@ package final class FetchContext {
         targets = positions.map { session.targets[$0] }
     }
 
-    /// Keeps one target for each partition, as a session and Kafka do: the last one, in the position of the first.
+    /// Removes duplicate partitions as Kafka does: the last entry for a partition wins, in the position of the first.
     private static func deduplicated(_ targets: [FetchTarget]) -> [FetchTarget] {
         var positions: [FetchKey: Int] = [:]
         var distinct: [FetchTarget] = []

@@ -8,16 +8,18 @@ internal import ServerCore
 /// A session outlives its requests and grows with each of them. A client whose session exceeds a limit loses the
 /// session and continues with full fetch requests, as it does when the cache has no free slot (KIP-227).
 enum FetchSessionLimits {
-    /// The number of partitions in a consumer's session that the broker does not know. They may be new or deleted.
+    /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
+    /// deleted.
     static let unknownPartitionsMax = 1_000
-    /// The number of partitions in all sessions of a node at which consumers get no session. Twice that for followers.
+    /// The number of partitions in all sessions of a node at which consumers get no session. The limit for followers is
+    /// twice as high.
     static let partitionsMax = 500_000
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249
 }
 
 extension FetchSessionManager {
-    /// Whether a session may cache `added` in addition to `cached`. Counts the limit's metric if it may not.
+    /// Whether a session may cache `added` in addition to `cached`. Increments the request limit metric if it may not.
     func sessionMayCache(
         _ added: [FetchTarget], besides cached: ArraySlice<FetchTarget>, isFollower: Bool
     ) -> Bool {

@@ -10,7 +10,7 @@ package final class FetchSessionManager: SessionWatchListener {
     let replicaManager: ReplicaManager
     let context: ShardContext
     var sessions: FetchSessionCache
-    /// The session managers of all shards by index, this one included. Set before the loops serve.
+    /// The session managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<FetchSessionManager>] = []
 
     package init(_ replicaManager: ReplicaManager) {
@@ -235,7 +235,7 @@ package final class FetchSessionManager: SessionWatchListener {
         guard let session = sessions[context.sessionID], position < session.targets.count,
             session.targets[position].key == context.targets[index].key
         else { return true }
-        // Trimmed records may be unusable for the client, so that partition keeps its turn.
+        // Trimmed records may be unusable for the client, so the next response starts with that partition again.
         if !result.records.isEmpty, !result.isTrimmed { session.recordLastServed(position) }
         if result.divergingEpoch != nil {
             session.markDiverged(context.targets[index], at: position)

@@ -17,19 +17,20 @@ struct AuthorizationGate: Sendable {
     /// A key path to a field of a message.
     typealias FieldPath<Message, Value> = any WritableKeyPath<Message, Value> & Sendable
 
-    /// A gate that passes every request. The API needs no authorization, or its handler performs the checks.
+    /// An authorization gate that allows every request. The API needs no authorization, or its handler performs the
+    /// checks.
     static let passThrough = AuthorizationGate { scope, _ in scope }
 
     /// The result of authorizing a request.
     enum AuthorizationResult<Response: ResponseMessage> {
         /// The handler serves the request, and the response is sent unchanged.
         case allowed
-        /// The request is served, and the closure appends the errors of the entries that were removed.
+        /// The authorized entries are served, and the closure appends errors for the denied entries to the response.
         case partiallyDenied(@Sendable (inout Response) -> Void)
         case denied(Response)
     }
 
-    /// Returns a gate that decodes the request and runs `check`, which may remove entries from it.
+    /// Returns an authorization gate that decodes the request and runs `check`, which may remove entries from it.
     static func checking<Request: RequestMessage>(
         _ type: Request.Type,
         _ check:
@@ -52,8 +53,8 @@ struct AuthorizationGate: Sendable {
         }
     }
 
-    /// Returns a gate that authorizes each element of a list. It removes the unauthorized elements from the request and
-    /// appends an error result for each to the response.
+    /// Returns an authorization gate that authorizes each element of a list. It removes the unauthorized elements from
+    /// the request and appends an error result for each to the response.
     static func perEntry<Request: RequestMessage, Part: Sendable, Result>(
         _ type: Request.Type, _ parts: FieldPath<Request, [Part]>,
         _ results: FieldPath<Request.Response, [Result]>,
@@ -67,7 +68,8 @@ struct AuthorizationGate: Sendable {
         }
     }
 
-    /// Returns a gate that requires `operation` on the cluster and reports a denial in the top-level error code.
+    /// Returns an authorization gate that requires `operation` on the cluster and reports a denial in the top-level
+    /// error code.
     static func cluster<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AclOperation,
         _ code: FieldPath<Request.Response, ErrorCode>
@@ -75,7 +77,8 @@ struct AuthorizationGate: Sendable {
         cluster(type, operation) { $0[keyPath: code] = .clusterAuthorizationFailed }
     }
 
-    /// Returns a gate that requires `operation` on the cluster and reports a denial with an error code and a message.
+    /// Returns an authorization gate that requires `operation` on the cluster and reports a denial with an error code
+    /// and a message.
     static func cluster<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AclOperation,
         _ code: FieldPath<Request.Response, ErrorCode>,

@@ -33,7 +33,7 @@ extension AuthorizationGate {
             DescribeGroupsRequest.self, \.groups, \.groups,
             allowIf: { $2.authorize(.describe, .group, $0) },
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
-        // The handler skips hidden groups.
+        // The handler omits the groups that the client may not describe.
         .listGroups: .passThrough,
         .deleteGroups: .perEntry(
             DeleteGroupsRequest.self, \.groupsNames, \.results,
@@ -73,7 +73,8 @@ extension AuthorizationGate {
         .offsetFetch: .checking(OffsetFetchRequest.self, authorizeOffsetFetch),
     ]
 
-    /// Returns the gate for a membership request of the classic protocol, which requires READ on the group.
+    /// Returns the authorization gate for a membership request of the classic protocol, which requires READ on the
+    /// group.
     private static func classicMembership<Request: RequestMessage>(
         _ type: Request.Type, _ group: FieldPath<Request, Identifier>,
         _ code: FieldPath<Request.Response, ErrorCode>
@@ -116,7 +117,7 @@ extension AuthorizationGate {
         }
     }
 
-    /// Authorizes the groups. The handler authorizes the topics.
+    /// Authorizes the groups of an OffsetFetch request. The handler authorizes the topics.
     @Sendable private static func authorizeOffsetFetch(
         _ request: inout OffsetFetchRequest, _ scope: RequestScope, _ access: RequestAuthorizer
     ) -> AuthorizationResult<OffsetFetchResponse> {

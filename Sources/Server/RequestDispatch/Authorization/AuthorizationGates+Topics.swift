@@ -7,7 +7,7 @@ internal import WireMessages
 
 /// Authorization of the topic and record APIs.
 extension AuthorizationGate {
-    /// The gates of the APIs that read and write records.
+    /// The authorization gates of the APIs that read and write records.
     static let records: [ApiKey: AuthorizationGate] = [
         .produce: .checking(ProduceRequest.self) { request, scope, access in
             let id = request.transactionalID
@@ -87,7 +87,7 @@ extension AuthorizationGate {
             }),
     ]
 
-    /// The gates of the APIs that describe, create and alter topics.
+    /// The authorization gates of the APIs that describe, create and alter topics.
     static let topics: [ApiKey: AuthorizationGate] = [
         // These two handlers authorize each topic against the metadata image from which they respond.
         .metadata: .passThrough,
@@ -115,7 +115,7 @@ extension AuthorizationGate {
 extension RequestAuthorizer {
     /// Whether the client may perform `operation` on a topic that is given by name or by ID. An unknown ID passes, so
     /// that the handler reports it. The handler must therefore use the same metadata image, on this event loop and in
-    /// this turn.
+    /// this iteration.
     func authorize(
         _ operation: AclOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {

@@ -70,7 +70,7 @@ extension AuthorizationGate {
             DescribeTransactionsRequest.self, \.transactionalIDs, \.transactionStates,
             allowIf: { $2.authorize(.describe, .transactionalID, $0) },
             else: { .init(errorCode: .transactionalIdAuthorizationFailed, transactionalID: $0) }),
-        // The handler skips hidden transactional ids.
+        // The handler omits the transactional IDs that the client may not describe.
         .listTransactions: .passThrough,
     ]
 

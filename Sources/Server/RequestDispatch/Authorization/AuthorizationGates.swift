@@ -8,7 +8,7 @@ internal import WireMessages
 /// The ACLs that each API requires, following Kafka's table of operations and resources. A broker does not authorize
 /// requests that it forwards. The controller authorizes them as the original client.
 extension AuthorizationGate {
-    /// The gate of each supported API.
+    /// The authorization gate of each supported API.
     static let all: [ApiKey: AuthorizationGate] = {
         // The share fetch handlers authorize each partition, because requests omit the partitions of their session. The
         // delegation token handlers first check how the client authenticated.
@@ -35,7 +35,7 @@ extension AuthorizationGate {
         .fetch, .fetchSnapshot, .updateRaftVoter,
     ]
 
-    /// The gates of the cluster administration APIs.
+    /// The authorization gates of the cluster administration APIs.
     private static let cluster: [ApiKey: AuthorizationGate] = [
         .describeAcls: .cluster(DescribeAclsRequest.self, .describe, \.errorCode, \.errorMessage),
         .createAcls: .checking(CreateAclsRequest.self) { request, _, access in
@@ -146,7 +146,7 @@ extension AuthorizationGate {
             }),
     ]
 
-    /// The gates of the inter-node APIs, which all require CLUSTER_ACTION.
+    /// The authorization gates of the inter-node APIs, which all require CLUSTER_ACTION.
     private static let interNode: [ApiKey: AuthorizationGate] = [
         .vote: .cluster(VoteRequest.self, .clusterAction, \.errorCode),
         .beginQuorumEpoch: .cluster(BeginQuorumEpochRequest.self, .clusterAction, \.errorCode),

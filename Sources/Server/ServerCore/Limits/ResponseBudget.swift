@@ -4,22 +4,22 @@ public import Wire
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
 /// As usage grows, the node takes these steps (decision 0074):
-/// 1. From `copyLimit`, fetches send all records from their files instead of copying small runs.
+/// 1. From `copyLimit`, fetches send all records from their files instead of copying small record sets.
 /// 2. From `limit`, a connection with unread responses starts no requests, and large responses to read-only
 ///    requests wait. Small responses and fetch responses never wait, so producers, consumers and followers proceed.
 /// 3. While a response waits, or from `evictionLimit`, connections that do not read their responses are closed.
 /// 4. A large response that cannot wait and would exceed `hardLimit` closes its connection.
 public final class ResponseBudget: Sendable {
-    /// The default of `limit`.
+    /// The default size in bytes of the response memory budget.
     static let defaultLimit = 128 << 20
-    /// The default of `responseMax`. A larger `socket.request.max.bytes` raises it.
+    /// The default maximum size in bytes of one response. A larger `socket.request.max.bytes` raises it.
     static let defaultResponseMax = 100 << 20
-    /// The size above which a response reserves memory before it is encoded. Also the amount of unread responses
-    /// from which a connection is charged.
+    /// The size above which a response reserves memory before it is encoded. A connection is also charged to the budget
+    /// once its unread responses reach this size.
     public static let smallMax = 64 << 10
     /// The total size of the requests that may wait for memory.
     static let waitingBytesMax = 32 << 20
-    /// The size that each waiting request counts as at least.
+    /// The minimum number of bytes that each waiting request counts toward `waitingBytesMax`.
     static let waitingBytesMin = 4 << 10
 
     private struct Waiter {
@@ -29,7 +29,8 @@ public final class ResponseBudget: Sendable {
     }
 
     private struct Waiters {
-        /// Sorted so that the smallest response is last, and the oldest among equal ones.
+        /// The waiting requests, sorted so that the one with the smallest response is last. Ties go to the oldest
+        /// request.
         var list: [Waiter] = []
         var requestBytes = 0
     }
@@ -63,7 +64,7 @@ public final class ResponseBudget: Sendable {
     /// Whether connections that do not read their responses must be closed.
     public var mustEvict: Bool { used >= evictionLimit || waitingCount > 0 }
 
-    /// Accounts for memory that is already allocated.
+    /// Charges already allocated memory to the budget, even if that exceeds the limit.
     public func charge(_ size: Int) -> ResponseReservation {
         usedBytes.add(size, ordering: .relaxed)
         return ResponseReservation(size, of: self)

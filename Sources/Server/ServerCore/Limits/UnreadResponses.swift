@@ -8,21 +8,21 @@ public import Ports
 public struct UnreadResponses {
     /// The memory of a response in addition to its bytes: unused buffer capacity and object headers.
     static let responseOverhead = 512
-    /// The memory of each piece of a response in the send queue.
+    /// The memory overhead in bytes of each chunk of a response in the send queue.
     static let pieceOverhead = 128
 
     /// Groups of consecutive responses, oldest first, with the stream position at which each group ends.
     private var older: [(end: Int, memory: Int)] = []
-    /// The memory of the responses after the last group.
+    /// The memory in bytes of the newest responses, which do not belong to a group in `older` yet.
     private var newestMemory = 0
-    /// The number of bytes that were ever queued.
+    /// The total number of bytes that have been added to the send queue.
     public private(set) var queuedBytes = 0
-    /// The estimate in bytes.
+    /// The estimated memory in bytes that the responses in the send queue hold.
     public private(set) var memory = 0
 
     public init() {}
 
-    /// The memory that `pieces` hold.
+    /// Returns the estimated memory in bytes that the chunks of one response hold.
     public static func memory(of pieces: [OutgoingChunk]) -> Int {
         var total = responseOverhead + pieces.count * pieceOverhead
         var index = 0
@@ -43,7 +43,7 @@ public struct UnreadResponses {
         newestMemory = 0
     }
 
-    /// Forgets the responses that have left, given that `unsent` bytes remain in the send queue.
+    /// Removes the responses that have been sent from the estimate. `unsent` bytes remain in the send queue.
     public mutating func update(unsent: Int) {
         if unsent == 0 {
             if memory != newestMemory { older = [] }

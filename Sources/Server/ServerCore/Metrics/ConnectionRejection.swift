@@ -5,7 +5,7 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
     case descriptors = "file_descriptors"
     case tlsHandshake = "tls_handshake"
 
-    /// The cause for the log.
+    /// A description of why the connection was rejected, for the log message.
     public var cause: String {
         switch self {
         case .connectionLimit: "The connection exceeds max.connections or max.connections.per.ip."

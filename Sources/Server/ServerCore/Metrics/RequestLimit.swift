@@ -6,18 +6,18 @@ public enum RequestLimit: String, CaseIterable, Sendable {
     case repeats = "repeated_entries"
     /// The response exceeded `ResponseBudget.responseMax`.
     case responseSize = "response_size"
-    /// The response had to wait for response memory.
+    /// The response had to wait for memory from the `ResponseBudget`.
     case responseWait = "response_wait"
     /// The response could not get response memory.
     case responseMemory = "response_memory"
     /// The client did not read its responses while response memory was exhausted.
     case slowReader = "slow_reader"
-    /// A fetch sent small record runs from their files instead of copying them.
+    /// A fetch sent small record sets from their files instead of copying them.
     case fetchCopy = "fetch_copy"
     /// A fetch session exceeded a limit of `FetchSessionLimits`.
     case fetchSession = "fetch_session"
-    /// Work moved to a later turn of the event loop because of `TimeSliceScheduler.sliceMax`.
+    /// Work was deferred to a later event loop iteration because it exceeded `TimeSliceScheduler.sliceMax`.
     case turnTime = "turn_time"
-    /// Appends moved to a later turn of the event loop because of `AppendWorkBudget.workMax`.
+    /// Appends were deferred to a later event loop iteration because they exceeded `AppendWorkBudget.workMax`.
     case appendWork = "append_work"
 }

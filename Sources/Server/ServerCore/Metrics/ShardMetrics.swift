@@ -24,7 +24,8 @@ public final class ShardMetrics {
     public let fetchPartitionsRead: Counter
     public let descriptorRejections: Counter
 
-    /// The most topics with metrics of their own. Further topics share the label `other`, which bounds memory use.
+    /// The maximum number of topics with metrics of their own. Further topics share the label `other`, which bounds
+    /// memory use.
     static let topicsMax = 10_000
 
     /// One topic's counters. This is a class so that a lookup retains only one reference.

@@ -4,7 +4,7 @@ internal import Synchronization
 /// The thread pool for slow coordinator work (`group.coordinator.background.threads`): target assignments of large
 /// groups and regular expression matching. Threads start on first use. Safe to call from any loop.
 public final class CoordinatorThreadPool: Sendable {
-    /// The most tasks that can be queued or running. Further tasks are rejected.
+    /// The maximum number of tasks that can be queued or running. Further tasks are rejected.
     static let waitingMax = 1_000
 
     private let threadCount: Int

@@ -20,7 +20,7 @@ public final class Node: Sendable {
     public let health: NodeHealth
     public let disconnectedLeaders = DisconnectedLeaders()
     public let fetchSettings: FetchSettings
-    /// The most fetch sessions across all loops.
+    /// The maximum number of fetch sessions across all event loops.
     public let fetchSessionSlots: Int
     public let shareSessions: SynchronizedShareSessions
     /// The connection counts and limits for clients, and for nodes that use the same listener.
@@ -31,15 +31,17 @@ public final class Node: Sendable {
     public let boundPorts = Mutex<[String: UInt16]>([:])
     /// The memory budget for received client requests.
     public let requestBudget: RequestBudget
-    /// A budget of the same size for requests that are still being received.
+    /// The memory budget for requests that are still being received. It has the same size as `requestBudget`.
     public let partialFrameBudget: RequestBudget
     /// The budget for large incomplete frames on controller listeners.
     public let controllerPartialFrameBudget: RequestBudget
-    /// The memory of unread responses on broker listeners.
+    /// The memory budget for responses on broker listeners that clients have not read yet.
     public let responseBudget: ResponseBudget
-    /// A separate budget for controller listeners, which the clients of a broker cannot exhaust.
+    /// The response memory budget for controller listeners. It is separate so that a broker's clients cannot exhaust
+    /// it.
     public let controllerResponseBudget: ResponseBudget
-    /// Held by the background thread that decompresses a large batch, so that only one is in memory at a time.
+    /// A lock that a background thread holds while it decompresses a large batch, so that only one such batch is in
+    /// memory at a time.
     public let largeDecompression = Mutex(())
     /// The replication throttles for sending as a leader and for fetching as a follower.
     public let leaderQuota = ReplicationQuota()
@@ -50,7 +52,8 @@ public final class Node: Sendable {
     public let tokenKeys: DelegationTokenKeyCache?
     /// The authentication settings for inbound connections and for this node's outbound connections.
     public let authConfig: NodeAuthConfig
-    /// `log.cleaner.io.max.bytes.per.second` and `log.scrub.io.max.bytes.per.second`.
+    /// The I/O throttle for log compaction (`log.cleaner.io.max.bytes.per.second`). `scrubbingRate` does the same for
+    /// the log scrubber (`log.scrub.io.max.bytes.per.second`).
     public let cleaningRate = IOThrottler()
     public let cleaningMemory = CleanerMemoryPool()
     public let scrubbingRate = IOThrottler()
@@ -223,12 +226,12 @@ extension Node {
 }
 
 extension Node {
-    /// For connections to other brokers.
+    /// The TLS and SASL settings for this node's connections to other brokers.
     public var interBrokerSecurity: PeerSecurity {
         peerSecurity(by: configuration.interBrokerListener)
     }
 
-    /// For connections to controllers.
+    /// The TLS and SASL settings for this node's connections to controllers.
     public var controllerSecurity: PeerSecurity {
         peerSecurity(by: configuration.controllerListenerNames.first ?? "")
     }

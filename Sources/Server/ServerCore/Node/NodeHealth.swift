@@ -27,10 +27,10 @@ public final class NodeHealth: Sendable {
         set { state.withLock { $0.stalledDirectories = newValue } }
     }
 
-    /// Called once a second by the metadata loop.
+    /// Records that the metadata loop is responsive. That loop calls this method once a second.
     public func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
 
-    /// Called once a second by each data loop.
+    /// Records that a data loop is responsive. Each data loop calls this method once a second.
     public func dataLoopRan(_ index: Int, at now: Instant) {
         state.withLock { $0.dataLoopsRan[index] = now }
     }

@@ -1,12 +1,12 @@
 internal import Model
 
-/// The timeouts of the connections to one peer, which double after each expiry so that a slow peer is reached in the
-/// end. A response within the original timeout resets them.
+/// The timeouts of the connections to one peer, which double after each expiry so that a slow peer is eventually
+/// reached. A response within the original timeout resets them.
 public struct PeerBackoff: Equatable {
     /// How long the peer's kernel may leave data or keep-alive probes unacknowledged. Closing the connection then
     /// avoids waiting for ever rarer retransmissions after a partition heals.
     static let silenceLimit = Duration.seconds(5)
-    /// The limit for doubled timeouts.
+    /// The upper bound for a timeout that is doubled after each expiry.
     static let timeoutMax = Duration.seconds(60)
 
     private var requestTimeouts = 0
@@ -19,7 +19,8 @@ public struct PeerBackoff: Equatable {
         requested.doubled(requestTimeouts, upTo: max(requested, Self.timeoutMax))
     }
 
-    /// The silence limit for the next connection. One expiry is usually a partition, so it does not raise the limit.
+    /// How long the peer may leave data unacknowledged on the next connection. A single timeout is usually caused by a
+    /// network partition, so it does not raise the limit.
     var silenceLimit: Duration {
         Self.silenceLimit.doubled(max(silenceTimeouts - 1, 0), upTo: Self.timeoutMax)
     }

@@ -26,15 +26,16 @@ internal import WireMessages
 public final class PeerConnection {
     /// The maximum number of requests that are queued or in flight.
     static let inFlightMax = 1_000
-    /// The limit for the whole setup of a connection.
+    /// The timeout for the whole connection setup, from the DNS lookup to SASL authentication.
     static let setupTimeout = Duration.seconds(60)
-    /// The limit for DNS, TCP and TLS within the setup.
+    /// The timeout for the DNS, TCP and TLS steps of the connection setup.
     static let connectTimeout = Duration.seconds(30)
-    /// How often a setup is checked. A second attempt starts at the first check.
+    /// The interval between checks of a connection setup in progress. A second connection attempt starts at the first
+    /// check.
     static let setupCheckInterval = Duration.seconds(1)
-    /// How long a second attempt runs before another replaces it.
+    /// How long a second, parallel connection attempt runs before a new attempt replaces it.
     static let secondAttemptTimeout = Duration.seconds(2)
-    /// The limit for a request whose response keeps arriving.
+    /// The overall timeout for a request whose response bytes are still arriving.
     public static let transferTimeout = Duration.seconds(600)
 
     public let host: String
@@ -45,7 +46,7 @@ public final class PeerConnection {
     private let security: PeerSecurity
     private let options: SocketOptions
     public var backoff = PeerBackoff()
-    /// Called when an established connection, or an attempt, ends.
+    /// Called when an established connection closes or a connection attempt fails.
     public var disconnected: ((CloseReason) -> Void)?
     /// Called with the peer's API versions when a connection's setup completes.
     public var negotiated: ((PeerAPIVersions) -> Void)?
@@ -374,7 +375,7 @@ extension PeerConnection: ConnectionHandler {
         _ result: PeerAPIVersions.NegotiationResult, on connection: any Connection
     ) {
         endSecondAttempt()
-        // A peer that was paused during the handshake must not pass for a very slow link.
+        // A peer that was paused during the handshake must not be mistaken for a very slow network.
         roundTripTime = min(loop.now - handshakeSentAt, PeerBackoff.silenceLimit)
         switch result {
         case .versions(let offered):

@@ -30,7 +30,7 @@ public struct Principal {
         (type, name, isTokenAuthenticated) = (data.type, data.name, data.tokenAuthenticated)
     }
 
-    /// The form that `init(serialized:)` reads.
+    /// Encodes the principal in Kafka's serialized form, which `init(serialized:)` decodes.
     ///
     /// - Throws: if the name is too long, which is possible for a name from a certificate or an OAuth token.
     public func serialized() throws(EncodeError) -> SharedBytes {

@@ -33,8 +33,8 @@ public struct RequestAuthorizer: Sendable {
         authorize(operation, .cluster, AclResourceType.clusterName)
     }
 
-    /// Like `authorize`, but does not log a denial. Used to filter listings and to compute authorized operations, where
-    /// the client did not request the resource.
+    /// Whether the client may perform `operation` on a resource. Unlike `authorize`, it does not log a denial. Used to
+    /// filter listings and to compute authorized operations, where the client did not request the resource.
     public func isAllowed(
         _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {
@@ -67,10 +67,10 @@ public struct RequestAuthorizer: Sendable {
     }
 }
 
-/// Checks for handlers that list resources. They skip a hidden resource before it can reach a response, a cursor or a
-/// count. Nil stands for a cluster without an authorizer.
+/// Authorization checks for handlers that list resources. A handler skips an unauthorized resource before it can affect
+/// a response, a cursor or a count. A nil authorizer means that authorization is disabled.
 extension RequestAuthorizer? {
-    /// Whether the client may learn of a resource that it did not name. A denial is not logged.
+    /// Whether the client may describe a resource that it did not name in its request. A denial is not logged.
     public func canSee(_ kind: AclResourceType, _ name: Identifier) -> Bool {
         self?.isAllowed(.describe, kind, name) ?? true
     }
@@ -80,7 +80,7 @@ extension RequestAuthorizer? {
         self?.authorize(.describe, .topic, name) ?? true
     }
 
-    /// Whether the client may learn of all of `topics`.
+    /// Whether the client has DESCRIBE permission on all of `topics`.
     public func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {
         self == nil || Set(topics()).allSatisfy { canSee(.topic, $0) }
     }

@@ -12,7 +12,7 @@ public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     func assign(_ key: PartitionKey, to directory: DirectoryID)
     /// Reports a failed log directory with the next heartbeat.
     func directoryFailed(_ id: DirectoryID)
-    /// Has the checkpoint files of the log directories rewritten soon.
+    /// Requests that the checkpoint files of all log directories be rewritten soon.
     func requestCheckpoints()
     /// Stops the node because of an error that only an operator can resolve.
     func fail(_ message: String)

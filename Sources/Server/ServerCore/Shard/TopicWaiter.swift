@@ -27,7 +27,7 @@ public final class TopicWaiter {
         }
     }
 
-    /// Completes the waits whose topics now exist. Called after each metadata update.
+    /// Runs the waiting callbacks whose topics now exist. Called after each metadata update.
     public func checkTopicWaits() {
         guard !topicWaits.isEmpty else { return }
         for wait in topicWaits

@@ -5,7 +5,7 @@
 public struct KeyIndexer<Key: Hashable> {
     private var current: (key: Key, position: Int)?
     private var count = 0
-    /// Keys whose run has ended.
+    /// The positions of the keys that were seen before the current key.
     private var earlierPositions: [Key: Int] = [:]
 
     /// Creates an empty map.

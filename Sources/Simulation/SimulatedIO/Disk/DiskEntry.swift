@@ -14,12 +14,12 @@ package final class DiskFile {
     let number: UInt64
     package private(set) var content = FileExtents()
     private var durable = FileExtents() { didSet { durableVersion += 1 } }
-    /// Incremented whenever the durable content changes.
+    /// A counter that is incremented whenever the durable content changes.
     package private(set) var durableVersion = 0
     private var changes: [Change] = []
     /// The modification time, according to the writer's wall clock.
     var lastWritten = Timestamp(0)
-    /// Number of changes that are durable.
+    /// The number of modifications to the file that are durable.
     private var changesDurable = 0
     /// The lowest offsets at which the visible and the durable content changed since the checker last read them.
     private var dirtyFrom = 0
@@ -77,7 +77,7 @@ package final class DiskFile {
         return dirtyFrom
     }
 
-    /// Like `takeDirtyOffset`, but for the durable content.
+    /// Returns the lowest offset of the durable content modified since the previous call, or `Int.max` if none was.
     package func takeDurableDirtyOffset() -> Int {
         defer { durablyDirtyFrom = .max }
         return durablyDirtyFrom
@@ -188,7 +188,7 @@ package final class DiskDirectory {
         segments.set(name, entry)
     }
 
-    /// Like `set`, but for the entries that survive a power loss.
+    /// Binds or removes `name` in the directory entries that survive a power loss.
     func setDurably(_ name: String, _ entry: DiskEntry?) {
         durable[name] = entry
         durableSegments.set(name, entry)
@@ -216,7 +216,7 @@ struct DirectoryEntryChange {
 
     /// The name to remove, provided that it still refers to `entry`.
     var removed: Name?
-    /// The name to add.
+    /// The directory entry name that this change adds, if any.
     var added: Name?
     let entry: DiskEntry
 

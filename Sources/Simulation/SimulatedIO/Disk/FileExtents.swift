@@ -1,7 +1,7 @@
 package import Bytes
 internal import Model
 
-/// The content of a file, stored as non-overlapping byte runs sorted by offset. Gaps read as zeros.
+/// The content of a file, stored as non-overlapping extents sorted by offset. Gaps read as zeros.
 ///
 /// The value is copy-on-write, so keeping the durable content next to the visible content is cheap.
 package struct FileExtents {
@@ -11,8 +11,8 @@ package struct FileExtents {
         var end: Int { start + bytes.count }
     }
 
-    /// The number of runs above which the trailing runs are merged. This balances two costs: a write after an fsync
-    /// copies the list of runs, and merging copies the bytes.
+    /// The number of file extents above which the trailing extents are merged. This balances two costs: a write after
+    /// an fsync copies the list of extents, and merging copies the bytes.
     private static let runsMax = 32
 
     private var runs: [Run] = []
@@ -50,8 +50,8 @@ package struct FileExtents {
         if runs.count > Self.runsMax { join() }
     }
 
-    /// Merges the trailing runs. Leading runs that are longer than all data after them are left alone, so that the same
-    /// bytes are not copied on every merge.
+    /// Merges the file's trailing extents. Leading extents that are longer than all data after them are left alone, so
+    /// that the same bytes are not copied on every merge.
     private mutating func join() {
         let first = runs.firstIndex { $0.bytes.count <= size - $0.end } ?? 0
         let start = runs[first].start

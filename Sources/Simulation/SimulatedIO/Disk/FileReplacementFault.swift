@@ -13,6 +13,8 @@ public struct FileReplacementFault: Equatable, Sendable {
     /// The name suffix of the affected files.
     let names: String
 
+    /// Creates a fault that makes `step` of an atomic file replacement fail.
+    ///
     /// - Parameter names: The name suffix of the affected files. An empty suffix matches every replaced file.
     public init(_ step: Step, of names: String = "") {
         self.step = step

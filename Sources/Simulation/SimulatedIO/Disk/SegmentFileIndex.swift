@@ -20,7 +20,7 @@ package struct SegmentFileIndex {
     }
 
     package private(set) var rows: [Row] = []
-    /// Incremented on every change.
+    /// A counter that is incremented on every change to the index of segment files.
     package private(set) var version = 1
 
     mutating func set(_ name: String, _ entry: DiskEntry?) {

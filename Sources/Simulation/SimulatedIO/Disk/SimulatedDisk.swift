@@ -17,7 +17,7 @@ public final class SimulatedDisk: @unchecked Sendable {
             durableNamesVersion += 1
         }
     }
-    /// Incremented whenever the durable entries of any directory may have changed.
+    /// A counter that is incremented whenever the durable entries of any directory may have changed.
     package private(set) var durableNamesVersion = 0
     /// A cache of directories by path, because lookups are frequent. It is cleared when a directory is created, moved
     /// or removed.
@@ -29,9 +29,9 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// The range of fsync latencies in microseconds. One fsync in forty takes thirty times as long.
     public var syncLatency = defaultSyncLatency
     private static let defaultSyncLatency = 60...600
-    /// Added to the length of every sync.
+    /// The extra latency that is added to every fsync.
     public var extraSyncLatency = Duration.zero
-    /// No fsync completes before this time.
+    /// The end of the current disk stall. No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero
     /// If true, writes fail with `ENOSPC`.
     public var isFull = false { didSet { updateFailureFlag() } }

@@ -70,7 +70,7 @@ final class SimulatedFile: File, @unchecked Sendable {
         try finishSync(file.mark)
     }
 
-    /// Completes an fsync that started at `mark`.
+    /// Completes an fsync, which makes the content captured at its start durable.
     func finishSync(_ mark: DiskFile.Mark) throws(FileError) {
         try system.failIfDiskFails("fdatasync", path)
         disk.countOperation()

@@ -2,7 +2,7 @@ internal import Model
 internal import Ports
 
 /// A flusher thread that performs group commit for one directory in virtual time. It runs the rounds of a `FlushQueue`,
-/// each with an fsync latency drawn by the disk.
+/// each with a random fsync latency from the disk.
 final class SimulatedFlusher: Flusher, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

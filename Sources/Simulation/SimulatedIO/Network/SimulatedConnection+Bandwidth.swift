@@ -1,7 +1,7 @@
 package import Model
 
 extension SimulatedConnection {
-    /// Returns when the last byte of a packet arrives whose first byte arrives at `first`.
+    /// Returns the arrival time of a packet's last byte under the bandwidth limit. Its first byte arrives at `first`.
     func throttle(_ byteCount: Int, from first: Instant) -> Instant {
         guard let rate = network.quality(from: process.host, to: remoteHost)?.bytesPerSecond,
             rate > 0

@@ -5,9 +5,9 @@ package import Ports
 /// One endpoint of a simulated TCP connection.
 ///
 /// Legal transitions, as for a socket: connecting → open → finishing → closed, and from any state to closed. Data sent
-/// during a turn is flushed at the end of that turn. At most `windowBytes` are in flight or unread by the peer, and the
-/// rest is queued here. Packets in one direction arrive in order, because each arrival event takes the first packet of
-/// `inTransit`.
+/// during an event loop iteration is flushed at the end of that iteration. At most `windowBytes` are in flight or
+/// unread by the peer, and the rest is queued here. Packets in one direction arrive in order, because each arrival
+/// event takes the first packet of `inTransit`.
 package final class SimulatedConnection: Connection, ProcessSocket, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -452,8 +452,8 @@ package final class SimulatedConnection: Connection, ProcessSocket, @unchecked S
         eventLoop.deliver { self.finish(reason) }
     }
 
-    /// Closes the endpoint and releases its buffers. Notifies the peer, and the handler at the end of this turn. Must
-    /// run on the loop.
+    /// Closes the endpoint and releases its buffers. Notifies the peer, and the handler at the end of this event loop
+    /// iteration. Must run on the loop.
     private func finish(_ reason: CloseReason) {
         guard !isClosed else { return }
         let wasOpen = phase == .open || phase == .finishing

@@ -11,7 +11,7 @@ package import Wire
 public final class SimulatedNetwork: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// A direction between two hosts.
+    /// A one-way network link from one host to another.
     struct Link: Hashable {
         let from: String
         let to: String
@@ -23,7 +23,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         public var extraDelay = Duration.zero
         /// One packet in this many is lost and retransmitted by the kernel. Zero disables packet loss.
         public var lossOneIn = 0
-        /// Added to each connection attempt, for a slow name server and the TLS handshake.
+        /// The extra delay of each connection attempt, which simulates a slow name server and the TLS handshake.
         public var connectDelay = Duration.zero
         /// The bandwidth of each connection in bytes per second; 0 is unlimited.
         public var bytesPerSecond = 0

@@ -5,6 +5,8 @@ struct EventClosureTable {
     private var slots: [(sequence: UInt64, work: LoopTask?)] = []
     private var freeSlots: [Int] = []
 
+    /// Stores an event's closure and returns its slot.
+    ///
     /// - Parameter sequence: Distinguishes this event from earlier events that used the same slot.
     mutating func add(_ work: LoopTask, sequence: UInt64) -> Int {
         if let free = freeSlots.popLast() {

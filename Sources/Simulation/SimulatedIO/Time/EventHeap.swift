@@ -20,7 +20,7 @@ struct EventHeap {
     private var entries: [Entry] = []
     /// The number of cancelled entries still in the heap.
     private var cancelledCount = 0
-    /// A heap of this size or smaller is never rebuilt.
+    /// The size up to which the event heap is never rebuilt to remove cancelled entries.
     private static let smallCount = 256
 
     var first: Entry? { entries.first }

@@ -14,7 +14,7 @@ struct EventQueue {
         fileprivate let isNear: Bool
     }
 
-    /// An event due within this interval after the last executed event goes into the near heap.
+    /// The threshold for the heap of near events. It holds events due within this interval after the last executed one.
     private static let nearInterval = Duration.milliseconds(1)
 
     private var near = EventHeap()

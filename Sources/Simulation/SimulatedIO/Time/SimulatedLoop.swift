@@ -1,25 +1,26 @@
 public import Model
 public import Ports
 
-/// An event loop without a thread. Each iteration (turn) is an event in virtual time.
+/// An event loop without a thread. Each iteration is an event in virtual time.
 ///
-/// A turn follows the order that `EventLoop` specifies: I/O events and posted work, then expired timers, then
-/// end-of-turn work. A turn starts a random delay after the loop is woken and keeps the loop busy for a random
-/// duration, so the seed determines how loops interleave. Events reference the loop strongly, because a weak reference
-/// to an object makes every retain and release of that object more expensive.
+/// An iteration follows the order that `EventLoop` specifies: I/O events and posted work, then expired timers, then
+/// end-of-iteration work. An iteration starts a random delay after the loop is woken and keeps the loop busy for a
+/// random duration, so the seed determines how loops interleave. Events reference the loop strongly, because a weak
+/// reference to an object makes every retain and release of that object more expensive.
 public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The maximum number of rounds of end-of-turn work before the loop handles other events again.
+    /// The maximum number of rounds of end-of-iteration work before the loop handles other events again.
     static let endOfTurnRoundsMax = 16
 
     package let process: SimulatedProcess
-    /// Identifies the loop in the trace.
+    /// The number that identifies this event loop in the trace hash.
     let number: UInt64
     private let time: VirtualTime
     private var postedWork: [LoopTask] = []
     private var due: [TimerID] = []
-    // The work of the current turn, separate from work that arrives during it. Stored to reuse the arrays' capacity.
+    // The work of the current iteration, separate from work that arrives during it. Stored to reuse the arrays'
+    // capacity.
     private var currentWork: [LoopTask] = []
     private var currentDueTimers: [TimerID] = []
     private var currentRound: [LoopTask] = []
@@ -27,8 +28,8 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     private var endOfTurn: [LoopTask] = []
     private var isWoken = false
     private var busyUntil = Instant.zero
-    /// A hook that inspects state on the loop after each turn. It also runs after the turn in which the process ended,
-    /// because other nodes may have observed what the process did earlier in that turn.
+    /// A hook that inspects state on the loop after each iteration. It also runs after the iteration in which the
+    /// process ended, because other nodes may have observed what the process did earlier in that iteration.
     package var afterTurn: (() -> Void)?
 
     public init(_ process: SimulatedProcess, number: UInt64) {
@@ -89,7 +90,7 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
         endOfTurn.append(LoopTask(work))
     }
 
-    // MARK: Turns
+    // MARK: Iterations
 
     private func timerDue(_ id: TimerID) {
         guard timers.contains(id) else { return }

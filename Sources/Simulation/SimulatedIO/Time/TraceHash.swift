@@ -4,7 +4,7 @@ internal import Model
 /// A running hash of the simulation's events. Two runs of the same seed must end with the same hash.
 public struct TraceHash: Hashable, Sendable {
     public private(set) var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-    /// Number of events.
+    /// The number of events added to the trace hash.
     public private(set) var count = 0
 
     /// Adds an event to the hash. The arity is fixed because allocating an array would cost more than the event itself.
@@ -21,7 +21,8 @@ public struct TraceHash: Hashable, Sendable {
         mix(d)
     }
 
-    /// FNV-1a over whole words, with an xorshift so that the high bits affect the low bits.
+    /// Mixes a value into the hash. Uses FNV-1a over 64-bit words, with an xorshift so that the high bits affect the
+    /// low bits.
     private mutating func mix(_ value: UInt64) {
         hash = (hash ^ value) &* 0x100_0000_01b3
         hash ^= hash >> 29

@@ -9,9 +9,10 @@ struct CommittedLog {
     /// The highest log start offset of any replica. Data below it is neither required nor compared.
     var start = Offset.zero
     var end: Offset { max(fingerprints.last?.nextOffset ?? .zero, unseenEnd) }
-    /// Records below this offset were deleted in the same turn that committed them, so the checker never read them.
+    /// The end of the records that the checker never read, because they were committed and deleted in the same event
+    /// loop iteration. never read them.
     var unseenEnd = Offset.zero
-    /// Epoch of the last batch.
+    /// The leader epoch of the last committed batch.
     var lastEpoch: LeaderEpoch? { fingerprints.last?.leaderEpoch }
 
     /// The offset up to which each leader committed, by leader epoch.

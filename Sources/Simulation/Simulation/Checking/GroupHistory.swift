@@ -99,7 +99,7 @@ public final class GroupHistory {
             if first < least {
                 report(
                     .groupCommitsAreKept,
-                    "\(topicPartition) is read from \(first) by member \(member), though \(least) is committed"
+                    "\(topicPartition): member \(member) started at \(first), below the committed offset \(least)"
                 )
             }
         }

@@ -2,7 +2,7 @@
 ///
 /// The numbers in parentheses refer to the invariants of the public models: Q for the quorum and R for replication.
 public enum Invariant: String, CaseIterable, Sendable {
-    // Quorum invariants, checked on each node after every turn of its metadata loop.
+    // Quorum invariants, checked on each node after every iteration of its metadata loop.
     /// A term has at most one leader (Q1).
     case oneLeaderPerTerm
     /// A voter casts at most one vote per term, including across restarts and votes for itself. Only votes that another
@@ -40,10 +40,10 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// No fenced broker is in an ISR (R10).
     case fencedAreNotInSync
     /// The controller never generates a record that its own validation rejects. That validation protects the cluster,
-    /// but it would hide the bug from all other rules.
+    /// but it would hide the bug from all other invariants.
     case decisionsAreSound
 
-    // Partition invariants, checked on each replica and its disk after every turn of its loop.
+    // Partition invariants, checked on each replica and its disk after every iteration of its loop.
     /// A leader that was fenced and replaced holds no lease and acknowledges no `acks=1` writes.
     case fencedHoldNoLease
     /// A partition has at most one leader per leader epoch.
@@ -151,7 +151,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     case healthyNodesKeepRunning
 }
 
-/// A violation of a rule, with a description of its cause.
+/// A violation of an invariant, with a description of its cause.
 public struct Violation: Hashable, Sendable, CustomStringConvertible {
     public let rule: Invariant
     public let cause: String

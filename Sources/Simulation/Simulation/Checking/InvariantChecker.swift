@@ -35,7 +35,7 @@ public final class InvariantChecker {
     private let leases: LeaseInvariants
     /// The observer of share group traffic, or nil if the run has no share group.
     private var shareObserver: ShareTrafficObserver?
-    /// Called when a rule is violated.
+    /// Called when an invariant is violated.
     public var onViolation: () -> Void = {}
     /// Called when a topic deletion is committed, before most brokers have applied it. This is a good time to produce
     /// to the topic.
@@ -171,7 +171,7 @@ public final class InvariantChecker {
     /// Sets the number of voters in the quorum.
     public func setVoterCount(_ count: Int) { votes.voterCount = count }
 
-    // MARK: Node state, observed after each loop turn
+    // MARK: Node state, observed after each event loop iteration
 
     public func observe(
         _ status: NodeQuorumStatus, of incarnation: Incarnation, voters: () -> [ReplicaKey]

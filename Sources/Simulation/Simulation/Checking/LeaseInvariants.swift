@@ -32,6 +32,8 @@ final class LeaseInvariants {
     /// Returns whether the node is fenced in the newest metadata.
     func isFenced(_ node: BrokerID) -> Bool { fenced[node] != nil }
 
+    /// Reports a violation if a fenced and replaced leader still holds its lease.
+    ///
     /// - Parameter status: The state of a replica on a loop for which `observe` returned true.
     func check(_ status: LocalReplicaStatus, of node: BrokerID) {
         guard status.isLeader, let state = newest.partition(status.key) else { return }

@@ -31,9 +31,9 @@ final class MetadataInvariants {
 
     init(_ violations: ViolationLog) { self.violations = violations }
 
-    /// Replays newly committed batches. Nodes are observed only once per turn, so this replay also finds partition
-    /// states that every node skips. Batches are applied atomically, so `changed` is not called for intermediate states
-    /// within a batch.
+    /// Replays newly committed batches. Nodes are observed only once per event loop iteration, so this replay also
+    /// finds partition states that every node skips. Batches are applied atomically, so `changed` is not called for
+    /// intermediate states within a batch.
     func committed(_ batches: [RecordBatchView]) {
         do {
             for batch in batches where !batch.isControl {
@@ -95,7 +95,8 @@ final class MetadataInvariants {
             return
         }
         keep(content, at: offset)
-        // Nodes are observed once per turn, so a lagging node may expose states that another node skipped.
+        // Nodes are observed once per event loop iteration, so a lagging node may expose states that another node
+        // skipped.
         let isNewest = offset > newest
         newest = max(newest, offset)
         let fenced = image.allBrokers.filter(\.isFenced).map(\.id)

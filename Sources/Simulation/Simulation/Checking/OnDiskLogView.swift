@@ -37,6 +37,8 @@ final class OnDiskLogView {
     private var stableSegmentCount = 0
     private var corruptionCount = 0
 
+    /// Creates a view of one partition's log on a simulated disk.
+    ///
     /// - Parameter path: The partition's directory.
     init(_ disk: SimulatedDisk, _ path: String, _ depth: ContentView) {
         self.disk = disk
@@ -94,7 +96,7 @@ final class OnDiskLogView {
         return found
     }
 
-    /// The records in `range`.
+    /// Returns the fingerprints of the log's records whose offsets are in `range`.
     func records(in range: Range<Offset>) -> [RecordFingerprint] {
         guard let first = fingerprints(in: range).first else { return [] }
         var found: [RecordFingerprint] = []
@@ -173,7 +175,8 @@ final class OnDiskLogView {
         }
     }
 
-    /// Returns a segment for each row, and reuses the fingerprints of files that were already parsed.
+    /// Returns the batch fingerprints of each segment file in `rows`, and reuses the fingerprints of files that were
+    /// already parsed.
     private func fingerprints(of rows: [SegmentFileIndex.Row]) -> [SegmentFingerprints] {
         var cursor = 0
         return rows.map { row in

@@ -41,11 +41,12 @@ final class PartitionCheckState {
     var committed = CommittedLog()
     var tenures: [LeaderEpoch: LeaderTenure] = [:]
     var observations: [InvariantChecker.Incarnation: ReplicaObservation] = [:]
-    /// The state last committed by the controller.
+    /// The partition state that the controller committed most recently.
     var newest: PartitionImage?
     /// Nodes that lost durable data and that the controller has not yet removed from the ISR and ELR.
     var exempted: Set<BrokerID> = []
-    /// The partition epoch at which the controller removed each such node.
+    /// For each node that lost durable data, the partition epoch at which the controller removed it from the ISR and
+    /// ELR.
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]

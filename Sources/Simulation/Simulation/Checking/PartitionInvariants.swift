@@ -102,6 +102,8 @@ final class PartitionInvariants {
 
     // MARK: Replica state
 
+    /// Checks the replication invariants against the current state of one replica.
+    ///
     /// - Parameter committed: Returns the partition state that the controller committed at a partition epoch.
     func observe(
         _ status: LocalReplicaStatus, of incarnation: InvariantChecker.Incarnation,
@@ -290,9 +292,9 @@ final class PartitionInvariants {
 }
 
 extension LocalReplicaStatus {
-    /// Reconstructs the state of a leader that advanced the high watermark and lost leadership in the same turn. The
-    /// ISR that it used was not observed. That ISR was either the previously observed one or one committed later in the
-    /// same leader epoch, so this method uses their intersection.
+    /// Reconstructs the state of a leader that advanced the high watermark and lost leadership in the same event loop
+    /// iteration. The ISR that it used was not observed. That ISR was either the previously observed one or one
+    /// committed later in the same leader epoch, so this method uses their intersection.
     fileprivate func asLeader(
         _ before: PartitionCheckState.ReplicaObservation,
         _ committed: (PartitionEpoch) -> PartitionImage?

@@ -162,6 +162,8 @@ public final class ProduceConsumeHistory {
         reads[slot] = text
     }
 
+    /// Parses a consumed record value and checks that a producer sent it.
+    ///
     /// - Returns: The parsed value, or nil if no producer sent it to this partition.
     @discardableResult
     private func checkSent(
@@ -173,7 +175,7 @@ public final class ProduceConsumeHistory {
             return value
         }
         report(
-            .onlyWhatWasSent, "\(topicPartition)@\(offset.rawValue): \(text) was never sent there")
+            .onlyWhatWasSent, "\(topicPartition)@\(offset.rawValue): \(text) was never produced there")
         return nil
     }
 

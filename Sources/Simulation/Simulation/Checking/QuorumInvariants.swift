@@ -40,7 +40,7 @@ final class QuorumInvariants {
 
     /// How long a superseded leader may keep leading: 1.5 fetch timeouts plus half a second.
     private static let steppingDownMax = Duration.seconds(2)
-    /// A longer gap between two turns means that the process was paused.
+    /// The longest normal gap between two event loop iterations. A longer gap means that the process was paused.
     private static let turnGapMax = Duration.milliseconds(400)
 
     init(_ disks: NodeDiskRegistry, _ violations: ViolationLog) {
@@ -48,6 +48,8 @@ final class QuorumInvariants {
         self.violations = violations
     }
 
+    /// Checks the quorum invariants against the current state of one node.
+    ///
     /// - Parameter voters: Called only when new records are committed.
     /// - Returns: True if this is the first observation of the term's leader.
     func observe(
@@ -66,7 +68,7 @@ final class QuorumInvariants {
         if let before { checkMonotonicity(before, status, incarnation) }
         let isNewLeader = status.isLeader && checkLeader(status, incarnation)
         if let end = status.highWatermark, end != before?.highWatermark {
-            // A leader may commit and step down in the same turn.
+            // A leader may commit and step down in the same event loop iteration.
             let term =
                 status.isLeader ? status.term : before.flatMap { $0.isLeader ? $0.term : nil }
             if let term, end > committed.end {
@@ -118,7 +120,7 @@ final class QuorumInvariants {
         guard before >= status.highWatermark ?? .zero else { return }
         violations.report(
             .votersChangeOneByOne,
-            "leader \(incarnation.node.rawValue) writes voters at \(status.votersOffset.rawValue), and those "
+            "leader \(incarnation.node.rawValue) appended voters at \(status.votersOffset.rawValue), but those "
                 + "at \(before.rawValue) are not committed")
     }
 
@@ -177,7 +179,7 @@ final class QuorumInvariants {
         onCommit(batches)
         for batch in batches { committedVoters = Self.voters(in: batch) ?? committedVoters }
         // The latest voter set applies whether or not it is committed (KIP-853). The leader may have appended a new set
-        // in this turn, before or after the commit, so a majority of either set is accepted.
+        // in this event loop iteration, before or after the commit, so a majority of either set is accepted.
         let sets = [committedVoters ?? voters, voters]
         let holders = sets.map { self.holders(of: from..<end, among: $0) }
         if let epoch = committed.lastEpoch, epoch.rawValue != term.rawValue {

@@ -6,10 +6,10 @@ public import SimulatedIO
 public final class Timeline: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The maximum number of lines retained.
+    /// The maximum number of lines that the timeline retains.
     static let linesMax = 20_000
 
-    /// Whether lines are recorded.
+    /// Whether the timeline records new lines.
     public var isRecording = true
     private let time: VirtualTime
     private let start: Instant

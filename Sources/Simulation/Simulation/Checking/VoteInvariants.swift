@@ -126,6 +126,8 @@ final class VoteInvariants {
         }
     }
 
+    /// Records an observed vote and checks that the voter votes only once in the term.
+    ///
     /// - Parameter directoryID: The directory that stores the vote, or nil for the node's current one. A vote cast
     ///   before a disk was replaced may arrive after the replacement.
     func recordVote(

@@ -15,6 +15,8 @@ final class DirectProducer: @unchecked Sendable {
 
     init(on host: SimulatedClientHost) { self.host = host }
 
+    /// Produces one record with `acks=1` to the given node.
+    ///
     /// - Parameter acknowledged: Called with the record's offset if the node acknowledges it.
     func write(
         _ text: String, to key: PartitionKey, on node: BrokerID,

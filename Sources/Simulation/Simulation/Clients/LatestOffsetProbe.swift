@@ -16,6 +16,8 @@ final class LatestOffsetProbe: @unchecked Sendable {
         checker = cluster.checker
     }
 
+    /// Requests the partition's latest offset from its leader and checks the result.
+    ///
     /// - Parameter acknowledged: The end offset of the records acknowledged so far.
     func sendProbe(_ leadership: ObservedLeadership, acknowledged: Offset) {
         host.run { [self] in

@@ -13,6 +13,8 @@ public final class LeaderEpochProbe: @unchecked Sendable {
     private let report: (String) -> Void
     private var driver: ClientDriver?
 
+    /// Creates a leader epoch probe that runs on `host`.
+    ///
     /// - Parameter report: Called when the leader serves a request that it should have rejected.
     init(on host: SimulatedClientHost, report: @escaping (String) -> Void) {
         self.host = host

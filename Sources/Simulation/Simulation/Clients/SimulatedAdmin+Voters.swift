@@ -5,6 +5,8 @@ internal import WireMessages
 
 /// Admin operations that change the quorum's voter set (KIP-853).
 extension SimulatedAdmin {
+    /// Adds a voter to the metadata quorum with AddRaftVoter.
+    ///
     /// - Parameter waitsForCommit: If true, the leader responds when the new voter set is committed rather than
     ///   appended.
     func addVoter(

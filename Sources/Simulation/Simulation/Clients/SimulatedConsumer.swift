@@ -15,7 +15,7 @@ public final class SimulatedConsumer: @unchecked Sendable {
     private var driver: ClientDriver?
     /// The records read so far, by partition.
     public private(set) var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
-    /// Called for each record.
+    /// A callback that is invoked for each record that the consumer receives.
     var onRecord: (String, Offset, TopicPartition) -> Void = { _, _, _ in }
     /// Called when the consumer receives a corrupt batch.
     var onCorruptBatch: (String) -> Void = { _ in }

@@ -24,9 +24,11 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
     private var isLeaving = false
     /// If true, the member accepts every record promptly.
     private var acceptsEverything = false
-    /// Called for each record.
+    /// A callback that is invoked for each record that the consumer receives.
     var onRecord: (String, TopicPartition, Offset) -> Void = { _, _, _ in }
 
+    /// Creates a simulated share group member.
+    ///
     /// - Parameter lockDuration: The duration of the acquisition lock.
     init(
         on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier,

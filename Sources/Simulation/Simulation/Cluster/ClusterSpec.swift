@@ -24,21 +24,21 @@ public struct ClusterSpec: Sendable {
     public var directoryCount = 1
     /// If true, each broker has its own rack and consumers fetch from the replica in their rack (KIP-392).
     public var fetchesFromFollowers = false
-    /// Controller listeners have their own event loop, as in a real process. Otherwise they share the data loops,
-    /// which keeps the histories of recorded seeds.
+    /// If true, controller listeners have their own event loop, as in a real process. Otherwise they share the data
+    /// loops, which keeps the histories of recorded seeds.
     public var hasControllerListenerLoop = false
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []
     /// Additional `server.properties` lines for broker-only nodes.
     public var brokerSettings: [String] = []
 
-    /// Returns a plan with `count` nodes that are both broker and controller.
+    /// Returns a cluster specification with `count` nodes that are both broker and controller.
     public static func combined(_ count: Int) -> ClusterSpec {
         ClusterSpec(
             members: (1...count).map { Member(id: BrokerID(Int32($0)), role: .combined) })
     }
 
-    /// Returns a plan with dedicated controllers and brokers. The controllers get the lowest ids.
+    /// Returns a cluster specification with dedicated controllers and brokers. The controllers get the lowest ids.
     public static func separate(controllers: Int, brokers: Int) -> ClusterSpec {
         ClusterSpec(
             members: (1...controllers + brokers).map {

@@ -239,8 +239,8 @@ public final class SimulatedNode: @unchecked Sendable {
             var index = 0
             server.forEachReplica(on: loop) { summary, status in
                 defer { index += 1 }
-                // If the power failed in this turn, check only leaders. A leader may already have exposed its high
-                // watermark. A follower has not, and its disk has just lost some of the data below it.
+                // If the power failed in this event loop iteration, check only leaders. A leader may already have
+                // exposed its high watermark. A follower has not, and its disk has just lost some of the data below it.
                 guard summary.isLeader || loop.process.isAlive else { return }
                 if isSuspect { checker.checkLease(status(), of: incarnation.node) }
                 if index < seen.count {

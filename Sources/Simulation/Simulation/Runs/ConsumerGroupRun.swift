@@ -2,8 +2,8 @@ internal import Client
 internal import Model
 internal import SimulatedIO
 
-/// The consumer group run for one seed. Members join, leave and crash while brokers are killed and paused. After all
-/// faults are healed, all partitions must be assigned and fully consumed within a bounded time.
+/// The consumer group simulation for one seed. Members join, leave and crash while brokers are killed and paused. After
+/// all faults are healed, all partitions must be assigned and fully consumed within a bounded time.
 public final class ConsumerGroupRun {
     /// The rebalance protocol that the members use.
     public enum Kind: String, CaseIterable, Sendable {
@@ -19,8 +19,8 @@ public final class ConsumerGroupRun {
         /// Threads of a Kafka Streams application, which are assigned tasks (KIP-1071).
         case streams
 
-        /// The kinds that a seed can select. `streams` was added later and is excluded, so existing seeds keep their
-        /// histories.
+        /// The rebalance protocols that a seed can select. `streams` was added later and is excluded, so existing seeds
+        /// keep their histories.
         static let drawn = allCases.filter { $0 != .streams }
     }
 
@@ -79,7 +79,7 @@ public final class ConsumerGroupRun {
 
     deinit { cluster.end() }
 
-    /// A one-line summary of the run.
+    /// A one-line summary of the simulation run.
     public var summary: String {
         "\(cluster.verdict), \(kind) group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
@@ -89,7 +89,7 @@ public final class ConsumerGroupRun {
 
     // MARK: Running
 
-    /// Runs the seed to completion or to the first violation.
+    /// Runs the simulation until it completes or an invariant is violated.
     public func execute() {
         cluster.runScenario(workload, faultTime: Self.faultTime, faultIntervals: 300...3_000) {
             workload.start(1, every: .milliseconds(50))

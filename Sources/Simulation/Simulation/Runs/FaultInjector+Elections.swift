@@ -24,7 +24,7 @@ extension FaultInjector {
         guard cluster.time.now < stormUntil, cluster.randomInt(0...1) == 0 else { return }
         let losesPower = cluster.randomInt(0...1) == 0
         let delay = cluster.time.microseconds(100...60_000)
-        // Defer the crash, because this callback runs in the middle of another node's turn.
+        // Defer the crash, because this callback runs in the middle of another node's event loop iteration.
         cluster.time.schedule(after: .microseconds(1)) { [weak self] in
             guard let self, let node = cluster.nodes.first(where: { $0.id == voter }) else {
                 return

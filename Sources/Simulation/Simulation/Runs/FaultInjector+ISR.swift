@@ -67,7 +67,8 @@ extension FaultInjector {
         }
     }
 
-    /// Runs `injectFault` after a short delay, because the request is sent in the middle of a node's turn.
+    /// Runs `injectFault` after a short delay, because the request is sent in the middle of a node's event loop
+    /// iteration.
     private func soon(_ injectFault: @escaping () -> Void) {
         cluster.time.schedule(after: cluster.time.microseconds(1...2_000)) { [weak self] in
             if self?.isOver == false { injectFault() }

@@ -39,9 +39,9 @@ final class FaultInjector {
     private let lacksDescriptors: Bool
     /// The state of the checkpoint fault. Nil in most runs.
     var checkpointFault: CheckpointFault?
-    /// Until this time, voters may crash right after they grant a vote.
+    /// The end of the election storm. Until then, voters may crash right after they grant a vote.
     var stormUntil = Instant.zero
-    /// Until this time, no fault is injected into ISR expansions.
+    /// The earliest time at which the next fault may be injected into an ISR expansion.
     var nextISRFaultTime = Instant.zero
     /// True once fault injection has ended.
     private(set) var isOver = false

@@ -1,8 +1,8 @@
 internal import Model
 internal import SimulatedIO
 
-/// The general fault injection run for one seed. A cluster under load undergoes faults and admin operations, and must
-/// recover completely after all faults are healed.
+/// The general fault injection simulation for one seed. A cluster under load undergoes faults and admin operations, and
+/// must recover completely after all faults are healed.
 public final class FaultRun {
     /// The cluster size and duration of a run.
     public struct Size: Equatable, Sendable {
@@ -46,6 +46,8 @@ public final class FaultRun {
     private let latestOffsetProbe: LatestOffsetProbe
     private let staleLeaderProbe: StaleLeaderProbe
 
+    /// Creates a simulation run that has not started yet.
+    ///
     /// - Parameter recordsTimeline: Whether to record the timeline.
     public init(seed: UInt64, _ size: Size = Size(), recordsTimeline: Bool = true) {
         var random = PRNG(seed: ~seed)
@@ -186,7 +188,7 @@ public final class FaultRun {
 
     deinit { cluster.end() }
 
-    /// A one-line summary of the run.
+    /// A one-line summary of the simulation run.
     public var summary: String {
         let first = cluster.checker.violations.first.map { "FAILED \($0.rule)" }
         let acknowledged = workloads.reduce(0) { $0 + $1.history.acknowledgedCount }
@@ -200,7 +202,7 @@ public final class FaultRun {
 
     // MARK: Running
 
-    /// Runs the seed to completion or to the first violation.
+    /// Runs the simulation until it completes or an invariant is violated.
     public func execute() {
         if begin() {
             if features.isolatesLeader {

@@ -1,33 +1,33 @@
 internal import Model
 
 /// The optional features and faults of a `FaultRun`. Every third seed chooses most of them with a separate random
-/// generator, so adding a trait does not change the histories of the other seeds.
+/// generator, so adding a feature does not change the histories of the other seeds.
 struct FaultRunFeatures {
-    /// Bits flip on disk, and the scrubber runs continuously.
+    /// If true, random bits flip on disk and the log scrubber runs continuously.
     private(set) var flipsBits = false
-    /// A topic is compacted.
+    /// If true, the simulation includes a compacted topic.
     private(set) var compacts = false
-    /// Brokers have two log directories that can fail independently, and replicas move between them.
+    /// If true, brokers have two log directories that can fail independently, and replicas move between them.
     private(set) var hasTwoDirectories = false
-    /// Partitions are reassigned between brokers.
+    /// If true, partitions are reassigned between brokers during the simulation.
     private(set) var reassigns = false
-    /// Controllers are removed from the voter set and added back.
+    /// If true, controllers are removed from the voter set and added back.
     private(set) var changesVoters = false
-    /// A topic has size-based retention and receives DeleteRecords requests.
+    /// If true, one topic has size-based retention and receives DeleteRecords requests.
     private(set) var hasRetention = false
-    /// A topic has `retention.bytes=0` and few writes, so its logs are usually empty.
+    /// If true, one topic has `retention.bytes=0` and few writes, so its logs are usually empty.
     private(set) var hasZeroRetention = false
-    /// Consumers fetch from the replica in their rack (KIP-392).
+    /// If true, consumers fetch from the replica in their rack (KIP-392).
     private(set) var fetchesFromFollowers = false
-    /// The power often fails soon after a log truncation.
+    /// If true, a node often loses power soon after a log truncation.
     private(set) var losesPowerAfterTruncation = false
-    /// Checkpoint writes fail or hang for a while, although all other writes succeed.
+    /// If true, checkpoint writes fail or hang for a while, although all other writes succeed.
     private(set) var failsCheckpoints = false
-    /// Faults are timed to coincide with changes of the ISR or of `min.insync.replicas`.
+    /// If true, faults are timed to coincide with changes of the ISR or of `min.insync.replicas`.
     let targetsISRChanges: Bool
-    /// Nodes occasionally run low on file descriptors.
+    /// If true, nodes occasionally run low on file descriptors.
     let lacksDescriptors: Bool
-    /// The run starts with an `IsolatedLeaderCheck`.
+    /// If true, the simulation starts with an `IsolatedLeaderCheck`.
     let isolatesLeader: Bool
 
     /// The padding of each record in the durable topics. A record that spans several sectors can be torn in the middle.
@@ -54,7 +54,7 @@ struct FaultRunFeatures {
         failsCheckpoints = random.below(2) > 0
     }
 
-    /// Lines of `server.properties`.
+    /// The `server.properties` lines that the enabled features require.
     var settings: [String] {
         (flipsBits ? ["log.scrub.interval.ms=2000"] : [])
             + (compacts
@@ -71,7 +71,7 @@ struct FaultRunFeatures {
     /// more than one segment, and that must happen early for a restart to encounter them.
     var compactedSegmentBytes: String { failsCheckpoints ? "2048" : "4096" }
 
-    /// The enabled traits as text, for a seed's report.
+    /// The enabled features as text, for a seed's report.
     var description: String {
         let labels: [(Bool, String)] = [
             (flipsBits, "bits flip"), (compacts, "compaction"),

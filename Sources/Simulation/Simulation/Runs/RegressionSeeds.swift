@@ -1,7 +1,7 @@
 /// Seeds that failed in the past, each with the bug that it found. They are rerun for every change.
 ///
-/// Changing how the simulator draws random numbers changes the histories of these seeds. For that reason, a bug that
-/// can be reproduced in a single state machine also has a unit test there.
+/// Changing how the simulator generates random numbers changes the histories of these seeds. For that reason, a bug
+/// that can be reproduced in a single state machine also has a unit test there.
 public enum RegressionSeeds {
     /// The regression seeds, each with the kind and size in which it failed.
     public static let found: [(config: SimulationConfig, bug: String)] =
@@ -16,7 +16,7 @@ public enum RegressionSeeds {
         (45, "a last leader whose disk was replaced never rejoined its partition"),
         (46, "same bug as the previous seed"), (49, "same bug as the previous seed"),
         (69, "the checker trusted a follower's in-memory state after a power loss"),
-        (97, "the checker missed a commit in the turn in which the leader stepped down"),
+        (97, "the checker missed a commit made just before the leader stepped down"),
         (101, "a broker behind a cut link kept its lease while a reset got it fenced"),
         (130, "the checker did not keep the contents of a replaced disk"),
         (163, "the checker treated a batch with a torn offset as part of the log"),

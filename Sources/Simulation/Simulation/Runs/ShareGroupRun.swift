@@ -1,9 +1,9 @@
 internal import Model
 internal import SimulatedIO
 
-/// The share group run for one seed. Members accept, release and reject records, and they join, leave, crash and lose
-/// power while brokers are killed, paused and isolated. After all faults are healed, every record must be acknowledged
-/// or archived.
+/// The share group simulation for one seed. Members accept, release and reject records, and they join, leave, crash and
+/// lose power while brokers are killed, paused and isolated. After all faults are healed, every record must be
+/// acknowledged or archived.
 ///
 /// In half of the seeds, the group uses `read_committed` and a transactional producer writes to its topic.
 public final class ShareGroupRun {
@@ -80,7 +80,7 @@ public final class ShareGroupRun {
 
     deinit { cluster.end() }
 
-    /// A one-line summary of the run.
+    /// A one-line summary of the simulation run.
     public var summary: String {
         "\(cluster.verdict), share group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
@@ -90,7 +90,7 @@ public final class ShareGroupRun {
 
     // MARK: Running
 
-    /// Runs the seed to completion or to the first violation.
+    /// Runs the simulation until it completes or an invariant is violated.
     public func execute() {
         // An isolated leader is replaced only after its broker session expires, so wait longer between faults.
         let faultIntervals = victim == .isolatedLeader ? 3_000...5_000 : 200...2_000

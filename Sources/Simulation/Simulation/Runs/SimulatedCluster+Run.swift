@@ -14,7 +14,7 @@ extension SimulatedCluster {
         checker.onViolation = { [time] in time.halt() }
     }
 
-    /// The outcome of the run: `ok`, or `FAILED` followed by the first violated rule.
+    /// The outcome of the run: `ok`, or `FAILED` followed by the first violated invariant.
     var verdict: String { checker.violations.first.map { "FAILED \($0.rule)" } ?? "ok" }
 
     /// Executes a run to completion or to the first violation.

@@ -5,6 +5,8 @@ public struct SimulationConfig: Equatable, Sendable {
     /// The size of the run. It applies only to the kind `faults`.
     public let size: FaultRun.Size
 
+    /// Creates the parameters of a simulation run for `seed`.
+    ///
     /// - Parameter kind: The kind of run, or nil to derive it from the seed.
     public init(_ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultRun.Size = .init()) {
         self.seed = seed
@@ -23,6 +25,8 @@ public struct SimulationConfig: Equatable, Sendable {
         return arguments
     }
 
+    /// Creates a simulation run that has not started yet.
+    ///
     /// - Parameter recordsTimeline: Whether to record the timeline.
     func makeRun(recordsTimeline: Bool) -> any SimulationRun {
         switch kind {

@@ -1,9 +1,9 @@
 /// A complete simulation of one seed, from cluster startup to final verification.
 protocol SimulationRun: AnyObject {
     var cluster: SimulatedCluster { get }
-    /// A one-line summary of the run.
+    /// A one-line summary of the simulation run.
     var summary: String { get }
-    /// Runs the seed to completion or to the first violation.
+    /// Runs the simulation until it completes or an invariant is violated.
     func execute()
 }
 
@@ -28,7 +28,7 @@ public enum SimulationKind: String, Sendable {
     case groups = "--groups"
     case transactions = "--transactions"
     case shares = "--shares"
-    /// Runs only when requested explicitly. No seed selects it by default.
+    /// The streams group simulation. It runs only when requested explicitly, and no seed selects it by default.
     case streams = "--streams"
     /// All disks or all links are slow at once. Not part of the default mix.
     case slow = "--slow"

@@ -1,14 +1,15 @@
 internal import Model
 internal import SimulatedIO
 
-/// One seed of correlated slowness: all disks or all links become slow, and then the active controller is killed.
+/// The slow cluster simulation for one seed. All disks or all links become slow, and then the active controller is
+/// killed.
 ///
-/// The liveness check runs while the condition lasts. Every partition must accept writes with `acks=all` and with
+/// The liveness check runs while the slowdown lasts. Every partition must accept writes with `acks=all` and with
 /// `acks=1`, the quorum must keep its leader, and the killed node must rejoin. Afterwards failover must be fast again.
 public final class SlowClusterRun {
     /// How long the quorum must keep one leader, and the brokers must stay unfenced.
     static let stablePeriod = Duration.seconds(15)
-    /// How long after the condition has ended the timeouts must be back to normal.
+    /// The time after the slowdown ends within which the timeouts must return to normal.
     static let calmPeriod = Duration.seconds(10)
     /// How long the election of a controller may take with normal timeouts.
     static let fastElectionMax = Duration.seconds(3)
@@ -18,7 +19,7 @@ public final class SlowClusterRun {
     private let workloads: [Workload]
 
     /// - Parameters:
-    ///   - slowness: The condition, or nil to draw it from the seed.
+    ///   - slowness: The slowdown to apply, or nil to derive it from the seed.
     ///   - recordsTimeline: Whether the timeline is kept.
     public init(seed: UInt64, _ slowness: SlowdownCondition? = nil, recordsTimeline: Bool = true) {
         self.slowness = slowness ?? .random(seed: seed)
@@ -38,7 +39,7 @@ public final class SlowClusterRun {
 
     deinit { cluster.end() }
 
-    /// One line with the result.
+    /// A one-line summary of the simulation run.
     public var summary: String {
         let first = cluster.checker.violations.first.map { "FAILED \($0.rule)" }
         return "\(first ?? "ok"), \(cluster.plan.description), \(slowness.description), "
@@ -47,11 +48,11 @@ public final class SlowClusterRun {
             + String(cluster.time.trace.hash, radix: 16)
     }
 
-    /// Runs the seed to its end, or to the first violation.
+    /// Runs the simulation until it completes or an invariant is violated.
     public func execute() {
         cluster.start()
-        guard expect(cluster.waitUntilAllServing(within: .seconds(10)), "the nodes do not start"),
-            expect(workloads.allSatisfy { $0.createTopic() }, "the topics are not created")
+        guard expect(cluster.waitUntilAllServing(within: .seconds(10)), "the nodes did not start"),
+            expect(workloads.allSatisfy { $0.createTopic() }, "the topics were not created")
         else { return }
         workloads[0].start(1, every: .milliseconds(300), kind: .idempotent)
         workloads[1].start(1, every: .milliseconds(600), kind: .acksOne)
@@ -65,9 +66,9 @@ public final class SlowClusterRun {
         let hasRejoined = cluster.time.advance(atMost: slowness.recoveryTimeout * 2) {
             controller.isServing && cluster.checker.unhealthyReason == nil
         }
-        guard expect(hasRejoined, "the killed node does not rejoin"), recovers() else { return }
+        guard expect(hasRejoined, "the killed node did not rejoin"), recovers() else { return }
         for workload in workloads {
-            guard expect(workload.stop(), "the producers do not finish") else { return }
+            guard expect(workload.stop(), "the producers did not finish") else { return }
         }
         for workload in workloads { workload.check() }
     }
@@ -91,19 +92,19 @@ public final class SlowClusterRun {
         workloads.flatMap(\.partitions).map { cluster.checker.leadership(of: $0)?.epoch }
     }
 
-    /// Numbers that grow with the acknowledgements of each partition.
+    /// Per-partition counters that increase whenever records are acknowledged.
     private var progress: [Int64] {
         workloads[0].partitions.map { workloads[0].history.end(of: $0).rawValue }
             + [Int64(workloads[1].history.acknowledgedCount)]
     }
 
-    /// Ends the condition, and checks that a frozen controller is replaced as quickly as before it.
+    /// Ends the slowdown and checks that a paused controller is replaced as quickly as in a healthy cluster.
     private func recovers() -> Bool {
         cluster.heal()
         for node in cluster.nodes { node.disk.recover() }
         cluster.time.advance(Self.calmPeriod)
         guard let controller = cluster.controller else {
-            return expect(false, "no controller after the condition has ended")
+            return expect(false, "no controller was elected after the slowdown ended")
         }
         let terms = cluster.checker.leaderCount
         controller.pause()
@@ -111,7 +112,7 @@ public final class SlowClusterRun {
             cluster.checker.leaderCount > terms
         }
         controller.resume()
-        return expect(isReplaced, "the timeouts stay long after the condition has ended")
+        return expect(isReplaced, "failover was still slow after the slowdown ended")
     }
 
     private func expect(_ holds: Bool, _ otherwise: String) -> Bool {

@@ -1,18 +1,18 @@
 internal import Model
 public import SimulatedIO
 
-/// A condition that affects all nodes of a cluster at once.
+/// A disk or network slowdown that affects all nodes of a cluster at once.
 public enum SlowdownCondition: Equatable, Sendable {
-    /// Every sync takes this long.
+    /// Slow disks, on which every fsync takes the given time.
     case disks(sync: Duration)
     /// Every link between nodes has this round-trip time. A connection attempt takes two more round trips, as with TLS.
     case links(roundTrip: Duration)
     /// Every connection attempt between nodes first waits this long for the name server.
     case nameServer(lookup: Duration)
-    /// No sync completes for this long. The condition ends by itself.
+    /// Stalled disks, on which no fsync completes for the given time. The stall ends by itself.
     case stalledDisks(Duration)
 
-    /// Draws a condition. Consecutive seeds take the four kinds in turn.
+    /// Returns a random slowdown. Consecutive seeds cycle through the four kinds.
     static func random(seed: UInt64) -> SlowdownCondition {
         var random = PRNG(seed: ~seed)
         func milliseconds(_ range: ClosedRange<Int>) -> Duration {
@@ -26,7 +26,7 @@ public enum SlowdownCondition: Equatable, Sendable {
         }
     }
 
-    /// How long a failover may take under this condition.
+    /// How long a failover may take during this slowdown.
     var recoveryTimeout: Duration {
         switch self {
         case .disks(let delay), .links(let delay): .seconds(45) + delay * 50
@@ -46,7 +46,8 @@ public enum SlowdownCondition: Equatable, Sendable {
 }
 
 extension SimulatedCluster {
-    /// Applies a condition to all nodes. `heal` ends it for links, and `SimulatedDisk.recover` for disks.
+    /// Applies a slowdown to all nodes. `SimulatedNetwork.healAll` ends it for links, and `SimulatedDisk.recover` for
+    /// disks.
     public func slowDown(_ slowness: SlowdownCondition) {
         timeline.add(slowness.description)
         switch slowness {

@@ -2,9 +2,9 @@ internal import Client
 internal import Model
 internal import SimulatedIO
 
-/// The transaction run for one seed. Producers crash and are replaced under the same transactional id while brokers are
-/// killed, paused and isolated. After all faults are healed, each producer must commit a transaction to all partitions,
-/// and all committed records must be read.
+/// The transaction simulation for one seed. Producers crash and are replaced under the same transactional id while
+/// brokers are killed, paused and isolated. After all faults are healed, each producer must commit a transaction to all
+/// partitions, and all committed records must be read.
 public final class TransactionRun {
     static let faultTime = Duration.seconds(20)
     static let convergenceTimeout = Duration.seconds(60)
@@ -20,6 +20,8 @@ public final class TransactionRun {
     private var incarnationCount = 0
     private var faultCount = 0
 
+    /// Creates a simulation run that has not started yet.
+    ///
     /// - Parameter recordsTimeline: Whether to record the timeline.
     public init(seed: UInt64, recordsTimeline: Bool = true) {
         var plan = ClusterSpec.combined(3)
@@ -37,7 +39,7 @@ public final class TransactionRun {
 
     deinit { cluster.end() }
 
-    /// A one-line summary of the run.
+    /// A one-line summary of the simulation run.
     public var summary: String {
         "\(cluster.verdict), transactions, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(history.commitCount) committed, "
@@ -47,7 +49,7 @@ public final class TransactionRun {
 
     // MARK: Running
 
-    /// Runs the seed to completion or to the first violation.
+    /// Runs the simulation until it completes or an invariant is violated.
     public func execute() {
         cluster.runScenario(workload, faultTime: Self.faultTime, faultIntervals: 200...2_000) {
             let reader = workload.makeReader(isolation: .readCommitted)

@@ -8,7 +8,7 @@ enum LeaderElectionStrategy: Sendable {
     case preferred
     /// Elects from the ISR, then from the ELR, then the last known leader.
     case clean
-    /// Behaves like `clean`, then falls back to any active replica. Acknowledged records may be lost.
+    /// Tries a clean election first, then falls back to any active replica. Acknowledged records may be lost.
     case unclean
     /// Elects the first member of the ISR, in the order given by the leader that is stepping down.
     case successor

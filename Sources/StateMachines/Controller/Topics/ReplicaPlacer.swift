@@ -25,6 +25,8 @@ struct ReplicaPlacer {
     private let usable: Int
     private let unfencedCount: Int
 
+    /// Creates a placer that starts at a random rack and broker.
+    ///
     /// - Parameter brokers: All registered brokers. Those in controlled shutdown or with all directories cordoned are
     ///   skipped.
     init(_ brokers: [BrokerRegistration], random: inout PRNG) {

@@ -6,7 +6,8 @@ public struct TargetAssignment<Assignment: Equatable & Sendable>: Equatable, Sen
     let number: UInt64
     let epoch: Int32
     private var assignments: [Identifier: Assignment] = [:]
-    /// Keyed by instance ID, because a static member may rejoin with a new member ID before the target is applied.
+    /// The target assignments of static members. They are keyed by instance ID, because a static member may rejoin with
+    /// a new member ID before the target is applied.
     private var staticAssignments: [Identifier: Assignment] = [:]
 
     init(group: Identifier, number: UInt64, epoch: Int32) {
@@ -31,7 +32,8 @@ struct InFlightTargetAssignments: Sendable {
     private var inFlightTargets: [Identifier: UInt64] = [:]
     private var next: UInt64 = 1
 
-    /// Registers a computation and returns its task number, or nil if the group already has one in flight.
+    /// Registers a target assignment computation and returns its task number, or nil if the group already has one in
+    /// flight.
     mutating func begin(_ group: Identifier) -> UInt64? {
         guard inFlightTargets[group] == nil else { return nil }
         inFlightTargets[group] = next
@@ -39,7 +41,7 @@ struct InFlightTargetAssignments: Sendable {
         return next
     }
 
-    /// Unregisters a computation. Returns false if its group was deleted in the meantime.
+    /// Unregisters a target assignment computation. Returns false if its group was deleted in the meantime.
     mutating func end(_ group: Identifier, _ number: UInt64) -> Bool {
         guard inFlightTargets[group] == number else { return false }
         inFlightTargets[group] = nil

@@ -11,6 +11,8 @@ struct SimpleAssignor {
     /// The target assignment of each member, in the order of the input members.
     private(set) var result: [PartitionSet]
 
+    /// Computes the target assignment of a share group.
+    ///
     /// - Parameters:
     ///   - members: The members, sorted by ID so that the result is deterministic.
     ///   - assignable: The partitions to assign.

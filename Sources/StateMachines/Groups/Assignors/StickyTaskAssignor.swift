@@ -18,7 +18,7 @@ struct AssignableStreamsMember: Equatable, Sendable {
 /// task, because that would add no copy of the state. With `rack.aware.assignment.tags`, standbys go first to processes
 /// whose tag values differ from those of the processes that already have the task.
 struct StickyTaskAssignor {
-    /// The threads of one process.
+    /// A Kafka Streams process, whose stream threads are members of the group.
     private struct Process {
         let tags: [Identifier: Identifier]
         var members: [Int] = []
@@ -39,6 +39,8 @@ struct StickyTaskAssignor {
     /// The members that previously had each task as a standby or warm-up task.
     private var previousStandbys: [TaskID: [Int]] = [:]
 
+    /// Creates an assignor for the members of a streams group.
+    ///
     /// - Parameter members: The members, sorted by ID.
     init(_ members: [AssignableStreamsMember]) {
         self.members = members
@@ -92,6 +94,8 @@ struct StickyTaskAssignor {
         private let least: Int
         private var extra: Int
 
+        /// Creates a quota that divides `total` tasks evenly among the members.
+        ///
         /// - Parameter counts: The number of tasks already assigned to each member.
         init(_ total: Int, among counts: [Int]) {
             least = total / counts.count

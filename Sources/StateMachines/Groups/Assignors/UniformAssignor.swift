@@ -11,7 +11,7 @@ internal import Model
 struct UniformAssignor {
     private let members: [AssignableMember]
     private let topics: [AssignableTopic]
-    /// Partitions of each member, by index of the member.
+    /// The partitions assigned to each member so far, indexed like the member list.
     private var owned: [PartitionSet]
     private var counts: [Int]
     /// Indices of the members that subscribe to each topic.

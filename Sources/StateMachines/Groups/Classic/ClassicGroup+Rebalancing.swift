@@ -244,7 +244,7 @@ extension ClassicGroup {
         }
     }
 
-    /// Members that did not fetch their assignment in time are removed.
+    /// Handles the sync timeout by removing the members that did not send SyncGroup in time.
     mutating func syncTimedOut(_ context: inout GroupEventContext) {
         defer { assertInvariants() }
         guard let due = syncDeadline, due <= context.now else { return }

@@ -108,8 +108,8 @@ extension ClassicGroup {
     /// The protocol type of consumers.
     static let consumerType: Identifier = "consumer"
 
-    /// The most array elements that one step of a group decodes from member metadata. The limits on a request do not
-    /// cover them, because the request carries the metadata as opaque bytes.
+    /// The maximum number of array elements that a group decodes from its members' subscriptions in one operation.
+    /// Request size limits do not cover them, because JoinGroup carries subscriptions as opaque bytes.
     static let subscriptionEntriesMax = 1_000_000
 
     /// Decodes a consumer's subscription from its protocol metadata. Returns nil if it is malformed.

@@ -29,7 +29,7 @@ struct ClassicGroup: Sendable {
         case completing
         case stable
 
-        /// Kafka's name of the state.
+        /// The group state as Kafka names it, such as `PreparingRebalance`.
         var name: String {
             switch self {
             case .empty: "Empty"
@@ -45,7 +45,7 @@ struct ClassicGroup: Sendable {
     let id: Identifier
     var phase = Phase.empty
     var generation: Int32 = 0
-    /// `consumer`, or another protocol type such as `connect`. Nil for a group that only stores offsets.
+    /// The group's protocol type, such as `consumer` or `connect`. It is nil for a group that only stores offsets.
     var protocolType: Identifier?
     /// The protocol selected for this generation.
     var protocolName: Identifier?
@@ -61,9 +61,9 @@ struct ClassicGroup: Sendable {
     var protocolSupportCounts: [Identifier: Int] = [:]
     /// How many members wait for the join phase to end.
     var awaitingJoin = 0
-    /// Topics of the members' subscriptions; nil if they cannot be known.
+    /// The topics that the members subscribe to, or nil if their subscriptions cannot be decoded.
     var subscribedTopics: Set<Identifier>?
-    /// When the state last changed, as stored.
+    /// The time of the group's last state change, as stored in its metadata record.
     var stateTime: Timestamp?
 
     /// The deadline of the current join phase.

@@ -28,7 +28,7 @@ struct ClassicMember: Equatable, Sendable {
     var hasUnstoredMemberID = false
     /// The time at which the session expires unless it is renewed.
     var deadline: Instant
-    /// The due time of the shard timer that will check `deadline`.
+    /// The time at which the timer that checks this member's session expiry fires.
     var timerDueAt = Instant.distantFuture
 
     var isAwaitingJoin: Bool { if case .join = wait { true } else { false } }

@@ -50,7 +50,7 @@ struct ConsumerGroup: ReconcilingGroup {
 
     // MARK: Queries
 
-    /// Kafka's name of the state.
+    /// The group state as Kafka names it, such as `Reconciling` or `Stable`.
     var state: String {
         if members.isEmpty { return "Empty" }
         if epoch > targetEpoch { return "Assigning" }
@@ -70,12 +70,12 @@ struct ConsumerGroup: ReconcilingGroup {
 
     func owner(of key: PartitionKey) -> Identifier? { owners[key] }
 
-    /// Whether any member subscribes to a pattern.
+    /// Whether any member has a regex subscription.
     var hasPatterns: Bool {
         !patterns.isEmpty || members.contains { $0.value.pattern != nil }
     }
 
-    /// The topics that a member subscribes to, its pattern included. Sorted.
+    /// Returns the sorted topics that a member subscribes to, by name or by regex.
     func topics(of member: ConsumerMember) -> [Identifier] {
         guard let pattern = member.pattern, let resolved = patterns[pattern] else {
             return member.topics
@@ -83,7 +83,7 @@ struct ConsumerGroup: ReconcilingGroup {
         return resolved.topics.union(member.topics).sorted()
     }
 
-    /// The topics that any member subscribes to. Sorted.
+    /// The sorted names of the topics that any member subscribes to.
     var subscribedTopics: [Identifier] {
         var topics = Set(subscribers.keys)
         for (_, member) in members {

@@ -38,7 +38,7 @@ extension ConsumerGroupDraft {
         }
     }
 
-    /// Adds tombstones for resolved patterns that no member subscribes to any more.
+    /// Adds tombstones for the resolved regular expressions that no member subscribes to any more.
     mutating func removeUnusedPatterns() {
         guard !group.patterns.isEmpty else { return }
         let used = Set(group.members.values.compactMap(\.pattern))

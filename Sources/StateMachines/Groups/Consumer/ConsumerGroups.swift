@@ -7,7 +7,7 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
     var groups: [Identifier: ConsumerGroup] = [:]
     var sessions = MemberSessionTracker()
     private var open = OngoingRebalances()
-    /// Groups with a pattern resolution in flight. The value is true if another resolution must follow.
+    /// The groups whose regex subscriptions are being resolved. The value is true if another resolution must follow.
     private var resolving: [Identifier: Bool] = [:]
     var inFlightTargets = InFlightTargetAssignments()
     /// Groups whose topic metadata has changed since their epoch was last bumped.
@@ -38,14 +38,14 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
     /// Marks the group stale, so that the next heartbeat bumps its epoch.
     mutating func markStale(_ group: Identifier) { stale.insert(group) }
 
-    /// Marks a pattern resolution as in flight. If one already is, queues another and returns false.
+    /// Marks a group's regex resolution as in flight. If one already is, queues another and returns false.
     mutating func beginResolving(_ group: Identifier) -> Bool {
         let isInFlight = resolving[group] != nil
         resolving[group] = isInFlight
         return !isInFlight
     }
 
-    /// Marks a pattern resolution as complete. Returns true if another was requested in the meantime.
+    /// Marks a group's regex resolution as complete. Returns true if another was requested in the meantime.
     mutating func endResolving(_ group: Identifier) -> Bool {
         resolving.removeValue(forKey: group) ?? false
     }

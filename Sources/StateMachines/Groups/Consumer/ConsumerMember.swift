@@ -18,7 +18,7 @@ struct ConsumerMember: ReconcilingMember, Equatable {
     var topics: [Identifier] = []
     var pattern: Identifier?
     var assignor: String?
-    /// Set if the member uses the classic protocol.
+    /// The member's classic protocol metadata, or nil if it uses the consumer protocol.
     var classic: ClassicProtocolMetadata?
 
     /// The member epoch: the target epoch that it has reached, or -2 for a static member that left temporarily.
@@ -33,7 +33,8 @@ struct ConsumerMember: ReconcilingMember, Equatable {
 
     init(id: Identifier) { self.id = id }
 
-    /// Static members that use the classic protocol do not announce that they leave, so they are always replaceable.
+    /// True if a joining member with the same instance ID may replace this static member. That holds after a temporary
+    /// leave, and always for classic members, which send no LeaveGroup request.
     var isReplaceable: Bool { hasLeftTemporarily || classic != nil }
 
     /// The error code, in the member's protocol, for a request with the wrong epoch.

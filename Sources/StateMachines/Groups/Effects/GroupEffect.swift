@@ -17,7 +17,7 @@ public enum GroupEffect: Equatable, Sendable {
     /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
     /// driver gets the task from `beginTargetTask` and passes its result to `targetComputed`.
     case computeTarget(group: Identifier)
-    /// Sends the task to the share coordinators. The driver reports the result to
+    /// Asks the share coordinators to initialize or delete share state. The driver reports the result to
     /// `GroupCoordinatorShard.shareStateChanged`.
     case changeShareState(ShareStateTask)
     /// Reports a completed rebalance.
@@ -35,7 +35,7 @@ public enum GroupWriteCompletion: Equatable, Sendable {
     case assignment(group: Identifier, generation: Int32)
     /// Starts the sessions of a consumer group that was downgraded to a classic group, and triggers a rebalance.
     case downgraded(group: Identifier)
-    /// Sends the task to the share coordinators, now that the intended change is recorded in the log.
+    /// Asks the share coordinators to initialize or delete share state, now that the intended change is in the log.
     case shareStates(ShareStateTask)
 }
 

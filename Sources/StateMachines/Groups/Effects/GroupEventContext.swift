@@ -59,7 +59,7 @@ struct GroupEventContext {
         effects.append(.rebalanced(group: group, rebalance))
     }
 
-    /// Sets a timer for `subject`.
+    /// Schedules a group timer to fire at `due`.
     mutating func setTimer(_ subject: GroupTimer, at due: Instant) { timers.append((due, subject)) }
 
     /// Generates a unique member ID from a human-readable prefix and a random UUID.

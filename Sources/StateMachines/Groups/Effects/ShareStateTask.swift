@@ -21,9 +21,9 @@ public struct ShareStateTask: Equatable, Sendable {
     }
 
     enum Purpose: Equatable, Sendable {
-        /// The state is needed to assign the partitions to subscribed members.
+        /// The share state must be initialized before the partitions can be assigned to members.
         case assignment
-        /// An admin client alters or deletes offsets. Its response has one error code per part.
+        /// An admin client alters or deletes offsets. Its response has one error code per requested topic or partition.
         case offsets(RequestTicket, [RequestItem])
         /// An admin client deletes the group.
         case groupDeletion(RequestTicket)

@@ -8,6 +8,8 @@ struct GroupDraft<Group: ModernGroup> {
     private(set) var group: Group
     private(set) var records: [GroupRecord]
 
+    /// Creates a working copy of `group`.
+    ///
     /// - Parameter records: Records to write before the group's own records.
     init(_ group: Group, after records: [GroupRecord] = []) {
         self.group = group

@@ -11,7 +11,7 @@ struct GroupMemberKey: Hashable, Sendable {
 struct MemberSessionTracker: Sendable {
     private struct Session {
         var deadline: Instant
-        /// The due time of the shard timer that will check this session.
+        /// The time at which the timer that checks this session's expiry fires.
         var timerDueAt: Instant
 
         /// Updates the deadline. Returns false, changing nothing, if the existing timer would fire after it.

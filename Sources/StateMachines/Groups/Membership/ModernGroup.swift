@@ -11,7 +11,7 @@ protocol ModernGroup: Sendable {
 
     var id: Identifier { get }
     var members: PersistentMap<Identifier, Member> { get }
-    /// Kafka's name of the state.
+    /// The group state as Kafka names it, such as `Empty` or `Stable`.
     var state: String { get }
 
     mutating func replay(_ record: Record)
@@ -21,7 +21,7 @@ protocol ModernGroup: Sendable {
 }
 
 extension ModernGroup {
-    /// Members in the order of their ids.
+    /// The group's members, sorted by member ID.
     var sortedMembers: [Member] { members.values }
 }
 

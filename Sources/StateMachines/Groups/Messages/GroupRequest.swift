@@ -26,7 +26,7 @@ public struct GroupClientInfo: Equatable, Sendable {
 /// A JoinGroup request of the classic protocol.
 public struct JoinRequest: Equatable, Sendable {
     public let groupID: Identifier
-    /// Empty if the member has not been assigned an ID yet.
+    /// The member ID, or an empty string if the coordinator has not assigned one yet.
     public var memberID: Identifier = ""
     public var instanceID: Identifier?
     public var client = GroupClientInfo(id: "", host: "")
@@ -83,7 +83,8 @@ public struct LeaveRequest: Equatable, Sendable {
     public let instanceID: Identifier?
     public let reason: String?
 
-    /// Longer reasons are truncated, as Kafka's clients do (KIP-800). The reason is logged and kept in the history.
+    /// The maximum length in bytes of a LeaveGroup reason. Longer reasons are truncated, as in Kafka's clients
+    /// (KIP-800).
     public static let reasonBytesMax = 255
 
     public init(memberID: Identifier, instanceID: Identifier?, reason: String?) {

@@ -72,6 +72,8 @@ struct OffsetTable: Sendable {
 
     // MARK: Replay
 
+    /// Applies an offset commit record or its tombstone.
+    ///
     /// - Parameter transaction: The producer ID, if the record is transactional.
     mutating func replay(
         _ key: OffsetCommitKey, _ value: OffsetCommitValue?, in transaction: ProducerID? = nil

@@ -8,14 +8,15 @@ internal import Model
 ///
 /// New groups stay far below 2^24: librdkafka's share consumer relies on the top byte of the member epoch being 0.
 struct DeletedShareGroups: Sendable {
-    /// The number of deletions that are remembered at least; at most twice as many are.
+    /// The minimum number of recently deleted groups whose epochs are retained. At most twice as many are retained.
     static let rememberedMin = 1_000
     /// The epochs at which a group may start if the last epoch of the deleted group was compacted away.
     private static let fallbackEpochs: Range<Int32> = (1 << 20)..<(1 << 22)
-    /// A deleted group that had reached this epoch is not continued. Its successor never gets that far from 1.
+    /// The epoch limit for a recreated group. If the deleted group had reached it, the new group starts again at epoch
+    /// 1.
     private static let continuedMax: Int32 = 1 << 23
 
-    /// Last epochs by group id, 0 if unknown. When `recent` is full it replaces `older`.
+    /// The last epoch of each recently deleted group, or 0 if unknown. When this map is full, it replaces `older`.
     private var recent: [Identifier: Int32] = [:]
     private var older: [Identifier: Int32] = [:]
 
@@ -25,7 +26,7 @@ struct DeletedShareGroups: Sendable {
         recent[id] = lastEpoch
     }
 
-    /// The epoch of a new group before its first bump.
+    /// Returns the epoch with which a share group is created, before its first epoch bump.
     func epochBeforeFirst(of id: Identifier, at time: Timestamp) -> Int32 {
         guard let last = recent[id] ?? older[id], last < Self.continuedMax else { return 0 }
         guard last <= 0 else { return last }

@@ -25,10 +25,10 @@ struct ShareGroup: ModernGroup {
 
     // MARK: Queries
 
-    /// Kafka's name of the state.
+    /// The group state as Kafka names it: `Empty` or `Stable`.
     var state: String { members.isEmpty ? "Empty" : "Stable" }
 
-    /// The topics that any member subscribes to. Sorted.
+    /// The sorted names of the topics that any member subscribes to.
     var subscribedTopics: [Identifier] { Set(members.values.flatMap(\.topics)).sorted() }
 
     /// True if the target assigns no partitions, so a new target would disrupt no member.

@@ -23,7 +23,7 @@ struct ShareGroups: ModernGroupTable, Sendable {
         let deadline: Instant
     }
 
-    /// A new group. Its epochs start at 1, unless a deleted group had the same id (see `DeletedShareGroups`).
+    /// Creates a share group. Its epochs start at 1, unless a deleted group had the same ID (see `DeletedShareGroups`).
     func makeGroup(_ id: Identifier, at time: Timestamp) -> ShareGroup {
         var group = ShareGroup(id: id)
         group.epoch = deleted.epochBeforeFirst(of: id, at: time)

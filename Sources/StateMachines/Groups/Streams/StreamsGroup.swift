@@ -46,14 +46,15 @@ struct StreamsGroup: ReconcilingGroup {
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, StreamsTasks>()
     private(set) var holders = PersistentMap<TaskID, [TaskOwner]>()
-    /// Increases whenever a member's endpoint, or the tasks served at an endpoint, change. Kept in memory only.
+    /// The endpoint information epoch, kept in memory only. It increases whenever a member's endpoint, or the tasks
+    /// served at an endpoint, change.
     var endpointEpoch: Int32 = 0
 
     init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
-    /// Kafka's name of the state.
+    /// The group state as Kafka names it, such as `Reconciling` or `Stable`.
     var state: String {
         if members.isEmpty { return "Empty" }
         guard let topology, topology.epoch == validatedEpoch else { return "NotReady" }

@@ -3,7 +3,7 @@ internal import Model
 
 /// Factory methods for the `__consumer_offsets` records of a streams group.
 enum StreamsGroupRecordFactory: MemberRecordFactory {
-    /// - Parameter group: The group with the new values to store.
+    /// Returns the group metadata record that stores the current values of `group`.
     static func group(_ group: StreamsGroup) -> StreamsGroupRecord {
         var value = StreamsGroupMetadataValue()
         value.epoch = group.epoch

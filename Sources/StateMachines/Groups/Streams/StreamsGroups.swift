@@ -35,7 +35,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
 
     // MARK: Pending work
 
-    /// Returns the plan for the group's stored topology and the current metadata, or nil if it has no topology.
+    /// Returns the group's topology resolved against the current metadata, or nil if the group has no topology.
     mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant)
         -> ConfiguredTopology?
     {
@@ -51,10 +51,10 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         plans[group].map { !$0.plan.missing.isEmpty && $0.computedAt >= time } ?? true
     }
 
-    /// Returns the group's cached plan without computing one.
+    /// Returns the group's cached `ConfiguredTopology` without computing one.
     func cachedPlan(of group: Identifier) -> ConfiguredTopology? { plans[group]?.plan }
 
-    /// Invalidates the group's cached plan after its topics have changed.
+    /// Discards the group's cached `ConfiguredTopology` after its topics have changed.
     mutating func invalidatePlan(of group: Identifier) { plans[group] = nil }
 
     /// Marks the group stale, so that the next heartbeat bumps its epoch.
@@ -84,7 +84,8 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         if has(group), shutdowns[group] == nil { shutdowns[group] = member }
     }
 
-    /// The partition is loaded. Endpoint epochs are not stored, so the members hold epochs of another coordinator.
+    /// Marks all members as inherited from the previous coordinator once the partition has loaded. Their endpoint
+    /// epochs came from that coordinator, because endpoint epochs are not stored.
     mutating func loaded() {
         for (id, group) in groups where !group.members.isEmpty {
             inheritedMembers[id] = Set(group.members.values.map(\.id))

@@ -49,7 +49,7 @@ struct ConfiguredTopology: Equatable, Sendable {
 
     var isReady: Bool { problem == nil }
 
-    /// The validated topology epoch to store in the group metadata record, or -1 if the plan is not ready.
+    /// The validated topology epoch to store in the group metadata record, or -1 if the topology is not ready.
     var validatedEpoch: Int32 { isReady ? topologyEpoch : -1 }
 
     private func checkSources(

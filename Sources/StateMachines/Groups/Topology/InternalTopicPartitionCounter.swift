@@ -15,7 +15,7 @@ struct InternalTopicPartitionCounter {
     /// The partition counts of internal topics determined so far.
     private(set) var partitionCounts: [Identifier: Int32] = [:]
 
-    /// - Parameter parts: The subtopologies, sorted by ID.
+    /// Creates a calculator for the given subtopologies, which must be sorted by ID.
     init(_ parts: [Subtopology], _ image: MetadataImage) {
         self.parts = parts
         self.image = image

@@ -3,11 +3,11 @@ public import Model
 /// A summary of consecutive batches that the driver has appended to the log, as reported to the state machine.
 public struct AppendedBatches: Equatable, Sendable {
     public let base: Offset
-    /// Offset after the last record.
+    /// The offset after the last appended record.
     public let end: Offset
-    /// First offset of each epoch in the run, in log order.
+    /// The first offset of each leader epoch in the appended batches, in log order.
     public let epochs: [OffsetAndEpoch]
-    /// The control records in the run (voter sets here, `kraft.version` levels below), in log order.
+    /// The voter set control records in the appended batches, in log order.
     public let voterSets: [VoterHistory.Entry<VoterSet>]
     public let kraftVersions: [VoterHistory.Entry<Int16>]
 
@@ -24,8 +24,8 @@ public struct AppendedBatches: Equatable, Sendable {
     }
 }
 
-/// The range of the log that an fsync makes durable. The driver takes the mark from the state machine when the fsync
-/// starts and passes it back when the fsync completes.
+/// The log position up to which an fsync makes records durable. The driver gets this value from the state machine when
+/// the fsync starts and passes it back when the fsync completes.
 public struct SyncMark: Hashable, Sendable {
     public let end: Offset
     public let generation: UInt64

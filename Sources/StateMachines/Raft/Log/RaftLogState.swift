@@ -8,7 +8,7 @@ public import Model
 public struct RaftLogState: Equatable, Sendable {
     /// A snapshot file in the log's directory.
     public struct Snapshot: Equatable, Sendable {
-        /// Offset after the last record it contains, and that record's epoch.
+        /// The snapshot ID: the offset after the snapshot's last record, and that record's epoch.
         public let id: OffsetAndEpoch
         /// The file size in bytes.
         public let bytes: Int64
@@ -58,7 +58,7 @@ public struct RaftLogState: Equatable, Sendable {
     /// Whether all appended records have been fsynced.
     public var isDurable: Bool { durableEnd == end }
 
-    /// The mark for an fsync that starts now. Pass it to `synced` when the fsync completes.
+    /// The log position that an fsync starting now makes durable. Pass it to `synced` when the fsync completes.
     public var syncMark: SyncMark { SyncMark(end: end, generation: generation) }
 
     /// The newest snapshot.
@@ -190,7 +190,7 @@ public struct RaftLogState: Equatable, Sendable {
 }
 
 extension RaftLogState {
-    /// Outcome of `compare`.
+    /// The result of comparing a follower's log with the leader's log.
     public enum Comparison: Equatable, Sendable {
         /// The follower's log is a prefix of this log, so the leader can send records.
         case isPrefix

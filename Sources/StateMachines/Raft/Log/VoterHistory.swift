@@ -84,7 +84,7 @@ public struct VoterHistory: Equatable, Sendable {
 
 /// The voter set and `kraft.version` level stored in a snapshot.
 public struct SnapshotMembership: Equatable, Sendable {
-    /// Nil while kraft.version is 0.
+    /// The voter set in the snapshot, or nil while `kraft.version` is 0.
     public let voters: VoterSet?
     public let kraftVersion: Int16?
 

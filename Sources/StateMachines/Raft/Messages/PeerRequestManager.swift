@@ -25,7 +25,8 @@ struct PeerRequestManager: Equatable, Sendable {
         var state: State
         /// The number of failed requests since the last message from the peer.
         var failures = 0
-        /// Transmitted requests that timed out since the last timely response. Each doubles the next timeout.
+        /// The number of transmitted requests that timed out since the last timely response. Each doubles the next
+        /// timeout.
         var timeouts = 0
     }
 
@@ -35,7 +36,8 @@ struct PeerRequestManager: Equatable, Sendable {
     /// The maximum backoff, as a multiple of the initial backoff.
     static let backoffMultiplierMax = 8
 
-    /// Sorted by peer. The list is short, and an array keeps the iteration order deterministic.
+    /// The request state of each peer, sorted by peer. The list is short, and an array keeps the iteration order
+    /// deterministic.
     private var peers: [PeerState] = []
     private var nextID: UInt64 = 0
 
@@ -132,7 +134,8 @@ struct PeerRequestManager: Equatable, Sendable {
         }
     }
 
-    /// Removes and returns the requests that have timed out, in ascending order of peer. Their links become idle.
+    /// Removes and returns the requests that have timed out, sorted by peer. Those peers then have no request in
+    /// flight.
     mutating func removeTimedOutRequests(now: Instant) -> [(
         peer: RaftPeer, inFlight: InFlightRequest
     )] {

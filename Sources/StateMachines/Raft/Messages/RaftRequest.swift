@@ -15,7 +15,7 @@ public enum RaftRequest: Equatable, Sendable {
     /// sends this request but never receives it.
     case features
 
-    /// Vote (52), v2.
+    /// A Vote request (API key 52, v2), with which a candidate asks a voter for its vote or pre-vote.
     public struct VoteRequest: Equatable, Sendable {
         /// The candidate's term. For a pre-vote, the term has not been incremented yet.
         public let term: Term
@@ -38,7 +38,7 @@ public enum RaftRequest: Equatable, Sendable {
         }
     }
 
-    /// BeginQuorumEpoch (53), v1.
+    /// A BeginQuorumEpoch request (API key 53, v1), with which a new leader announces its election.
     public struct BeginEpochRequest: Equatable, Sendable {
         public let term: Term
         public let leader: BrokerID
@@ -56,7 +56,7 @@ public enum RaftRequest: Equatable, Sendable {
         }
     }
 
-    /// EndQuorumEpoch (54), v1.
+    /// An EndQuorumEpoch request (API key 54, v1), with which a leader announces its resignation.
     public struct EndEpochRequest: Equatable, Sendable {
         public let term: Term
         public let leader: BrokerID
@@ -75,7 +75,7 @@ public enum RaftRequest: Equatable, Sendable {
         }
     }
 
-    /// Fetch (1), v17 and later.
+    /// A Fetch request (API key 1, v17 and later), with which a replica reads the metadata log from the leader.
     public struct FetchRequest: Equatable, Sendable {
         public let term: Term
         /// The fetching replica. Id -1 denotes a consumer.
@@ -102,7 +102,7 @@ public enum RaftRequest: Equatable, Sendable {
         }
     }
 
-    /// FetchSnapshot (59).
+    /// A FetchSnapshot request (API key 59), with which a replica downloads a chunk of the leader's snapshot.
     public struct FetchSnapshotRequest: Equatable, Sendable {
         public let term: Term
         public let replica: ReplicaKey

@@ -86,8 +86,8 @@ public enum RaftResponse: Equatable, Sendable {
         /// The total size of the snapshot in bytes.
         public let size: Int64
         public let position: Int64
-        /// The chunk. The leader's state machine leaves it empty, and its effect specifies the range for the driver
-        /// to read.
+        /// The snapshot bytes in this response. The leader's state machine leaves them empty, and its effect specifies
+        /// the range for the driver to read.
         public let bytes: SharedBytes
 
         public init(

@@ -22,7 +22,7 @@ extension RaftRequest {
         }
     }
 
-    /// RemoveRaftVoter (81).
+    /// A RemoveRaftVoter request (API key 81), which removes a voter from the quorum.
     public struct RemoveVoterRequest: Equatable, Sendable {
         public let voter: ReplicaKey
 

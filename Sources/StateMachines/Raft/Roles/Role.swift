@@ -34,7 +34,7 @@ enum Role: Equatable, Sendable {
         }
     }
 
-    /// Returns whether the table above allows the transition.
+    /// Returns whether KRaft allows the role transition. The documentation of `Role` lists the legal transitions.
     static func isLegal(from: RoleName, to: RoleName, termRises: Bool) -> Bool {
         switch (from, to) {
         case (_, .unattached):
@@ -105,7 +105,7 @@ struct Follower: Equatable, Sendable {
 
     struct Download: Equatable, Sendable {
         let id: OffsetAndEpoch
-        /// Bytes received.
+        /// The number of snapshot bytes received so far.
         var position: Int64
         /// Whether all bytes have arrived and the driver is installing the snapshot.
         var isComplete = false

@@ -13,9 +13,10 @@ import Model
 struct TimeoutBackoff: Equatable, Sendable {
     /// Latency that the configured timeouts already allow for.
     static let toleratedLatency = Duration.milliseconds(50)
-    /// A vote needs two syncs on each of two nodes.
+    /// The multiplier from measured latency to added timeout. A vote needs two fsyncs on each of two nodes.
     static let latencyFactor = 4
-    /// An ordinary failover takes one term, or two after a split vote.
+    /// The number of failed election rounds before the backoff starts. An ordinary failover takes one term, or two
+    /// after a split vote.
     static let toleratedFailures = 2
     static let extensionMax = Duration.seconds(30)
 

@@ -49,7 +49,8 @@ package enum BrokerApiVersionsCommand: Tool {
         return code
     }
 
-    /// A node and its APIs as `--json` prints them. `versions` is nil if the request to the node failed.
+    /// Returns a node and its supported API versions as `--json` prints them. `versions` is nil if the request to the
+    /// node failed.
     private static func json(_ node: NodeDescription, _ versions: NodeApiVersions?)
         -> JSONOutputValue
     {

@@ -56,7 +56,8 @@ package enum LogDirsCommand: Tool {
         return ExitCode.success
     }
 
-    /// The `--json` document. Unlike Kafka's format it has volume sizes and separate topic and partition fields.
+    /// Returns the log directories as a `--json` document. Unlike Kafka's format it has volume sizes and separate topic
+    /// and partition fields.
     private static func document(
         _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> JSONOutputValue {

@@ -85,7 +85,7 @@ package enum MetadataQuorumCommand: Tool {
         return ExitCode.success
     }
 
-    /// The fields of both `--status` and `--replication`, as `--json` prints them.
+    /// Returns the quorum description as JSON, with the fields of both `--status` and `--replication`.
     static func json(_ quorum: QuorumDescription, clusterID: String) -> JSONOutputValue {
         let leader = quorum.voters.first { $0.id == quorum.leaderID }
         func lag(_ replica: QuorumReplica) -> Int64? {

@@ -71,7 +71,8 @@ package enum ClientMetricsCommand: Tool {
         return changes
     }
 
-    /// The subscriptions that the action applies to. Only `--alter` accepts a name that does not exist.
+    /// Returns the names of the client metrics subscriptions that the command applies to. Only `--alter` accepts a name
+    /// that does not exist.
     private static func names(
         _ action: String, _ name: String?, _ admin: Admin
     ) async throws(ToolFailure) -> [String] {

@@ -211,7 +211,7 @@ package enum ConfigCommand: Tool {
         return [head] + selected(entries, of: entity, named: name.text, isAll: isAll).map(line)
     }
 
-    /// All entries, or only those that are set dynamically on the entity itself.
+    /// Returns the config entries to print: all entries, or only those that are set dynamically on the entity itself.
     private static func selected(
         _ entries: [ConfigEntry], of entity: ConfigEntity, named name: String, isAll: Bool
     ) -> [ConfigEntry] {

@@ -74,6 +74,8 @@ extension TransactionListing: JSONConvertible {
 }
 
 extension TransactionDescription {
+    /// Returns the transaction as `--json` prints it.
+    ///
     /// - Parameter now: The time up to which the duration of an open transaction is measured.
     func jsonValue(now: Timestamp) -> JSONOutputValue {
         let duration = startedAt.map { (now - $0).inMilliseconds }

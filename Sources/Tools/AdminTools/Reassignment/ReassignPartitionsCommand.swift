@@ -149,7 +149,7 @@ package enum ReassignPartitionsCommand: Tool {
         return ExitCode.success
     }
 
-    /// Returns the plan with the current log directory of each replica on a running broker.
+    /// Returns the reassignment plan with the current log directory of each replica on a running broker.
     static func withLogDirectories(
         _ plan: ReassignmentPlan, _ admin: Admin
     ) async throws(ToolFailure) -> ReassignmentPlan {

@@ -10,7 +10,7 @@ struct ReassignmentExecutor {
     let output: ToolOutput
     let plan: ReassignmentPlan
 
-    /// The replicas for which the plan specifies a log directory.
+    /// The replicas for which the reassignment plan specifies a log directory.
     private var logDirMoves: [(partition: TopicPartition, broker: BrokerID, path: String)] {
         plan.entries.flatMap { entry in
             zip(entry.replicas, entry.directories).compactMap { broker, path in
@@ -19,7 +19,7 @@ struct ReassignmentExecutor {
         }
     }
 
-    /// Returns the current replica assignment of the plan's topics.
+    /// Returns the current replica assignment of the topics in the reassignment plan.
     private func current(
         skipsMissingTopics: Bool = false
     ) async throws(ToolFailure) -> [TopicPartition: [BrokerID]] {

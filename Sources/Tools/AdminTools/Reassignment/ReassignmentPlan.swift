@@ -22,10 +22,10 @@ struct ReassignmentPlan: Equatable {
         static let any = "any"
     }
 
-    /// The entries, sorted by topic and partition.
+    /// The target assignment of each partition, sorted by topic and partition.
     var entries: [Entry]
 
-    /// The distinct topics of the plan, sorted by name.
+    /// The distinct topics of the reassignment plan, sorted by name.
     var topics: [Identifier] { Set(entries.map(\.partition.topic)).sorted() }
 
     init(_ entries: [Entry]) { self.entries = entries.sorted { $0.partition < $1.partition } }
@@ -87,7 +87,7 @@ struct ReassignmentPlan: Equatable {
         return Entry(partition, brokers, directories)
     }
 
-    /// The plan as single-line JSON, with fields in Kafka's order.
+    /// The reassignment plan as single-line JSON, with fields in Kafka's order.
     var json: String {
         let partitions = entries.map { entry -> JSONOutputValue in
             [
@@ -124,6 +124,8 @@ struct ReassignmentPlan: Equatable {
 /// The replica placement of `--generate`. Leaders are assigned round-robin and followers at an increasing shift from
 /// the leader. Replicas alternate between racks if the brokers have racks.
 enum ReplicaAssignmentGenerator {
+    /// Returns the replica list of each of `count` partitions, with `factor` replicas per partition.
+    ///
     /// - Parameter start: The index of the broker that leads the first partition.
     static func replicas(
         of count: Int, factor: Int, on brokers: [(id: BrokerID, rack: Identifier?)], start: Int

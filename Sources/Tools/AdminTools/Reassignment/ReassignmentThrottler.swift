@@ -102,8 +102,8 @@ struct ReassignmentThrottler {
         let targets: [BrokerID]
     }
 
-    /// Returns the moves of the plan and of ongoing reassignments, because both share a topic's throttled replica
-    /// lists.
+    /// Returns the replica moves of the reassignment plan and of ongoing reassignments, because both share a topic's
+    /// throttled replica lists.
     static func moves(
         _ plan: ReassignmentPlan, _ before: [TopicPartition: [BrokerID]],
         _ ongoing: [TopicPartition: OngoingReassignment]

@@ -3,7 +3,7 @@ internal import ToolKit
 
 /// The validated arguments of `kafka-acls`: the ACLs to add, remove or list.
 struct AclCommandOptions {
-    /// The ACLs of one resource. If `rules` is empty, the part selects all ACLs of the resource.
+    /// The ACLs of one resource. An empty `rules` list selects all ACLs of the resource.
     struct ResourceAcls {
         let resource: AclBinding.ResourcePattern
         let rules: [AclBinding]
@@ -26,7 +26,7 @@ struct AclCommandOptions {
     let resourceAcls: [ResourceAcls]
     /// The filters that select the ACLs to list.
     let listFilters: [AclBindingFilter]
-    /// If not empty, only the ACLs of these principals are listed.
+    /// The principals whose ACLs `--list` prints. An empty list selects all principals.
     let principals: [Identifier]
 
     private static let kinds: [(flag: String, kind: AclResourceType)] = [

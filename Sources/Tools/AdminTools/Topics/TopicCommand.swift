@@ -113,7 +113,7 @@ package enum TopicCommand: Tool {
         }
     }
 
-    /// The fields of a topic that both `--list` and `--describe` print.
+    /// Returns the JSON fields of a topic that both `--list` and `--describe` print.
     static func json(_ topic: TopicDescription) -> JSONOutputValue {
         ["name": topic.name, "topicId": topic.id, "isInternal": topic.isInternal]
     }

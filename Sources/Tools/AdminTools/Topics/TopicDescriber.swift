@@ -141,7 +141,7 @@ struct TopicDescriber {
         }
     }
 
-    /// The partitions that pass the filter flags.
+    /// Returns the topic's partitions that match filter flags such as `--under-replicated-partitions`.
     private func selectedPartitions(
         of topic: TopicDescription, _ configs: [ConfigEntry],
         _ moves: [TopicPartition: OngoingReassignment]

@@ -78,7 +78,7 @@ package enum TransactionsCommand: Tool {
         return ExitCode.success
     }
 
-    /// Validates the arguments before the tool connects to the cluster.
+    /// Validates the subcommand's arguments before the tool connects to the cluster.
     private static func check(_ arguments: Arguments, _ action: String) throws(ToolFailure) {
         switch action {
         case "list": _ = try arguments.number("duration-filter", in: 0...Int64.max)

@@ -40,7 +40,7 @@ extension ShareConfiguration {
         try ConsumerConfiguration.number(key, value)
     }
 
-    /// Builds the configuration from a tool's arguments and properties. Throws if the flag and `group.id` name
+    /// Builds a share consumer's configuration from a tool's arguments. Throws if the group flag and `group.id` name
     /// different groups.
     static func named(
         _ flag: String, else defaultID: String, _ arguments: Arguments, _ properties: Properties

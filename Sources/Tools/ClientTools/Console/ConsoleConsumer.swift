@@ -232,8 +232,8 @@ private struct ConsoleRecordPrinter {
         return ExitCode.success
     }
 
-    /// Prints the records of a chunk. Returns the offset after the last printed record, and the first error. Printing
-    /// continues after an error only if `skipsErrors` is set.
+    /// Prints the fetched records of one partition. Returns the offset after the last printed record, and the first
+    /// error. Printing continues after an error only if `skipsErrors` is set.
     private mutating func print(_ chunk: FetchedChunk) -> (next: Offset, fault: String?) {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(chunk.size)

@@ -5,7 +5,7 @@ internal import ToolKit
 /// A converter from the bytes of a key, value or header to text. It emulates Kafka's built-in deserializers and is
 /// selected by their class names.
 enum FieldDeserializer: Sendable, Hashable {
-    /// The bytes are printed unchanged.
+    /// A string or byte array field, whose bytes are printed unchanged.
     case text
     case int16, int32, int64
     case float32, float64
@@ -44,7 +44,7 @@ enum FieldDeserializer: Sendable, Hashable {
         }
     }
 
-    /// Kafka's `UUIDSerializer` writes a UUID as a 36-character string, not as 16 bytes.
+    /// Returns a serialized UUID as text, or nil unless it has the 36 characters that Kafka's `UUIDSerializer` writes.
     private static func canonical(_ bytes: SharedBytes) -> String? {
         bytes.count == 36 ? bytes.utf8 : nil
     }

@@ -68,7 +68,7 @@ package enum EndToEndLatency: Tool {
     ) throws(ToolFailure) -> Arguments {
         guard !arguments.positionals.isEmpty else { return arguments }
         guard arguments.positionals.count >= 5 else {
-            throw .usage("broker_list topic num_records producer_acks record_size are needed")
+            throw .usage("Expected: broker_list topic num_records producer_acks record_size")
         }
         for name in positionalFlagNames where arguments.has(name) {
             throw .usage("Option \"[\(name)]\" can't be used with positional arguments")
@@ -203,7 +203,7 @@ struct LatencyWorkload: Sendable {
         SharedBytes((0..<count).map { _ in UInt8(ascii: "A") + UInt8(random.below(26)) })
     }
 
-    /// Throws unless `read` consists of exactly the record that was sent.
+    /// Throws unless the consumed records (`read`) consist of exactly the record that was sent.
     static func check(
         _ read: [ConsumerRecord], against sent: ProducerRecord
     ) throws(ToolFailure) {

@@ -7,6 +7,8 @@ struct LatencyHistogram: Sendable {
     private(set) var total = 0.0
     private(set) var longest = 0.0
 
+    /// Records a latency `times` times.
+    ///
     /// - Parameter milliseconds: The latency, which may be fractional.
     mutating func add(_ milliseconds: Double, times: Int64 = 1) {
         let index = min(max(Int(milliseconds), 0), Self.limit)
@@ -18,7 +20,7 @@ struct LatencyHistogram: Sendable {
 
     var average: Double { count == 0 ? 0 : total / Double(count) }
 
-    /// The latency that `share` (0 to 1) of the records did not exceed.
+    /// Returns a latency percentile in milliseconds. `share` is the quantile, from 0 to 1.
     func percentile(_ share: Double) -> Int {
         let wanted = Int64((share * Double(count)).rounded(.up))
         var seen: Int64 = 0

@@ -10,12 +10,12 @@ struct PerfTestTransactionManager: Sendable {
 
     private let id: Identifier
     private let admin: Admin
-    /// How long each transaction stays open for records.
+    /// How long the producer adds records to a transaction before it commits.
     let length: Duration
     /// The producer ID and epoch of the first transaction.
     let first: ProducerIDAndEpoch
 
-    /// The margin that is added to `length` to form the transaction timeout.
+    /// The margin that is added to the transaction duration to form the transaction timeout.
     private static let timeoutMargin = Duration.seconds(60)
 
     init(_ id: Identifier, length: Duration, _ admin: Admin) async throws(ToolFailure) {

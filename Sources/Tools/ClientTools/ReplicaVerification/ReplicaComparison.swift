@@ -36,6 +36,8 @@ struct ReplicaComparison {
     private let end: Offset
     private var cursors: [ReplicaCursor]
 
+    /// Creates a comparison of the given replicas of one partition.
+    ///
     /// - Parameter range: The offsets that all replicas are expected to have.
     init(of replicas: [BrokerID], range: Range<Offset>, isCompacted: Bool) {
         end = range.upperBound
@@ -43,7 +45,7 @@ struct ReplicaComparison {
         cursors = replicas.map { ReplicaCursor(replica: $0, next: range.lowerBound) }
     }
 
-    /// The replicas and offsets to fetch next. Empty when the comparison is complete.
+    /// The replicas and offsets to fetch next. The list is empty when the comparison is complete.
     var pendingFetches: [(replica: BrokerID, from: Offset)] {
         cursors.filter { $0.pieces.isEmpty && $0.next < end }.map { ($0.replica, $0.next) }
     }
@@ -53,8 +55,8 @@ struct ReplicaComparison {
         cursors.map { $0.pieces.first?.offsets.lowerBound ?? min($0.next, end) }.min() ?? end
     }
 
-    /// Adds the data that a replica returned up to `next`, and compares as far as possible. Returns the first
-    /// difference.
+    /// Adds the fingerprints fetched from a replica up to offset `next`, and compares them with the other replicas.
+    /// Returns the first difference.
     mutating func add(
         _ pieces: [Fingerprint], of replica: BrokerID, upTo next: Offset
     ) -> Difference? {

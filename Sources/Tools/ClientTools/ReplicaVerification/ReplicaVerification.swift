@@ -18,7 +18,7 @@ struct ReplicaVerification: Sendable {
         /// The compared offset range.
         var range: Range<Offset> = Offset.zero..<Offset.zero
         var compared: [BrokerID] = []
-        /// The descriptions of the problems found.
+        /// The descriptions of the problems that were found in the partition's replicas.
         var findings: [String] = []
     }
 

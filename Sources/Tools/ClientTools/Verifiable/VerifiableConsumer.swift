@@ -149,7 +149,7 @@ struct VerifiableConsumerRun: Sendable {
         return nil
     }
 
-    /// Seeks back to the records beyond the limit, so that another member consumes them.
+    /// Seeks back to the records that were polled beyond `--max-messages`, so that another member consumes them.
     private func rewind(_ records: ArraySlice<ConsumerRecord>, to consumer: Consumer) async {
         var partitions: Set<TopicPartition> = []
         for record in records where partitions.insert(record.partition).inserted {

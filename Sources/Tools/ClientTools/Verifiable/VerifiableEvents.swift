@@ -6,7 +6,7 @@ internal import ToolIO
 
 /// The events of the verifiable clients, printed as one JSON object per line for test harnesses to parse.
 enum VerifiableEvent {
-    /// Formats an event with its timestamp, name and fields.
+    /// Formats a verifiable client's event as one JSON line with its timestamp, name and fields.
     static func line(
         _ name: String, at time: Timestamp, _ members: [(name: String, value: JSONOutputValue)] = []
     ) -> String {

@@ -118,7 +118,7 @@ package enum VerifiableShareConsumer: Tool {
 struct VerifiableShareConsumerRun {
     /// The mode that determines when acknowledgements are sent.
     enum Mode: String, Hashable {
-        /// Acknowledgements are sent with the next poll.
+        /// The consumer sends acknowledgements with the next poll.
         case auto
         case async
         case sync
@@ -131,7 +131,7 @@ struct VerifiableShareConsumerRun {
     let pattern: [AcknowledgeType]
     let output: ToolOutput
     private var acknowledged: Int64 = 0
-    /// The next index into `pattern` for each record whose acquisition lock was renewed.
+    /// The next index into the `--ack-pattern` list for each record whose acquisition lock was renewed.
     private var renewed: [TopicPartition: [Offset: Int]] = [:]
 
     /// The poll timeout. Acknowledgement results are printed when a poll returns.
@@ -183,7 +183,7 @@ struct VerifiableShareConsumerRun {
             ?? Int(record.offset.rawValue % Int64(pattern.count))
         let type = pattern[place]
         if type == .renew {
-            // A renewed record is returned again. Advance its place in the pattern, so that it is not renewed forever.
+            // A renewed record is returned again. Advance its index in the pattern, so that it is not renewed forever.
             renewed[record.partition, default: [:]][record.offset] = (place + 1) % pattern.count
         }
         return type

@@ -5,17 +5,17 @@ package import ToolIO
 
 /// The `--json` output of the tools for consumer groups, share groups and streams groups.
 enum GroupJSON {
-    /// The fields that every `--describe` view of a consumer group has.
+    /// Returns the JSON fields common to all `--describe` views of a consumer group has.
     static func consumerGroup(_ group: GroupDescription) -> JSONOutputValue {
         summary(group, type: group.isClassic ? "Classic" : "Consumer")
     }
 
-    /// The fields that every `--describe` view of a share group has.
+    /// Returns the JSON fields common to all `--describe` views of a share group has.
     static func shareGroup(_ group: GroupDescription) -> JSONOutputValue {
         summary(group, type: "Share")
     }
 
-    /// The fields that every `--describe` view of a streams group has.
+    /// Returns the JSON fields common to all `--describe` views of a streams group has.
     static func streamsGroup(_ group: StreamsGroupDescription) -> JSONOutputValue {
         [
             "groupId": group.id, "type": "Streams", "state": group.state,
@@ -26,7 +26,7 @@ enum GroupJSON {
         ]
     }
 
-    /// The start offsets of a share group, sorted by partition.
+    /// Returns the start offsets of a share group as JSON, sorted by partition.
     static func shareOffsets(_ offsets: [TopicPartition: ShareOffset]) -> [JSONOutputValue] {
         offsets.sorted { $0.key < $1.key }.map { partition, offset in
             partition.jsonValue.merging([

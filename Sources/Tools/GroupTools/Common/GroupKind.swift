@@ -10,7 +10,7 @@ enum GroupKind: String {
     case share
     case streams
 
-    /// The valid group states, in Kafka's spelling.
+    /// The names of the valid states for this kind of group, as Kafka spells them.
     private var states: [String] {
         switch self {
         case .consumer:

@@ -9,7 +9,7 @@ enum GroupReport {
     /// The placeholder for a cell whose value is unknown.
     static let missing = "-"
 
-    /// One row of the offsets table.
+    /// One row of the `--describe --offsets` table: a group's committed offset and lag in one partition.
     struct OffsetRow: Hashable {
         var group: Identifier
         var partition: TopicPartition?

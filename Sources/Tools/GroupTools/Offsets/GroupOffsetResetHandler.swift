@@ -7,7 +7,7 @@ internal import ToolKit
 protocol GroupOffsetResetHandler: Sendable {
     /// The kind of the groups whose offsets are reset.
     var kind: GroupKind { get }
-    /// Returns the group's state in Kafka's spelling. Throws `rejected(groupIdNotFound)` if the group does not exist.
+    /// Returns the group's state, such as `Stable`. Throws `rejected(groupIdNotFound)` if the group does not exist.
     func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String
     /// Returns the group's committed offsets that are eligible for a reset.
     func committed(

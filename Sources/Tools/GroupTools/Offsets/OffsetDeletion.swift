@@ -14,6 +14,8 @@ enum OffsetDeletion {
         return try await run(of: group, known, unknown: unknown, admin, host)
     }
 
+    /// Deletes a group's committed offsets for `partitions`, prints the results and returns the exit code.
+    ///
     /// - Parameter unknown: The partitions or topics that do not exist. They are reported as errors in the result
     ///   table.
     static func run(

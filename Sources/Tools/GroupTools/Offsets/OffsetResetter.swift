@@ -101,7 +101,7 @@ package struct OffsetResetter {
         _ admin: Admin, of handler: some GroupOffsetResetHandler = ConsumerGroupOffsetResetHandler()
     ) async throws(ToolFailure) -> Int32 {
         if !["execute", "dry-run", "export"].contains(where: arguments.has) {
-            host.output.error("WARN: Nothing will be set, as the --execute option is missing.")
+            host.output.error("WARN: No offsets will be reset, because --execute is missing.")
         }
         let groups = try await handler.kind.selectedGroups(arguments, admin)
         let plans = try filePlans(groups)
@@ -155,7 +155,7 @@ package struct OffsetResetter {
         return try await offsets(of: wanted, committed, admin)
     }
 
-    /// Returns a file's target offsets, limited to each log's range. Throws if a partition does not exist.
+    /// Returns the `--from-file` target offsets, clamped to each log's range. Throws if a partition does not exist.
     func plannedOffsets(
         _ plan: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {

@@ -126,7 +126,7 @@ package enum ShareGroupCommand: Tool {
         return code
     }
 
-    /// The selected view of a group, as `--json` prints it.
+    /// Returns the `--describe` view of a group that the flags select, as JSON.
     private static func json(
         _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> JSONOutputValue {

@@ -39,7 +39,7 @@ struct StreamsGroupDescriber {
         return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 
-    /// The selected view of a group, as `--json` prints it.
+    /// Returns the `--describe` view of a group that the flags select, as JSON.
     private func json(
         _ group: StreamsGroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> JSONOutputValue {

@@ -16,8 +16,8 @@ extension ContainerConfiguration {
         bitnamiConfigDirectories.map { "\($0)/\(name)" }.first(where: host.exists)
     }
 
-    /// Whether only Bitnami's image would understand the listeners. One stray Bitnami variable in a file for another
-    /// image must not bring in Bitnami's defaults, such as its well-known password.
+    /// True if the listener settings are specific to Bitnami's image. One Bitnami variable in a compose file for
+    /// another image must not bring in Bitnami's defaults, such as its well-known password.
     private var hasBitnamiListeners: Bool {
         environment["KAFKA_CFG_LISTENERS"] != nil
             || environment["KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP"] != nil
@@ -152,7 +152,7 @@ extension ContainerConfiguration {
         return zip(names, passwords).map { SASLUser(name: $0, password: $1) }
     }
 
-    /// The user of `PREFIX_USER` and `PREFIX_PASSWORD`, or nil if it has no password.
+    /// Returns the SASL user that the `PREFIX_USER` and `PREFIX_PASSWORD` variables define, or nil without a password.
     private mutating func nodeUser(
         _ prefix: String, defaultName: String, clients: [SASLUser], usesDefaults: Bool
     ) throws(ToolFailure) -> SASLUser? {

@@ -4,7 +4,7 @@ internal import TextFormats
 internal import ToolKit
 
 extension ContainerConfiguration {
-    /// Sets the keys that a node needs and that no variable specifies.
+    /// Sets defaults for the required configuration keys that no environment variable specifies.
     mutating func applyDefaults() throws(ToolFailure) {
         let hasExplicitRoles = properties["process.roles"] != nil
         setDefault("process.roles", "broker,controller")
@@ -29,13 +29,16 @@ extension ContainerConfiguration {
             addControllerListener(isSingleNode: isSingleNode)
         }
         if isSingleNode { try formSingleNodeQuorum() }
-        // Bitnami's image gives the internal topics one replica, and files with fewer than three brokers rely on that.
+        // Bitnami's image gives the internal topics one replica, and compose files with fewer than three brokers rely
+        // on that.
         let hasThreeBrokers = isController && list("controller.quorum.voters").count >= 3
         if environment["KAFKA_CFG_PROCESS_ROLES"] != nil, !hasThreeBrokers {
             for key in Self.internalTopicReplicas { setDefault(key, "1") }
         }
     }
 
+    /// Sets the broker's default `listeners`.
+    ///
     /// - Parameter followsAdvertised: whether to listen on the advertised ports, as Apache's and Confluent's images do.
     ///   Otherwise the broker listens on 9092, and the engine may map the advertised port to it.
     private mutating func setBrokerListeners(followsAdvertised: Bool) {
@@ -68,7 +71,7 @@ extension ContainerConfiguration {
         let isSecured =
             hasAuthorizer || listeners.contains { securityProtocol(of: $0.name) != .plaintext }
         let isPrivate = isSingleNode && (isSecured || zooKeeperClaim != nil)
-        // A file for ZooKeeper reserves no port for a controller, so it gets the one after the broker's own.
+        // A ZooKeeper-mode configuration has no controller port, so the controller uses the port after the broker's.
         let highest = listeners.map(\.port).max() ?? 0
         var port: UInt16 = zooKeeperClaim != nil && highest < .max ? highest + 1 : 9093
         while listeners.contains(where: { $0.port == port }) { port += 1 }
@@ -108,7 +111,7 @@ extension ContainerConfiguration {
         setDefault("group.initial.rebalance.delay.ms", "0")
     }
 
-    /// Throws if the configuration expects several brokers, although nothing connects this node to others.
+    /// Throws if the replication settings require several brokers, but no controller quorum is configured.
     private func rejectReplication() throws(ToolFailure) {
         let keys = [
             "offsets.topic.replication.factor", "default.replication.factor", "min.insync.replicas",
@@ -127,7 +130,7 @@ extension ContainerConfiguration {
                 + "would form a separate cluster. \(Self.clusterRemedy)")
     }
 
-    /// How to connect several brokers.
+    /// The part of an error message that explains how to configure several brokers as one cluster.
     static let clusterRemedy =
         "To form one cluster, give every broker KAFKA_PROCESS_ROLES=broker,controller, its own "
         + "KAFKA_NODE_ID, a CONTROLLER listener and the same KAFKA_CONTROLLER_QUORUM_VOTERS, as "

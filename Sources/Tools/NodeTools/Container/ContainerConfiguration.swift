@@ -15,13 +15,16 @@ struct ContainerConfiguration {
     var properties: Properties
     /// The `--add-scram` values for `storage format`.
     var scramCredentials: [String] = []
-    /// Messages for the container's log about decisions that the user did not request.
+    /// The messages for the container's log that describe automatically applied settings.
     var notices: [String] = []
-    /// Set if the node was configured for ZooKeeper and runs as a single-node cluster instead.
+    /// The check that this is the only broker of its ZooKeeper ensemble. Nil unless the node was configured for
+    /// ZooKeeper and runs as a single-node KRaft cluster instead.
     var zooKeeperClaim: ZooKeeperSingleBrokerGuard?
     /// The topics of `KAFKA_CREATE_TOPICS`.
     let topics: [StartupTopic]
 
+    /// Derives a node's configuration from the container's environment variables and mounted files.
+    ///
     /// - Parameter mountedPaths: the paths at which to look for a mounted `server.properties`, before those of other
     ///   images.
     /// - Throws: if the node would not behave as the variables specify.
@@ -73,7 +76,7 @@ struct ContainerConfiguration {
 
     // MARK: Accessors
 
-    /// The entries of a list-valued key.
+    /// Returns the entries of a configuration key whose value is a list.
     func list(_ key: String) -> [String] { SettingKind.entries(properties[key] ?? "") }
 
     /// The well-formed entries of `listeners` or `advertised.listeners`. Validation reports the others later.

@@ -10,7 +10,7 @@ internal import ToolKit
 struct ContainerEnvironment {
     private(set) var variables: [String: String]
 
-    /// Resolves the variables that refer to files.
+    /// Creates the environment, and resolves the variables that refer to files.
     ///
     /// - Throws: if such a file cannot be read, or if a variable holds a shell command, which this image does not run.
     init(_ variables: [String: String], host: ContainerHost) throws(ToolFailure) {
@@ -30,7 +30,7 @@ struct ContainerEnvironment {
         }
     }
 
-    /// The value of a variable, or nil if it is unset or empty.
+    /// The value of an environment variable, or nil if it is unset or empty.
     subscript(name: String) -> String? { variables[name].flatMap { $0.isEmpty ? nil : $0 } }
 
     /// The cluster ID that the environment specifies, if any.
@@ -54,7 +54,7 @@ struct ContainerEnvironment {
         }
     }
 
-    /// The configuration that the variables specify.
+    /// Returns the node configuration that the environment variables specify.
     ///
     /// - Throws: if two variables give one key different values.
     func properties() throws(ToolFailure) -> Properties {
@@ -74,7 +74,7 @@ struct ContainerEnvironment {
         return properties
     }
 
-    /// The configuration key that a variable sets, or nil if it sets none.
+    /// Returns the configuration key that an environment variable sets, or nil if it sets none.
     static func key(of variable: String) -> String? {
         guard let prefix = ["KAFKA_CFG_", "KAFKA_"].first(where: variable.hasPrefix),
             !others.contains(variable), !bitnami.contains(variable),
@@ -87,7 +87,7 @@ struct ContainerEnvironment {
                 run += 1
                 continue
             }
-            // In a run of more than three underscores, dashes come first.
+            // In a sequence of more than three underscores, dashes come first.
             key += String(repeating: "-", count: run / 3)
             key += ["", ".", "_"][run % 3]
             run = 0
@@ -143,7 +143,7 @@ struct ContainerEnvironment {
         "KAFKA_ZOOKEEPER_USER", "KAFKA_ZOOKEEPER_PASSWORD",
     ]
 
-    /// Other variables that configure a start script or the JVM rather than the broker.
+    /// Environment variables that configure a start script or the JVM rather than the broker.
     private static let others: Set<String> = [
         "KAFKA_VERSION", "KAFKA_HOME", "KAFKA_HEAP_OPTS", "KAFKA_OPTS", "KAFKA_DEBUG",
         "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_TOOLS_LOG4J_LOGLEVEL",

@@ -30,7 +30,8 @@ struct ContainerHost {
 
     /// The default for `log.dirs`: the data directory of the image whose volume path is mounted.
     ///
-    /// The mounts decide, not the variable names, because compose files often mix the variables of several images.
+    /// The choice depends on the mounts rather than on the variable names, because compose files often mix the
+    /// variables of several images.
     var dataDirectory: String {
         let layouts = [
             (["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"], "/bitnami/kafka/data"),

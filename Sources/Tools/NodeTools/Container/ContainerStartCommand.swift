@@ -35,7 +35,8 @@ package enum ContainerStartCommand: Tool {
     /// The cluster ID of Apache's image, for new storage if no variable specifies one.
     static let defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
     private static let header = "# Written by `martlet container-start`.\n"
-    /// The suffix of a file beside the configuration. The health check fails while that file exists.
+    /// The suffix of the marker file that exists while startup topics are pending. The container's health check fails
+    /// until the file is removed.
     private static let pendingTopicsSuffix = ".topics-pending"
     private static let initScriptsDirectory = "/docker-entrypoint-initdb.d"
 
@@ -150,8 +151,8 @@ package enum ContainerStartCommand: Tool {
         return stored?.clusterID
     }
 
-    /// Bitnami's image runs these scripts before the broker starts. They may configure security, so skipping them is
-    /// unsafe.
+    /// Throws if initialization scripts are mounted. Bitnami's image runs such scripts before the broker starts. They
+    /// may configure security, so skipping them is unsafe.
     private static func rejectInitScripts(_ host: ToolContext) throws(ToolFailure) {
         guard host.fileSystem.exists(initScriptsDirectory) else { return }
         let names: [String]
@@ -165,7 +166,8 @@ package enum ContainerStartCommand: Tool {
                 + "service.")
     }
 
-    /// A controller without static voters joins an existing quorum, unless the variables specify the initial voters.
+    /// Returns the quorum flags for `storage format`. A controller without static voters joins an existing quorum,
+    /// unless the variables specify the initial voters.
     private static func quorumFlags(
         _ node: NodeConfiguration, _ configuration: ContainerConfiguration, isFormatted: Bool,
         _ host: ToolContext

@@ -15,13 +15,13 @@ internal import WireMessages
 /// `name:partitions:replicas[:cleanup.policy]`.
 struct StartupTopic: Hashable, Sendable {
     let name: String
-    /// -1 for the broker's default.
+    /// The number of partitions, or -1 for the broker's default.
     let partitionCount: Int32
-    /// -1 for the broker's default.
+    /// The replication factor, or -1 for the broker's default.
     let replicationFactor: Int16
     let cleanupPolicy: String?
 
-    /// Parses the variable. Entries are separated by `KAFKA_CREATE_TOPICS_SEPARATOR`, or else by commas.
+    /// Parses `KAFKA_CREATE_TOPICS`. Entries are separated by `KAFKA_CREATE_TOPICS_SEPARATOR`, or else by commas.
     static func list(in environment: ContainerEnvironment) throws(ToolFailure) -> [StartupTopic] {
         // wurstmeister's documentation gives the line break in the shell's notation.
         let separators = (environment["KAFKA_CREATE_TOPICS_SEPARATOR"] ?? ",")
@@ -100,7 +100,7 @@ struct StartupTopicCreator {
         self.host = host
     }
 
-    /// Returns when all topics exist. An existing topic is left unchanged.
+    /// Creates the topics and waits until all of them exist. An existing topic is left unchanged.
     func create(_ topics: [StartupTopic]) async throws(ToolFailure) {
         let runtime = try host.runtime()
         let deadline = SystemClock.monotonic() + Self.timeout
@@ -117,7 +117,7 @@ struct StartupTopicCreator {
         }
     }
 
-    /// Returns nil if the topic exists afterwards, or else the cause of a failure that is worth a retry.
+    /// Tries once to create a topic. Returns nil if the topic then exists, or else the cause of a retriable failure.
     private func attempt(
         _ topic: StartupTopic, with admin: Admin
     ) async throws(ToolFailure) -> String? {

@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import ToolKit
 
-/// A broker's claim to be the only broker of a ZooKeeper ensemble (decision 71).
+/// A startup check that a broker is the only broker of its ZooKeeper ensemble (decision 71).
 ///
 /// A container cannot see the other services of its compose file. Brokers that Kafka would have joined into one cluster
 /// share a ZooKeeper, however. The first broker creates a znode there, and every other broker finds it and exits.
@@ -17,13 +17,15 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     private static let retryBackoff = Duration.milliseconds(250)
 
     let servers: [ServerAddress]
-    /// The znode. Each chroot is a separate cluster and has its own.
+    /// The path of the znode that the first broker creates. Each chroot is a separate cluster and has its own znode.
     let path: String
-    /// Nil if Kafka would have generated the ID.
+    /// The configured broker ID, or nil if Kafka would have generated the ID.
     let brokerID: String?
     /// The data of the znode, which identifies this broker across restarts.
     let owner: String
 
+    /// Creates the guard for the ZooKeeper ensemble that the broker is configured to use.
+    ///
     /// - Parameter connect: the value of `zookeeper.connect`.
     init(connect: String, brokerID: String?, hostName: String) throws(ToolFailure) {
         let chroot = connect.drop { $0 != "/" }.split(separator: "/")
@@ -130,7 +132,7 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
         return writer.finish()
     }
 
-    /// The data in the response to `getData`, which is the third frame. Nil if that request failed.
+    /// Returns the znode's owner from ZooKeeper's `getData` response (the third frame), or nil if that request failed.
     static func holder(in frames: [SharedBytes]) -> String? {
         guard frames.count >= 3 else { return nil }
         var reader = ByteReader(frames[2])

@@ -55,12 +55,12 @@ enum MBeanCatalogue {
         others,
     ].flatMap { $0 }
 
-    /// The rows, keyed by Prometheus metric name.
+    /// The MBean mappings, keyed by Prometheus metric name.
     static let byMetric: [String: MBeanMapping] = Dictionary(
         uniqueKeysWithValues: rows.map { ($0.metric, $0) })
 
     /// The MBean types with individually named attributes, such as `current-leader`, and the prefix of their metrics.
-    /// These metrics are mapped by prefix and need no rows.
+    /// These metrics are mapped by prefix and need no individual mappings.
     static let types: [(type: String, prefix: String)] = [
         "raft-metrics", "broker-metadata-metrics", "socket-server-metrics",
         "group-coordinator-metrics", "transaction-coordinator-metrics",

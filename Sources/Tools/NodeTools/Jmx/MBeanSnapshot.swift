@@ -20,6 +20,8 @@ struct MBeanSnapshot {
         ("FifteenMinuteRate", .seconds(900)),
     ]
 
+    /// Converts one scrape of a node's metrics to MBeans.
+    ///
     /// - Parameter history: The earlier scrapes. This initializer adds the counts of `page` to it.
     init(_ page: MetricsScrape, _ history: inout RateHistory) {
         self.page = page
@@ -166,7 +168,7 @@ struct RateHistory {
     /// The number of retained scrapes.
     var count: Int { entries.count }
 
-    /// The history's resolution. Scrapes at shorter intervals replace the newest entry.
+    /// The time resolution of the rate history. Scrapes at shorter intervals replace the newest entry.
     private static let step = Duration.seconds(5)
     private static let span = Duration.seconds(900)
 

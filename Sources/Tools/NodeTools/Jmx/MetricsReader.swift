@@ -68,6 +68,8 @@ struct MetricsReader: Sendable {
     let address: MetricsAddress
     let runtime: ClientRuntime
 
+    /// Scrapes the node's metrics endpoint once.
+    ///
     /// - Parameter limit: The timeout for the whole scrape, including the connection setup.
     func read(within limit: Duration) async throws(Failure) -> MetricsScrape {
         let result: Result<MetricsScrape, Failure> = await withCheckedContinuation { continuation in

@@ -19,9 +19,9 @@ struct GroupLags: Sendable {
     /// The maximum number of groups whose offsets are fetched from one coordinator.
     static let groupsPerBrokerMax = 1_000
 
-    /// Sorted by descending lag.
+    /// The groups, sorted by descending lag.
     var groups: [Group] = []
-    /// The reasons why groups may be missing.
+    /// The errors that may have caused groups to be missing from the result.
     var errors: [String] = []
 
     /// Fetches the committed offsets and high watermarks from all reachable brokers in parallel.

@@ -5,10 +5,10 @@ internal import ToolIO
 internal import ToolKit
 
 extension StatusReport {
-    /// The maximum number of partitions, and of groups, in the text. The JSON object lists all of them.
+    /// The maximum number of partitions, and of groups, in the text output. The JSON output lists all of them.
     static let rowsMax = 5
 
-    /// The report as text.
+    /// The cluster status report as lines of text.
     var lines: [String] {
         let sections = [
             ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine],
@@ -91,7 +91,7 @@ extension StatusReport {
 
     // MARK: JSON
 
-    /// The report as a JSON object.
+    /// The cluster status report as a JSON object.
     var json: JSONOutputValue {
         [
             "clusterId": snapshot.cluster.clusterID, "health": health.rawValue,

@@ -28,7 +28,7 @@ struct StatusReport: Sendable {
         let id: BrokerID
         let address: String?
         let state: String
-        /// `leader`, `follower` or `absent` for a voter; nil for other nodes, or if the quorum is unknown.
+        /// The voter's role: `leader`, `follower` or `absent`. Nil for a non-voter, or if the quorum is unknown.
         let quorumRole: String?
         let leaders: Int
         let replicas: Int
@@ -36,7 +36,7 @@ struct StatusReport: Sendable {
 
     /// A partition that is unavailable or not fully replicated.
     struct Partition: Sendable {
-        /// The states, most severe first.
+        /// The states of an unhealthy partition, most severe first.
         enum State: String, CaseIterable, Sendable {
             case offline
             /// The metadata lists a leader, but that broker does not respond.
@@ -54,9 +54,9 @@ struct StatusReport: Sendable {
     let groups: GroupLags
     let health: Health
     let nodes: [Node]
-    /// Sorted by descending severity.
+    /// The unavailable and under-replicated partitions, sorted by descending severity.
     let partitions: [Partition]
-    /// The causes of the cluster's state, with their remedies.
+    /// The health findings that explain an unhealthy cluster state, with their remedies.
     let problems: [HealthFinding]
 
     init(snapshot: ClusterSnapshot, groups: GroupLags) {
@@ -76,7 +76,7 @@ struct StatusReport: Sendable {
         }
     }
 
-    /// The quorum, if it has a leader and the client may describe it.
+    /// The metadata quorum, or nil if it has no leader or the client is not authorized to describe it.
     var quorum: QuorumDescription? { snapshot.activeQuorum }
 
     /// The groups that lag, or whose lag is not completely known.
@@ -142,7 +142,7 @@ struct StatusReport: Sendable {
 }
 
 extension ClusterSnapshot {
-    /// The quorum, if it has a leader and the client may describe it.
+    /// The metadata quorum, or nil if it has no leader or the client is not authorized to describe it.
     var activeQuorum: QuorumDescription? {
         guard !isQuorumLost, case .success(let quorum) = quorum else { return nil }
         return quorum

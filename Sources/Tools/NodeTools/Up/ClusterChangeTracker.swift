@@ -11,7 +11,7 @@ struct ClusterChangeTracker: Sendable {
         let epoch: LeaderEpoch
     }
 
-    /// The maximum number of partitions that one line names. Further ones are counted.
+    /// The maximum number of partitions that one output line lists by name. Further partitions are only counted.
     static let partitionsPerLineMax = 8
 
     /// The active controller; nil if there is none.
@@ -32,7 +32,7 @@ struct ClusterChangeTracker: Sendable {
         return isKnown ? lines : []
     }
 
-    /// Records that no node responds.
+    /// Records that no node responded to the probe, and returns the lines to print.
     mutating func recordOutage() -> [String] {
         serving = []
         defer { controller = nil }

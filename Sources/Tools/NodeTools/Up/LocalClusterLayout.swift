@@ -90,7 +90,7 @@ struct LocalClusterLayout: Sendable {
         }
     }
 
-    /// Reads the plan of the cluster in `directory`. Returns nil if the marker file is missing or invalid.
+    /// Reads the layout of the cluster in `directory`. Returns nil if the marker file is missing or invalid.
     static func stored(in directory: String, on host: ToolContext) -> LocalClusterLayout? {
         let properties: Properties
         do { properties = try host.properties(ofFile: directory + "/up.properties") } catch {

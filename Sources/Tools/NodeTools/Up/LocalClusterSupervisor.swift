@@ -27,7 +27,7 @@ struct LocalClusterSupervisor {
     private static let startTimeout = Duration.seconds(60)
     /// The time after which a node that has not finished its controlled shutdown is killed.
     private static let stopTimeout = Duration.seconds(30)
-    /// The pause between probe rounds, before and after all nodes have started.
+    /// The intervals between cluster probes, before and after all nodes have started.
     private static let startProbeInterval = Duration.milliseconds(20)
     private static let probeInterval = Duration.milliseconds(200)
     /// The exit code of a process that received SIGKILL.
@@ -116,7 +116,7 @@ struct LocalClusterSupervisor {
         guard KeyPressReader.isAvailable else { return }
         let feed = events.continuation
         do { keyboard = try KeyPressReader { feed.yield(.key($0)) } } catch {
-            host.output.error("Keys are disabled because the terminal failed: \(error.reason)")
+            host.output.error("Keyboard input is disabled by a terminal error: \(error.reason)")
         }
     }
 
@@ -188,7 +188,7 @@ struct LocalClusterSupervisor {
         nodes[node.id] = .killing
     }
 
-    /// Advances a request. The request file remains, and is reported again, until the node is in the requested state.
+    /// Handles a request to kill or start a node. The request file is kept until the node is in the requested state.
     private mutating func perform(
         _ request: NodeControlRequest, on node: LocalClusterLayout.Node
     ) throws(ToolFailure) {

@@ -12,9 +12,9 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
     case kill
     case start
 
-    /// How often the supervisor looks for requests, and the requester for their completion.
+    /// The interval at which the supervisor polls for request files, and the requesting process polls for completion.
     static let pollInterval = Duration.milliseconds(50)
-    /// How long the requester waits for the supervisor.
+    /// How long `martlet up --kill` or `--start` waits for the supervising process to complete the request.
     static let timeout = Duration.seconds(5)
 
     /// The path of the request file.

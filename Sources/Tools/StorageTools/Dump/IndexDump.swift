@@ -131,13 +131,13 @@ enum TransactionStateDump {
         guard bytes.count >= headSize else {
             throw FileError(
                 .failed, operation: "read", path: file.path,
-                reason: "\(bytes.count) bytes are too few for a producer snapshot")
+                reason: "the producer snapshot is truncated (\(bytes.count) bytes)")
         }
         let stored: UInt32 = bytes.integer(at: 2)
         guard stored == bytes.crc32c(6..<bytes.count) else {
             throw FileError(
                 .failed, operation: "read", path: file.path,
-                reason: "the checksum of the producer snapshot is wrong")
+                reason: "the producer snapshot is corrupt (CRC mismatch)")
         }
         for index in 0..<(bytes.count - headSize) / entrySize {
             output.line(

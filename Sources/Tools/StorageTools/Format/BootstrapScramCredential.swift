@@ -13,6 +13,8 @@ struct BootstrapScramCredential {
         "SCRAM-SHA-256=[name=ann,iterations=4096,password=…], or instead of the password "
         + "salt=\"…\",saltedpassword=\"…\" in base64"
 
+    /// Parses one value of `--add-scram`.
+    ///
     /// - Parameter newSalt: Generates a salt for a password that is given without one.
     init(_ text: String, newSalt: () -> SharedBytes) throws(ToolFailure) {
         let parts = text.split(separator: "=", maxSplits: 1)

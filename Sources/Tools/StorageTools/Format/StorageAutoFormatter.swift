@@ -31,7 +31,7 @@ public enum StorageAutoFormatter {
         }
     }
 
-    /// Returns the formatting plan. Throws unless the node is the only controller, because several nodes
+    /// Returns the storage formatter for the node. Throws unless the node is the only controller, because several nodes
     /// that each format themselves would form separate clusters.
     static func format(
         for node: NodeConfiguration, entropy: any RandomSource

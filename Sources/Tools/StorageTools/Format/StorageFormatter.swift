@@ -8,7 +8,7 @@ internal import Records
 package import ToolKit
 internal import Wire
 
-/// The plan of `storage format`, which initializes a node's empty directories before its first start (Kafka's
+/// The implementation of `storage format`, which initializes a node's empty directories before its first start (Kafka's
 /// `Formatter`).
 ///
 /// All directories are validated before any is written, so a validation failure leaves the disk unchanged.
@@ -122,7 +122,7 @@ package struct StorageFormatter: Sendable {
         of directory: String, on fileSystem: any FileSystem
     ) throws(ToolFailure) -> MetaProperties? {
         do { return try MetaProperties.read(in: directory, on: fileSystem) } catch {
-            throw .failed("\(directory) cannot be used: \(error). Correct it, or log.dirs.")
+            throw .failed("\(directory) cannot be used: \(error). Repair it or change log.dirs.")
         }
     }
 

@@ -103,7 +103,8 @@ package enum MetadataShell: Tool {
         }
     }
 
-    /// Extends `head` to the common prefix of the completed lines, or lists their last words if that adds nothing.
+    /// Returns the tab completion for the typed text `head`: the rest of the candidates' common prefix or, if there is
+    /// none, the list of candidates.
     static func completion(of head: String, among lines: [String]) -> LineEditor.Completion {
         guard let first = lines.first else { return .noMatch }
         let common = lines.reduce(first) { String(zip($0, $1).prefix { $0 == $1 }.map(\.0)) }
@@ -114,7 +115,7 @@ package enum MetadataShell: Tool {
 
     // MARK: Snapshot loading
 
-    /// Builds a metadata image by replaying all complete batches of a snapshot or metadata log segment.
+    /// Builds the metadata image by replaying all complete batches of a snapshot or metadata log segment.
     private static func image(
         ofFile path: String, _ host: ToolContext
     ) throws(ToolFailure) -> MetadataImage {

@@ -66,7 +66,7 @@ struct MetadataShellSession {
 
     private func man(_ words: [String]) -> CommandResult {
         guard let word = words.first, words.count == 1 else {
-            return .failure("man: one command is needed")
+            return .failure("man: specify exactly one command name")
         }
         guard let page = Self.manual.first(where: { $0.command == word }) else {
             return .failure("man: no page for \(word)")
@@ -107,7 +107,7 @@ struct MetadataShellSession {
         _ body: ([String]) -> CommandResult
     ) -> CommandResult {
         guard defaultsToCurrentDirectory || !words.isEmpty else {
-            return .failure("\(command): a file is needed")
+            return .failure("\(command): missing file argument")
         }
         var result = CommandResult()
         for word in words.isEmpty ? ["."] : words {

@@ -20,6 +20,8 @@ public final class ToolOutput: Sendable {
             errorSink: { HostProcess.writeError($0) })
     }
 
+    /// Creates an output that writes standard output to `sink` and standard error to `errorSink`.
+    ///
     /// - Parameter isImmediate: If true, standard output is flushed after every write.
     init(
         isImmediate: Bool, sink: @escaping @Sendable ([UInt8]) throws(Errno) -> Void,

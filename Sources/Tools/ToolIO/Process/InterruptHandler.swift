@@ -15,7 +15,7 @@ package enum InterruptHandler {
             try Signals.watch([.interrupt, .terminate, .hangUp]) { handleSignal($0) }
         } catch {
             // The default signal action remains in effect, so a signal terminates the process immediately.
-            HostProcess.writeError("signals cannot be watched: \(error.reason)\n")
+            HostProcess.writeError("Signal handlers could not be installed: \(error.reason)\n")
         }
     }
 

@@ -10,11 +10,11 @@ internal import Wire
 package struct CoordinatorRecord {
     /// The internal topic that holds the record. Each topic numbers its record types independently.
     package enum InternalTopic: Sendable {
-        /// `__consumer_offsets`.
+        /// The group coordinator's topic, `__consumer_offsets`.
         case groups
-        /// `__transaction_state`.
+        /// The transaction coordinator's topic, `__transaction_state`.
         case transactions
-        /// `__share_group_state`.
+        /// The share coordinator's topic, `__share_group_state`.
         case shares
     }
 
@@ -25,9 +25,11 @@ package struct CoordinatorRecord {
 
     package let type: Int16
     package let key: String
-    /// Nil for a tombstone.
+    /// The version and JSON form of the record's value, or nil for a tombstone.
     package let value: (version: Int16, json: String)?
 
+    /// Decodes the key and value of a record from a coordinator's internal topic.
+    ///
     /// - Parameter decodesMemberMetadata: If true, the subscriptions and assignments of classic group members are also
     ///   decoded to JSON.
     package init(

@@ -10,6 +10,8 @@ package struct Arguments: Sendable {
     /// The deprecated flag names on the command line, each with its current name.
     private(set) var deprecatedFlags: [(old: String, new: String)] = []
 
+    /// Parses command-line arguments against the flags that a tool declares.
+    ///
     /// - Parameter lastValueWins: If true, the last value wins when a single-valued flag is repeated. If false, the
     ///   repetition is an error.
     /// - Throws: `usage` if a flag is unknown, has been removed, lacks its value, or is required but missing.

@@ -8,11 +8,11 @@ package enum BootstrapServers {
     /// The environment variable that holds the default. The name does not start with `KAFKA_`, because
     /// `container-start` maps such variables to broker settings.
     package static let variable = "MARTLET_BOOTSTRAP_SERVER"
-    /// The address to use when nothing else is configured.
+    /// The bootstrap server to use when nothing else is configured.
     package static let fallback = "localhost:9092"
 
-    /// Returns the first that is set of the flag, the `bootstrap.servers` client property, the environment
-    /// variable and the fallback. An empty environment variable counts as unset.
+    /// Returns the bootstrap servers from the first source that is set: the flag, the `bootstrap.servers` client
+    /// property, the environment variable and the fallback. An empty environment variable counts as unset.
     ///
     /// - Throws: `ToolFailure` if the chosen value is not a list of addresses.
     static func resolve(

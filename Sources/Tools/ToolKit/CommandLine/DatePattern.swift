@@ -63,7 +63,7 @@ package struct DatePattern: Hashable, Sendable {
         let month: Int64
         let day: Int64
         let dayOfYear: Int64
-        /// 1 is Monday.
+        /// The day of the week, where 1 is Monday.
         let weekday: Int64
         let hour: Int64
         let minute: Int64

@@ -2,10 +2,10 @@ internal import TextFormats
 
 /// Spelling suggestions for a mistyped flag, subcommand or tool name.
 package enum SpellingSuggestion {
-    /// The most names that one suggestion lists.
+    /// The maximum number of names in one spelling suggestion.
     private static let namesMax = 5
 
-    /// A new line with "Did you mean …?", or an empty string if no candidate is similar to `word`.
+    /// Returns "Did you mean …?" on a new line, or an empty string if no candidate is similar to `word`.
     ///
     /// - Parameter prefix: Text to print before each name, such as the dashes of a flag.
     package static func line(for word: String, among candidates: [String], prefix: String = "")

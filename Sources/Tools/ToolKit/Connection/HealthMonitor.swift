@@ -8,13 +8,13 @@ internal import ToolIO
 package actor HealthMonitor {
     /// The environment variable that disables the monitor if its value is `off`.
     static let environmentSwitch = "MARTLET_HEALTH_CHECK"
-    /// The pause between rounds.
+    /// The interval between health checks.
     static let interval = Duration.milliseconds(750)
 
     /// Transitions: idle → checking → monitoring → stopped, and any state → stopped.
     private enum State {
         case idle
-        /// The first result is not confirmed yet. The continuations wait for it.
+        /// The first health check has no confirmed result yet. `waiters` are the tasks that wait for that result.
         case checking(waiters: [CheckedContinuation<Void, Never>])
         case monitoring
         case stopped
@@ -39,7 +39,7 @@ package actor HealthMonitor {
         }
     }
 
-    /// Waits for the first confirmed result, and returns whether the metadata quorum has no leader.
+    /// Waits for the first confirmed health check result, and returns whether the metadata quorum has no leader.
     package func isQuorumLost() async -> Bool {
         await firstResult()
         return hasLostQuorum

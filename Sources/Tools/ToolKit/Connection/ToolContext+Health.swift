@@ -3,8 +3,8 @@ package import ClientAdmin
 internal import ToolIO
 
 extension ToolContext {
-    /// The monitor starts when the tool has connected, or after this delay. A tool with wrong credentials
-    /// normally fails sooner, so the monitor does not repeat its failed authentication.
+    /// The maximum delay before the health monitor starts. It starts earlier if the tool connects. A tool with wrong
+    /// credentials normally fails sooner, so the monitor does not repeat its failed authentication.
     private static let monitorDelay = Duration.milliseconds(500)
     /// How long `doctor` and `status` try to connect, unless `--timeout-ms` is given.
     private static let diagnosticConnectTimeout = Duration.milliseconds(3_500)

@@ -26,7 +26,7 @@ public struct ToolContext: Sendable {
         makeRuntime = runtime
     }
 
-    /// Returns a host that uses the local file system and network, with one event loop per client.
+    /// Returns a context that uses the local file system and network, with one event loop per client.
     public static func linux() -> ToolContext {
         ToolContext(
             output: .standard(), fileSystem: LinuxFileSystem(),
@@ -40,7 +40,7 @@ public struct ToolContext: Sendable {
 
     package func runtime() throws(ToolFailure) -> ClientRuntime {
         do { return try makeRuntime() } catch {
-            throw .failed("the network cannot be used: \(error.reason)")
+            throw .failed("The network client could not be started: \(error.reason)")
         }
     }
 

@@ -105,7 +105,8 @@ extension ClusterSnapshot {
 }
 
 extension QuorumDescription {
-    /// A running replica fetches at least every 500 ms. After this time it is considered absent.
+    /// The time without a fetch after which a quorum replica is considered absent. A running replica fetches at least
+    /// every 500 ms.
     static let fetchTimeout = Duration.milliseconds(1_500)
 
     /// The time since a voter or observer last fetched, by the leader's clock. Nil if the response omits it.

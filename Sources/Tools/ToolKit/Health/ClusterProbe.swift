@@ -11,7 +11,7 @@ internal import ToolIO
 /// its own connections, because a request that a broker forwards to a lost quorum blocks its connection.
 /// Callers run one round at a time.
 package actor ClusterProbe {
-    /// The outcome of one round.
+    /// The result of probing the cluster once.
     package enum Outcome: Sendable {
         case snapshot(ClusterSnapshot)
         /// No server responded.
@@ -19,7 +19,7 @@ package actor ClusterProbe {
         /// The servers cannot be inspected: authentication failed, or they are too old.
         case rejected(ClientError)
 
-        /// An additional pause before the next round, which limits the Metadata traffic on a large cluster.
+        /// An additional delay before the next probe round, which limits the Metadata traffic on a large cluster.
         package var extraDelay: Duration {
             guard case .snapshot(let snapshot) = self else { return .zero }
             let partitions = snapshot.topics.reduce(0) { $0 + $1.description.partitions.count }
@@ -49,19 +49,21 @@ package actor ClusterProbe {
     static let quorumRetryTimeout = Duration.seconds(1)
     /// How long a failure must last before it is reported. A normal failover is over by then.
     static let confirmationTime = Duration.seconds(2)
-    /// The pause between rounds while a failure is not confirmed yet.
+    /// The interval between probe rounds while a suspected failure is not confirmed yet.
     static let confirmationInterval = Duration.milliseconds(200)
 
     let topics: WatchedTopics
     private let configuration: ClientConfiguration
     private let runtime: ClientRuntime
     private var connections: [ServerAddress: Admin] = [:]
-    /// The brokers of the previous round. They keep the probe working when the bootstrap servers fail.
+    /// The brokers that the previous probe round discovered. They keep the probe working when the bootstrap servers
+    /// fail.
     private var knownBrokers: [ServerAddress] = []
     private var failingSince: [ServerAddress: Instant] = [:]
-    /// Set once DescribeQuorum was denied. Repeating the request would fill the broker's authorizer log.
+    /// The authorization error of DescribeQuorum, if any. Repeating the request would fill the broker's authorizer log.
     private var quorumDenial: ClientError?
-    /// The topics that the client is not authorized to describe, which are skipped for the same reason.
+    /// The topics that the client is not authorized to describe, which later probe rounds skip so that they do not fill
+    /// the broker's authorizer log.
     var deniedTopics: Set<Identifier> = []
 
     package init(
@@ -72,7 +74,7 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Runs rounds until the cluster is healthy or a failure has lasted for `confirmationTime`.
+    /// Probes repeatedly until the cluster is healthy or a failure has lasted for `confirmationTime`.
     package func confirmedResult() async -> Outcome {
         let start = SystemClock.monotonic()
         while true {
@@ -84,7 +86,7 @@ package actor ClusterProbe {
         }
     }
 
-    /// Runs one round.
+    /// Probes the cluster once.
     ///
     /// - Parameter isQuick: if true, the round skips the listing of all topics while every broker is healthy.
     package func run(isQuick: Bool = false) async -> Outcome {
@@ -175,7 +177,7 @@ package actor ClusterProbe {
         await connections.removeValue(forKey: address)?.close()
     }
 
-    /// Queries `seeds`, and every broker that the responses name, until the round is complete.
+    /// Queries the `seeds` servers, and every broker that their responses list, until the probe round is complete.
     private func query(
         _ seeds: [ServerAddress], extending previous: ProbeRound, quorumTimeout: Duration
     ) async -> ProbeRound {

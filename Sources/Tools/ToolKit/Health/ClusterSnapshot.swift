@@ -41,7 +41,8 @@ package struct ClusterSnapshot: Sendable {
         }
     }
 
-    /// The values of `replicaSettings` on one broker. Their valid range depends on the number of brokers.
+    /// One broker's values of the configs that specify a replica count. Their valid range depends on the number of
+    /// brokers.
     package struct BrokerReplicationConfigs: Sendable {
         package let broker: BrokerID
         package let settings: [String: Int]

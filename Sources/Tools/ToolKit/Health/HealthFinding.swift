@@ -64,7 +64,7 @@ package struct DoctorReport: Sendable {
         self.examined = examined
     }
 
-    /// For each check, the checks whose findings can be its cause although they are less severe.
+    /// A map from a health check to the less severe checks whose findings can be its root cause.
     private static let milderCauses = ["below-min-isr": ["under-replicated"]]
 
     /// The findings by descending severity, except that a cause always precedes its consequence. Findings of
@@ -85,7 +85,8 @@ package struct DoctorReport: Sendable {
         findings.filter { $0.severity == severity }.count
     }
 
-    /// 0 if healthy, 2 for warnings and 3 for errors. Exit code 1 means that the tool could not run its checks.
+    /// The exit code of `doctor`: 0 if healthy, 2 for warnings and 3 for errors. Exit code 1 means that the tool could
+    /// not run its checks.
     package var exitCode: Int32 {
         switch findings.map(\.severity).max() {
         case nil, .note: ExitCode.success

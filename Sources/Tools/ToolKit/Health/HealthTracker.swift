@@ -13,7 +13,7 @@ package struct HealthAssessment: Sendable {
     package var unavailable: [HealthFinding] = []
     var isQuorumLost = false
 
-    /// All findings, causes first.
+    /// All health findings, with root causes before their consequences.
     package var all: [HealthFinding] { suspected + fenced + unavailable }
 }
 
@@ -42,14 +42,14 @@ extension HealthAssessment {
 
 /// The state machine that decides what the `HealthMonitor` prints, and when. It performs no I/O.
 struct HealthTracker: Sendable {
-    /// The maximum number of findings that are printed after one round.
+    /// The maximum number of findings that are printed after one probe round.
     static let findingsMax = 5
     /// The maximum number of findings that are remembered as printed. Further ones are not printed until the
     /// cluster has recovered.
     static let reportedMax = 50
 
     private let started: Instant
-    /// The start of the first of the consecutive rounds with a suspected failure.
+    /// The time since which every probe round has found a suspected failure.
     private var suspectedSince: Instant?
     private var reported: Set<String> = []
 
@@ -58,7 +58,7 @@ struct HealthTracker: Sendable {
 
     init(started: Instant) { self.started = started }
 
-    /// Records a round and returns the lines to print. Each finding is printed once per outage.
+    /// Records the findings of a probe round and returns the lines to print. Each finding is printed once per outage.
     mutating func record(
         _ assessment: HealthAssessment, from start: Instant, to end: Instant
     ) -> [String] {

@@ -4,16 +4,16 @@ internal import Model
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.
 package struct ProbeRound: Sendable {
-    /// A server that did not describe its cluster.
+    /// A server whose DescribeCluster request failed, with the error.
     package struct Failure: Hashable, Sendable {
         let address: ServerAddress
         let error: ClientError
     }
 
-    /// The maximum number of brokers that one round connects to.
+    /// The maximum number of brokers that one probe round connects to.
     static let brokersMax = 64
-    /// A broker counts as running if it fetched the metadata log at least this long after connections to it
-    /// began to fail. The margin covers the transit time of the DescribeQuorum response.
+    /// The margin for liveness. A broker counts as running if it fetched the metadata log at least this long after
+    /// connections to it began to fail. The margin covers the transit time of the DescribeQuorum response.
     static let livenessMargin = Duration.milliseconds(500)
 
     /// True if the servers are controllers (`--bootstrap-controller`).
@@ -38,7 +38,7 @@ package struct ProbeRound: Sendable {
         return found
     }
 
-    /// The servers that failed.
+    /// The servers whose DescribeCluster request failed.
     var failures: [Failure] {
         addresses.compactMap { address in
             guard case .failure(let error)? = clusters[address] else { return nil }
@@ -79,7 +79,7 @@ package struct ProbeRound: Sendable {
             || quorums.keys.contains(where: foundNoController)
     }
 
-    /// Interprets the responses. Returns nil if no server responded.
+    /// Builds a cluster snapshot from the probe's responses. Returns nil if no server responded.
     ///
     /// - Parameter failingFor: how long each address has been failing without interruption.
     func snapshot(failingFor: [ServerAddress: Duration], now: Timestamp) -> ClusterSnapshot? {
@@ -124,7 +124,8 @@ package struct ProbeRound: Sendable {
         }
     }
 
-    /// Distinguishes a wrong advertised address from a dead broker. The connection error is the same for both.
+    /// Returns true if an unreachable broker appears to be running. This distinguishes a wrong advertised address from
+    /// a dead broker, which cause the same connection error.
     private func isRunning(
         _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {

@@ -127,7 +127,7 @@ struct ControllerDriverTests {
         #expect(responses.count == 3)
     }
 
-    @Test func `the controller rejects records that exceed one batch and keeps its state`() {
+    @Test func `the controller rejects a change too large for one batch without changing state`() {
         lead()
         log.commit(to: driver)
         let end = log.logEndOffset

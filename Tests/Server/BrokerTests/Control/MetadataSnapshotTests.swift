@@ -37,7 +37,7 @@ struct MetadataSnapshotTests {
         return image
     }
 
-    @Test func `a snapshot is written at the byte threshold, one at a time`() {
+    @Test func `metadata snapshots start at the byte threshold and never overlap`() {
         let keeper = SnapshotGenerator(
             loop: loop, store: store, bytesMax: 1_000, interval: nil, image: { image(at: 9) })
         keeper.start()

@@ -90,7 +90,7 @@ struct MetadataPublisherTests {
         #expect(shard.replicaManager.partitions[key] != nil)
     }
 
-    @Test func `a log of an unknown topic is removed once metadata reaches the registration`() {
+    @Test func `an unknown topic's log is removed once the broker's registration is replayed`() {
         publisher.loaded([], endingAt: position(10))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(12))

@@ -4,7 +4,7 @@ import Testing
 
 @testable import KRaftServer
 
-@Suite("LeaderContact")
+@Suite("Connection state of the quorum leader")
 struct LeaderContactTests {
     private static func contactAfterResponse() -> LeaderConnectionState {
         var contact = LeaderConnectionState()

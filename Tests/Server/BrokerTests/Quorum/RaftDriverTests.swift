@@ -30,7 +30,7 @@ struct RaftDriverTests {
         #expect(quorum.members[0].listener.names == ["a", "a", "b", "b", "c", "c"])
     }
 
-    @Test func `the listener can append records from within its callbacks`() throws {
+    @Test func `a Raft listener can append records from within its callbacks`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 {
             try quorum.start(index)

@@ -26,7 +26,7 @@ final class VirtualLoop: EventLoop, @unchecked Sendable {
 
     func cancelTimer(_ timer: TimerID) { timers.removeAll { $0.id == timer.rawValue } }
 
-    /// Runs for `duration`, or until `isDone`.
+    /// Runs the virtual event loop for `duration`, or until `isDone` returns true.
     func run(_ duration: Duration, until isDone: () -> Bool = { false }) {
         let end = now + duration
         while !isDone() {

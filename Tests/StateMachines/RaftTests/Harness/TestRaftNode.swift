@@ -7,7 +7,7 @@ struct TestRaftNode {
     let id: BrokerID
     var configuration: Raft.Configuration
     var disk = TestRaftDisk()
-    /// Nil while the node is down.
+    /// The node's Raft state machine, or nil while the node is down.
     var raft: Raft?
     /// Effects not performed yet.
     var pending: [Raft.Effect] = []

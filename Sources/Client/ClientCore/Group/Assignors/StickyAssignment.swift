@@ -104,7 +104,8 @@ struct StickyAssignment {
     /// The partition that the last call to `findBestMove` chose to move.
     private var moved = TopicPartition("", 0)
 
-    /// Returns the best move: from the most loaded member that can give a partition to a less loaded one.
+    /// Returns the next partition move that improves the balance, from the most loaded member that can give a partition
+    /// to a less loaded member.
     private mutating func findBestMove() -> (partition: Int, from: Int, to: Int)? {
         let fullest = members.indices.sorted { owned[$0].count > owned[$1].count }
         for from in fullest {
