@@ -21,7 +21,7 @@ internal import WireMessages
 /// - Every other client gets Kafka's behaviour: the broker resends every request and relays the response. Applications
 ///   commonly treat "already exists" as success, but a disconnect as failure.
 package final class ForwardingManager {
-    /// The most requests in flight. The broker closes the connection of any further request.
+    /// The maximum number of forwarded requests in flight. The broker closes the connection of any further request.
     static let inFlightMax = 1_000
     static let retryBackoff = Duration.milliseconds(50)
 

@@ -1,5 +1,5 @@
 extension Settings {
-    /// The log cleaner.
+    /// The broker settings for the log cleaner.
     @_optimize(none) static var cleaner: [Setting] {
         [
             .long(

@@ -1,5 +1,5 @@
 extension Settings {
-    /// The group coordinator.
+    /// The broker settings for the group coordinator.
     @_optimize(none) static var groupCoordinator: [Setting] {
         [
             .boolean(

@@ -1,5 +1,5 @@
 extension Settings {
-    /// The metadata log.
+    /// The settings for the metadata log.
     @_optimize(none) static var metadataLog: [Setting] {
         [
             .long(

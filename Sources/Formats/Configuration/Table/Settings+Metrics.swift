@@ -1,5 +1,5 @@
 extension Settings {
-    /// Metrics and client telemetry.
+    /// The broker settings for metrics and client telemetry.
     @_optimize(none) static var metrics: [Setting] {
         [
             .int(

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Roles of a node and the controller quorum.
+    /// The settings for node roles and the controller quorum.
     @_optimize(none) static var quorum: [Setting] {
         [
             .int(

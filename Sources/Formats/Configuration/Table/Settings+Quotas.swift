@@ -1,5 +1,5 @@
 extension Settings {
-    /// Windows over which quotas are measured.
+    /// The settings for the time windows over which quota usage is measured.
     @_optimize(none) static var quotaWindows: [Setting] {
         [
             .int(

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Replication and leadership.
+    /// The broker settings for replication and partition leadership.
     @_optimize(none) static var replication: [Setting] {
         [
             .boolean(

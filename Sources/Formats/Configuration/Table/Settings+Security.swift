@@ -1,5 +1,5 @@
 extension Settings {
-    /// TLS, SASL and tokens.
+    /// The settings for TLS, SASL and delegation tokens.
     @_optimize(none) static var security: [Setting] {
         [
             .boolean(

@@ -1,5 +1,5 @@
 extension Settings {
-    /// Share groups on the broker.
+    /// The broker settings for share groups.
     @_optimize(none) static var share: [Setting] {
         [
             .int(

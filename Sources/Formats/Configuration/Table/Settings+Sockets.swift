@@ -1,5 +1,5 @@
 extension Settings {
-    /// Listeners, sockets and threads.
+    /// The settings for listeners, sockets and threads.
     @_optimize(none) static var sockets: [Setting] {
         [
             .list(

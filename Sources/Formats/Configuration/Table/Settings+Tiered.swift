@@ -1,5 +1,5 @@
 extension Settings {
-    /// Tiered storage.
+    /// The broker settings for tiered storage.
     @_optimize(none) static var tiered: [Setting] {
         [
             .long(

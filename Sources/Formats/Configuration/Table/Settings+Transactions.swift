@@ -1,5 +1,5 @@
 extension Settings {
-    /// Transactions.
+    /// The broker settings for transactions.
     @_optimize(none) static var transactions: [Setting] {
         [
             .int(

@@ -22,7 +22,7 @@ extension AuthorizationGate {
         .describeGroups: .perGroup(
             DescribeGroupsRequest.self, .describe, \.groups, \.groups,
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
-        // The handler skips hidden groups.
+        // The handler omits the groups that the client may not describe.
         .listGroups: .passThrough,
         .deleteGroups: .perGroup(
             DeleteGroupsRequest.self, .delete, \.groupsNames, \.results,
@@ -58,7 +58,8 @@ extension AuthorizationGate {
         .offsetFetch: .checking(OffsetFetchRequest.self, authorizeOffsetFetch),
     ]
 
-    /// Returns a gate that requires `operation` on the request's group and reports a denial in the top-level error
+    /// Returns a authorization gate that requires `operation` on the request's group and reports a denial in the
+    /// top-level error
     /// code.
     static func group<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AclOperation, _ groupID: FieldPath<Request, Identifier>,
@@ -137,7 +138,7 @@ extension AuthorizationGate {
         }
     }
 
-    /// Authorizes the groups. The handler authorizes the topics.
+    /// Authorizes the groups of an OffsetFetch request. The handler authorizes the topics.
     @Sendable private static func authorizeOffsetFetch(
         _ request: inout OffsetFetchRequest, _ scope: RequestScope, _ access: RequestAuthorizer
     ) -> AuthorizationResult<OffsetFetchResponse> {
