@@ -270,7 +270,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             guard let directory = directories[path] else { continue }
             loseEntries(directory)
             let kept = directory.directories.filter {
-                directory.durableDirectories.contains($0) || random.below(2) == 0
+                directory.durableDirectories.contains($0) || random.nextInt(2) == 0
             }
             for removed in directory.directories.subtracting(kept) {
                 let lost = path == "/" ? "/" + removed : path + "/" + removed
@@ -286,10 +286,10 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     private func loseEntries(_ directory: Directory) {
         var after = directory.durableEntries
         let count = directory.changes.count
-        let kept = random.below(count + 1)
-        let isPrefix = entryChangeOrder == .kept || random.below(2) == 0
+        let kept = random.nextInt(count + 1)
+        let isPrefix = entryChangeOrder == .kept || random.nextInt(2) == 0
         for (index, change) in directory.changes.enumerated() {
-            if isPrefix ? index < kept : random.below(2) == 0 { change.apply(to: &after) }
+            if isPrefix ? index < kept : random.nextInt(2) == 0 { change.apply(to: &after) }
         }
         for name in after.keys.sorted() {
             if let node = after[name] { loseBytes(node) }
@@ -303,9 +303,9 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     private func loseBytes(_ node: Node) {
         guard !node.changes.isEmpty else { return }
         var bytes = node.durable
-        let mode = random.below(4)
+        let mode = random.nextInt(4)
         for change in node.changes {
-            let isLost = mode == 0 || (mode == 1 && random.below(2) == 0)
+            let isLost = mode == 0 || (mode == 1 && random.nextInt(2) == 0)
             // A truncation frees its blocks, so later writes go to other blocks and are lost if the truncation is.
             if isLost, change.bytes == nil { break }
             if isLost { continue }
@@ -314,8 +314,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
                 continue
             }
             var part = written[...]
-            if mode == 2, random.below(3) == 0 {
-                part = part.prefix(random.below(written.count + 1))
+            if mode == 2, random.nextInt(3) == 0 {
+                part = part.prefix(random.nextInt(written.count + 1))
             }
             if bytes.count < change.offset + part.count {
                 resize(&bytes, to: change.offset + part.count)

@@ -77,12 +77,12 @@ public final class Consumer: Sendable {
     /// Returns the next records from any assigned partitions, in offset order within each partition. Returns an empty
     /// array if no records arrive within `timeout`.
     public func poll(timeout: Duration) async throws(ClientError) -> [ConsumerRecord] {
-        try await pollRuns(timeout: timeout).flatMap { $0 }
+        try await pollRecordsByChunk(timeout: timeout).flatMap { $0 }
     }
 
     /// Like `poll`, but returns one non-empty array per fetched chunk. Decoding stops at a corrupt batch; if records
     /// precede that batch, they are returned and the next poll throws.
-    fileprivate func pollRuns(timeout: Duration) async throws(ClientError) -> [[ConsumerRecord]] {
+    fileprivate func pollRecordsByChunk(timeout: Duration) async throws(ClientError) -> [[ConsumerRecord]] {
         let chunks = try await pollChunks(timeout: timeout)
         var runs: [[ConsumerRecord]] = []
         for (index, chunk) in chunks.enumerated() {
@@ -305,7 +305,7 @@ extension Consumer {
             ) async throws(ClientError) -> ConsumerRecord? {
                 while true {
                     if let record = consumer.unread.next() { return record }
-                    let runs = try await consumer.pollRuns(timeout: Self.pollTimeout)
+                    let runs = try await consumer.pollRecordsByChunk(timeout: Self.pollTimeout)
                     consumer.unread.fill(with: runs)
                 }
             }

@@ -69,7 +69,7 @@ public final class Producer: Sendable {
                 defer { inbox = [] }
                 return inbox
             }
-            producerRuntime.take().take(pending)
+            producerRuntime.take().enqueueSends(pending)
         }
     }
 

@@ -7,7 +7,7 @@ internal import Synchronization
 final class UnreadRecords: Sendable {
     private struct State {
         /// The buffered records, as one non-empty array per fetched chunk. Each array belongs to a single partition.
-        var runs: [[ConsumerRecord]] = []
+        var chunks: [[ConsumerRecord]] = []
         var run = 0
         var index = 0
     }
@@ -16,11 +16,11 @@ final class UnreadRecords: Sendable {
     /// Removes and returns the next record, or returns nil if the buffer is empty.
     func next() -> ConsumerRecord? {
         state.withLock { state in
-            guard state.run < state.runs.count else { return nil }
-            let record = state.runs[state.run][state.index]
+            guard state.run < state.chunks.count else { return nil }
+            let record = state.chunks[state.run][state.index]
             state.index += 1
-            if state.index == state.runs[state.run].count {
-                state.runs[state.run] = []
+            if state.index == state.chunks[state.run].count {
+                state.chunks[state.run] = []
                 state.run += 1
                 state.index = 0
             }
@@ -28,8 +28,8 @@ final class UnreadRecords: Sendable {
         }
     }
 
-    func fill(with runs: [[ConsumerRecord]]) {
-        state.withLock { $0 = State(runs: runs) }
+    func fill(with chunks: [[ConsumerRecord]]) {
+        state.withLock { $0 = State(chunks: chunks) }
     }
 
     /// The offset of the first buffered record of each partition.
@@ -45,8 +45,8 @@ final class UnreadRecords: Sendable {
 
     private static func firstOffsets(_ state: State) -> [TopicPartition: Offset] {
         var found: [TopicPartition: Offset] = [:]
-        for run in state.run..<state.runs.count {
-            let first = state.runs[run][run == state.run ? state.index : 0]
+        for run in state.run..<state.chunks.count {
+            let first = state.chunks[run][run == state.run ? state.index : 0]
             if found[first.partition] == nil { found[first.partition] = first.offset }
         }
         return found
@@ -55,10 +55,10 @@ final class UnreadRecords: Sendable {
     /// Discards the buffered records of a partition after a seek.
     func discard(_ partition: TopicPartition) {
         state.withLock { state in
-            guard state.run < state.runs.count else { return }
-            var left = Array(state.runs[state.run...])
+            guard state.run < state.chunks.count else { return }
+            var left = Array(state.chunks[state.run...])
             left[0].removeFirst(state.index)
-            state = State(runs: left.filter { $0.first?.partition != partition })
+            state = State(chunks: left.filter { $0.first?.partition != partition })
         }
     }
 }

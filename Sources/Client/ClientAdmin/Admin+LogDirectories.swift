@@ -4,7 +4,7 @@ internal import Wire
 internal import WireMessages
 
 /// A replica in a log directory.
-public struct DirectoryReplica: Hashable, Sendable {
+public struct LogDirectoryReplica: Hashable, Sendable {
     public let partition: TopicPartition
     public let size: Int64
     /// The number of offsets by which the log end trails the high watermark or, for a future replica, the current
@@ -24,7 +24,7 @@ public struct LogDirectoryDescription: Hashable, Sendable {
     public let usableBytes: Int64?
     /// The replicas in this log directory, sorted by topic and partition. A replica that is moving between directories
     /// appears in both.
-    public let replicas: [DirectoryReplica]
+    public let replicas: [LogDirectoryReplica]
 }
 
 extension Admin {
@@ -52,7 +52,7 @@ extension Admin {
     ) -> LogDirectoryDescription {
         let replicas = result.topics.flatMap { topic in
             topic.partitions.map { partition in
-                DirectoryReplica(
+                LogDirectoryReplica(
                     partition: TopicPartition(topic.name, partition.partitionIndex),
                     size: partition.partitionSize, offsetLag: partition.offsetLag,
                     isFuture: partition.isFutureKey)

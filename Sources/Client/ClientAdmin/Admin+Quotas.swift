@@ -4,7 +4,7 @@ internal import WireMessages
 
 /// One component of a client quota entity: an entity type and a name (KIP-546). A nil name is the type's default
 /// entity.
-public struct QuotaEntityPart: Hashable, Sendable {
+public struct QuotaEntityComponent: Hashable, Sendable {
     public enum Kind: String, Hashable, Sendable {
         case user
         case clientID = "client-id"
@@ -31,8 +31,8 @@ extension Admin {
     /// Returns the quotas of all entities that match every filter component. If `isStrict` is true, entities with
     /// additional components are excluded.
     public func describeQuotas(
-        _ filter: [(kind: QuotaEntityPart.Kind, match: QuotaMatch)], isStrict: Bool
-    ) async throws(ClientError) -> [(entity: [QuotaEntityPart], limits: [(String, Double)])] {
+        _ filter: [(kind: QuotaEntityComponent.Kind, match: QuotaMatch)], isStrict: Bool
+    ) async throws(ClientError) -> [(entity: [QuotaEntityComponent], limits: [(String, Double)])] {
         var request = DescribeClientQuotasRequest()
         request.strict = isStrict
         request.components = filter.map { kind, match in
@@ -57,8 +57,8 @@ extension Admin {
         }
         return found.map { entry in
             let entity = entry.entity.compactMap { part in
-                QuotaEntityPart.Kind(rawValue: part.entityType).map {
-                    QuotaEntityPart($0, part.entityName)
+                QuotaEntityComponent.Kind(rawValue: part.entityType).map {
+                    QuotaEntityComponent($0, part.entityName)
                 }
             }
             return (entity, entry.values.map { ($0.key, $0.value) })
@@ -67,7 +67,7 @@ extension Admin {
 
     /// Changes the quotas of one entity atomically. A nil value removes the quota.
     public func alterQuotas(
-        of entity: [QuotaEntityPart], _ limits: [(String, Double?)]
+        of entity: [QuotaEntityComponent], _ limits: [(String, Double?)]
     ) async throws(ClientError) {
         var entry = AlterClientQuotasRequest.EntryData()
         entry.entity = entity.map { part in

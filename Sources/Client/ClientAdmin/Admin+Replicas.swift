@@ -19,7 +19,7 @@ extension Admin {
     private static var debuggingReplicaID: Int32 { -2 }
 
     /// Returns the range from the log start offset to the high watermark, as this replica knows them.
-    public func bounds(
+    public func offsetRange(
         of partition: TopicPartition, at broker: BrokerID, within limit: Duration
     ) async throws(ClientError) -> Range<Offset> {
         let start = try await position(.earliest, of: partition, at: broker, within: limit)

@@ -32,10 +32,10 @@ extension Admin {
         for owner: Identifier? = nil, renewers: [Identifier] = [], lifetime: Duration? = nil
     ) async throws(ClientError) -> DelegationToken {
         var request = CreateDelegationTokenRequest()
-        let named = owner.map(Self.parts)
+        let named = owner.map(Self.splitPrincipal)
         request.ownerPrincipalType = named?.type
         request.ownerPrincipalName = named?.name
-        request.renewers = renewers.map(Self.parts).map {
+        request.renewers = renewers.map(Self.splitPrincipal).map {
             .init(principalType: $0.type, principalName: $0.name)
         }
         request.maxLifetimeMs = lifetime?.inMilliseconds ?? -1
@@ -85,7 +85,7 @@ extension Admin {
         of owners: [Identifier]? = nil
     ) async throws(ClientError) -> [DelegationToken] {
         let request = DescribeDelegationTokenRequest(
-            owners: owners?.map(Self.parts).map {
+            owners: owners?.map(Self.splitPrincipal).map {
                 .init(principalType: $0.type, principalName: $0.name)
             })
         return try await retrying("listing delegation tokens") {
@@ -107,7 +107,7 @@ extension Admin {
     }
 
     /// Splits a principal such as `User:ann` into its type and name.
-    private static func parts(_ principal: Identifier) -> (type: Identifier, name: Identifier) {
+    private static func splitPrincipal(_ principal: Identifier) -> (type: Identifier, name: Identifier) {
         (principal.principalType, principal.principalName)
     }
 

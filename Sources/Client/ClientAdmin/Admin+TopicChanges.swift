@@ -37,10 +37,10 @@ extension Admin {
         }
         let minimumVersion: Int16 = usesDefaults ? 4 : 2
         let versions = minimumVersion...CreateTopicsRequest.validVersions.upperBound
-        var changes: [Identifier: TopicChange] = [:]
+        var changes: [Identifier: TopicOperationRetryState] = [:]
         let tracked = validateOnly ? [] : topics.map(\.name)
         try await retrying("creating topics") { limit throws(ClientError) -> Void in
-            let remaining = try await track(.create, of: tracked, in: &changes, within: limit)
+            let remaining = try await loadInitialTopicStates(.create, of: tracked, in: &changes, within: limit)
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
                 request, to: .controller, versions: versions, within: remaining)
@@ -61,22 +61,22 @@ extension Admin {
 
     /// Records in `changes` whether each topic exists and how many partitions it has, unless an earlier attempt has
     /// done so. Returns the part of `limit` that remains.
-    private func track(
-        _ kind: TopicChange.Kind, of names: [Identifier],
-        in changes: inout [Identifier: TopicChange], within limit: Duration
+    private func loadInitialTopicStates(
+        _ kind: TopicOperationRetryState.Kind, of names: [Identifier],
+        in changes: inout [Identifier: TopicOperationRetryState], within limit: Duration
     ) async throws(ClientError) -> Duration {
         guard changes.isEmpty, !names.isEmpty else { return limit }
         let start = await now()
-        let states = try await states(of: names, within: limit)
-        for name in names { changes[name] = TopicChange(kind, before: states[name] ?? .unknown) }
+        let fetchTopicStates = try await fetchTopicStates(of: names, within: limit)
+        for name in names { changes[name] = TopicOperationRetryState(kind, before: fetchTopicStates[name] ?? .unknown) }
         return max(limit - (await now() - start), .milliseconds(1))
     }
 
     /// Returns the state of each topic according to the broker that forwards the changes. Omits the topics whose state
     /// cannot be read.
-    private func states(
+    private func fetchTopicStates(
         of names: [Identifier], within limit: Duration
-    ) async throws(ClientError) -> [Identifier: TopicChange.TopicState] {
+    ) async throws(ClientError) -> [Identifier: TopicOperationRetryState.TopicState] {
         // Controllers do not serve Metadata requests.
         guard configuration.endpointType != .controllers else { return [:] }
         var request = MetadataRequest()
@@ -89,13 +89,13 @@ extension Admin {
         let response = try await send(
             request, to: .controller, versions: 4...MetadataRequest.validVersions.upperBound,
             within: limit)
-        var states: [Identifier: TopicChange.TopicState] = [:]
+        var fetchTopicStates: [Identifier: TopicOperationRetryState.TopicState] = [:]
         for topic in response.message.topics {
             guard let name = topic.name else { continue }
-            if topic.errorCode == .none { states[name] = .partitions(topic.partitions.count) }
-            if topic.errorCode == .unknownTopicOrPartition { states[name] = .absent }
+            if topic.errorCode == .none { fetchTopicStates[name] = .partitions(topic.partitions.count) }
+            if topic.errorCode == .unknownTopicOrPartition { fetchTopicStates[name] = .absent }
         }
-        return states
+        return fetchTopicStates
     }
 
     /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if
@@ -137,10 +137,10 @@ extension Admin {
     ) async throws(ClientError) {
         let names = request.topicNames
         // A request by ID has one topic. Its key is the empty name.
-        var changes: [Identifier: TopicChange] =
-            names.isEmpty ? ["": TopicChange(.delete, before: .unknown)] : [:]
+        var changes: [Identifier: TopicOperationRetryState] =
+            names.isEmpty ? ["": TopicOperationRetryState(.delete, before: .unknown)] : [:]
         let missing = try await retrying(operation) { limit throws(ClientError) -> ClientError? in
-            let remaining = try await track(.delete, of: names, in: &changes, within: limit)
+            let remaining = try await loadInitialTopicStates(.delete, of: names, in: &changes, within: limit)
             var request = request
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
@@ -170,9 +170,9 @@ extension Admin {
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
-        var changes: [Identifier: TopicChange] = [:]
+        var changes: [Identifier: TopicOperationRetryState] = [:]
         try await retrying("adding partitions to \(topic)") { limit throws(ClientError) -> Void in
-            let remaining = try await track(
+            let remaining = try await loadInitialTopicStates(
                 .addPartitions(total: Int(count)), of: [topic], in: &changes, within: limit)
             var entry = CreatePartitionsRequest.CreatePartitionsTopic()
             entry.name = topic
@@ -189,7 +189,7 @@ extension Admin {
             for result in response.message.results {
                 changes[topic]?.record(result.errorCode, afterLostResponse: response.isRetry)
                 if changes[topic]?.mayBeCausedByEarlierAttempt(result.errorCode) == true,
-                    try await states(of: [topic], within: remaining)[topic]
+                    try await fetchTopicStates(of: [topic], within: remaining)[topic]
                         == .partitions(Int(count))
                 {
                     continue
@@ -209,7 +209,7 @@ extension Admin {
             var request = ElectLeadersRequest()
             request.electionType = type.rawValue
             request.timeoutMs = Self.serverTimeout(remaining)
-            request.topicPartitions = partitions.map(Self.grouped)
+            request.topicPartitions = partitions.map(Self.groupByTopic)
             let minimumVersion: Int16 = type == .unclean ? 1 : 0
             let response = try await send(
                 request, to: .controller,
@@ -229,7 +229,7 @@ extension Admin {
         }
     }
 
-    private static func grouped(
+    private static func groupByTopic(
         _ partitions: [TopicPartition]
     ) -> [ElectLeadersRequest.TopicPartitions] {
         var topics: [ElectLeadersRequest.TopicPartitions] = []

@@ -56,7 +56,7 @@ public struct ByteReader {
 
     /// The limit on the Unicode normalization cost of the decoded strings. Nil for trusted input, such as a stored
     /// record.
-    public var normalizationBudget: NormalizationBudget?
+    public var normalizationBudget: UnicodeNormalizationBudget?
 
     /// The default `elementBudget`, which is more than any legitimate request needs.
     public static let elementBudgetDefault = 2_000_000
@@ -176,7 +176,7 @@ public struct ByteReader {
     /// Peeks at the eight bytes that start `distance` bytes ahead, as a little-endian word. Returns nil if they are out
     /// of bounds.
     @inlinable @inline(__always)
-    public func word(ahead distance: Int) -> UInt64? {
+    public func peekUInt64(ahead distance: Int) -> UInt64? {
         guard distance >= 0, distance <= end - cursor - 8 else { return nil }
         return unsafe UInt64(
             littleEndian: base.loadUnaligned(fromByteOffset: cursor + distance, as: UInt64.self))

@@ -30,7 +30,7 @@ public struct PRNG: RandomNumberGenerator, Sendable {
     }
 
     /// Returns a random integer in `0..<bound`. `bound` must be positive.
-    public mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
+    public mutating func nextInt(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
 
     /// Returns a random duration in `[base, 2 × base)`, as Raft uses for election timeouts.
     public mutating func jittered(_ base: Duration) -> Duration {

@@ -50,7 +50,7 @@ public protocol EventLoop: AnyObject, Sendable {
 
     /// Runs `work` once at the end of the current event loop iteration, before the loop sleeps. Use it to flush writes
     /// that were batched during the iteration. Call it only on this loop.
-    func atEndOfTurn(_ work: @escaping () -> Void)
+    func atEndOfIteration(_ work: @escaping () -> Void)
 }
 
 extension EventLoop {

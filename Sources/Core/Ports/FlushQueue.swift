@@ -48,7 +48,7 @@ public struct FlushQueue: Sendable {
     }
 
     /// True if any request or work item is queued.
-    public var isWaiting: Bool { !requests.isEmpty || !work.isEmpty }
+    public var hasQueuedWork: Bool { !requests.isEmpty || !work.isEmpty }
 
     public mutating func add(
         _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
@@ -63,7 +63,7 @@ public struct FlushQueue: Sendable {
 
     /// Starts and returns the next batch, or returns nil if none may start now. The batch runs until `end` is called.
     public mutating func begin(at now: Instant) -> SyncBatch? {
-        guard isWaiting, running.isEmpty || fitsBesideRunning else { return nil }
+        guard hasQueuedWork, running.isEmpty || canStartConcurrently else { return nil }
         batchCount += 1
         let batch = SyncBatch(
             number: batchCount, requests: requests, work: work.isEmpty ? nil : work.removeFirst(),
@@ -86,7 +86,7 @@ public struct FlushQueue: Sendable {
     /// True if the queued requests may run concurrently with the running batches. A file is never synced twice
     /// concurrently, because the kernel reports a lost write only once per descriptor, so one of the syncs would
     /// wrongly succeed.
-    private var fitsBesideRunning: Bool {
+    private var canStartConcurrently: Bool {
         guard work.isEmpty, running.allSatisfy({ $0.work == nil }),
             running.reduce(requestedCount, { $0 + $1.count }) <= Self.maxConcurrentSyncs
         else { return false }

@@ -66,7 +66,7 @@ public enum Framing: Hashable, Sendable {
     case none
 
     /// The frame size in bytes above which `ConnectionHandler.frameStarted` is called before the frame is complete.
-    public static let largeMin = 16 << 10
+    public static let largeFrameThreshold = 16 << 10
 }
 
 /// An integrity check for file data that is read from disk before it is sent. The data starts at the boundary of a
@@ -154,7 +154,7 @@ public protocol ConnectionHandler: AnyObject {
     /// Called with the received frames, in order and without their length prefix. The frames are slices of the read
     /// buffer, so use `detached()` to retain a small one for long.
     func received(_ frames: [SharedBytes], on connection: any Connection)
-    /// Called when a frame longer than `Framing.largeMin` has started to arrive but is incomplete. No more of it is
+    /// Called when a frame longer than `Framing.largeFrameThreshold` has started to arrive but is incomplete. No more of it is
     /// read while reading is paused with `setReading`.
     func frameStarted(frameOf byteCount: Int, on connection: any Connection)
     /// Called when the kernel has accepted all data that `send` had to queue.

@@ -101,7 +101,7 @@ enum ServerStart {
         let metadataLoop = try EpollLoop(name: "metadata")
         var dataLoops: [EpollLoop] = []
         for index in 0..<max(2, HostProcess.processorCount) {
-            dataLoops.append(try EpollLoop(name: "data-\(index)", isInTeam: true))
+            dataLoops.append(try EpollLoop(name: "data-\(index)", sharesThreads: true))
         }
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
         let httpLoop = try configuration.httpListener != nil ? EpollLoop(name: "http") : nil

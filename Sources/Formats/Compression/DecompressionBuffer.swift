@@ -11,23 +11,23 @@ struct DecompressionBuffer {
     private let limit: Int
     private let codec: CompressionCodec
 
-    /// Allocates an initial buffer of four times the input size, capped by `firstMax` and the limit.
+    /// Allocates an initial buffer of four times the input size, capped by `maxInitialCapacity` and the limit.
     init(codec: CompressionCodec, inputCount: Int, limit: Int) {
         self.codec = codec
         // Cap the limit so that `limit + 1` cannot overflow.
         self.limit = min(limit, Int.max - 1)
-        let guess = min(max(inputCount, 256) * 4, Self.firstMax)
+        let guess = min(max(inputCount, 256) * 4, Self.maxInitialCapacity)
         storage = ByteStorage(capacity: min(guess, self.limit + 1))
     }
 
     /// The maximum size of the initial allocation.
-    static let firstMax = 256 << 10
+    static let maxInitialCapacity = 256 << 10
 
     /// The capacity from which the buffer grows to the limit in one step. Each doubling holds two copies of the
     /// output, whereas pages that are never written cost no memory.
-    private static let doubledMax = 16 << 20
+    private static let maxDoublingCapacity = 16 << 20
     /// The largest limit for which address space is reserved in one step.
-    private static let reservedMax = 1 << 30
+    private static let maxReservedCapacity = 1 << 30
 
     /// Returns the number of bytes that can be written at `cursor`, growing the buffer if it is full. Never returns
     /// zero.
@@ -40,7 +40,7 @@ struct DecompressionBuffer {
     private mutating func grow() {
         let isLast =
             storage.capacity > limit / 2
-            || storage.capacity >= Self.doubledMax && limit <= Self.reservedMax
+            || storage.capacity >= Self.maxDoublingCapacity && limit <= Self.maxReservedCapacity
         let capacity = isLast ? limit + 1 : storage.capacity * 2
         let larger = ByteStorage(capacity: max(capacity, 1))
         // SAFETY: both buffers are at least `count` bytes long, and the new one is not shared yet.
@@ -59,7 +59,7 @@ struct DecompressionBuffer {
     }
 
     /// Advances the write position past the bytes that a codec wrote at `cursor`.
-    mutating func wrote(_ bytes: Int) {
+    mutating func advanceCursor(_ bytes: Int) {
         precondition(bytes >= 0 && bytes <= storage.capacity - count, "write exceeds the buffer")
         count += bytes
     }

@@ -52,7 +52,7 @@ enum Gzip {
                 unsafe stream.next_out = output.cursor.assumingMemoryBound(to: UInt8.self)
                 unsafe stream.avail_out = UInt32(writableBytes)
                 let status = unsafe inflate(&stream, Z_NO_FLUSH)
-                unsafe output.wrote(writableBytes - Int(stream.avail_out))
+                unsafe output.advanceCursor(writableBytes - Int(stream.avail_out))
                 switch status {
                 case Z_STREAM_END:
                     if unsafe stream.avail_in == 0 { return try output.finish() }

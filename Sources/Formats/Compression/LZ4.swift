@@ -54,7 +54,7 @@ enum LZ4 {
                     input.baseAddress.map { unsafe $0 + consumed },
                     &taken, nil)
                 guard LZ4F_isError(hint) == 0 else { throw .corrupt(.lz4) }
-                output.wrote(produced)
+                output.advanceCursor(produced)
                 consumed += taken
                 let isStuck = consumed == input.count && produced < writableBytes && hint != 0
                 if isStuck { throw .truncated(.lz4) }

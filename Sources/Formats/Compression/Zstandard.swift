@@ -40,7 +40,7 @@ enum Zstandard {
                 hint = unsafe ZSTD_decompressStream(context, &target, &source)
                 guard ZSTD_isError(hint) == 0 else { throw .corrupt(.zstd) }
                 let produced = unsafe target.pos
-                output.wrote(produced)
+                output.advanceCursor(produced)
                 let isStuck =
                     unsafe source.pos == source.size && produced < writableBytes && hint != 0
                 if isStuck { throw .truncated(.zstd) }

@@ -10,7 +10,7 @@ public enum GroupOverrides {
     public static func check(
         all overrides: [String: String], broker: BrokerSettings
     ) throws(InvalidConfiguration) -> [String: String] {
-        try InvalidConfiguration.accept(overrides) { (name, value) throws(ConfigError) in
+        try InvalidConfiguration.validateOverrides(overrides) { (name, value) throws(ConfigError) in
             try check(name, value, broker)
         } together: {
             conflicts($0, broker)
@@ -22,7 +22,7 @@ public enum GroupOverrides {
     ) throws(ConfigError) -> String {
         guard let setting = Settings.group(name) else {
             throw ConfigError(
-                unknownToGroups: name, nearest: Settings.nearest(to: name, in: Settings.group))
+                unknownToGroups: name, nearest: Settings.closestName(to: name, in: Settings.group))
         }
         let value = try setting.check(text)
         // Dead-letter queues (KIP-1191) are not supported. Accepting the setting would wrongly suggest that discarded
@@ -33,13 +33,13 @@ public enum GroupOverrides {
                 allowed: "unset, because dead-letter queues are not supported yet")
         }
         guard let number = Int(value) else { return value }
-        if let bound = bound("min", of: name), number < broker.int(bound) {
+        if let boundSettingName = boundSettingName("min", of: name), number < broker.int(boundSettingName) {
             throw ConfigError(
-                name, value: value, allowed: "at least \(bound), \(broker.int(bound))")
+                name, value: value, allowed: "at least \(boundSettingName), \(broker.int(boundSettingName))")
         }
-        if let bound = bound("max", of: name), number > broker.int(bound) {
+        if let boundSettingName = boundSettingName("max", of: name), number > broker.int(boundSettingName) {
             throw ConfigError(
-                name, value: value, allowed: "at most \(bound), \(broker.int(bound))")
+                name, value: value, allowed: "at most \(boundSettingName), \(broker.int(boundSettingName))")
         }
         return value
     }
@@ -90,19 +90,19 @@ public enum GroupOverrides {
 
     private static func capped(_ name: String, _ text: String, _ broker: BrokerSettings) -> String {
         guard var number = Int(text) else { return text }
-        if let bound = bound("min", of: name) { number = max(number, broker.int(bound)) }
-        if let bound = bound("max", of: name) { number = min(number, broker.int(bound)) }
+        if let boundSettingName = boundSettingName("min", of: name) { number = max(number, broker.int(boundSettingName)) }
+        if let boundSettingName = boundSettingName("max", of: name) { number = min(number, broker.int(boundSettingName)) }
         return String(number)
     }
 
     /// Returns the name of the broker setting that is a group setting's minimum or maximum. For example,
     /// `consumer.session.timeout.ms` is bounded by `group.consumer.min.session.timeout.ms`, and
     /// `streams.num.standby.replicas` by `group.streams.max.standby.replicas`.
-    private static func bound(_ side: String, of name: String) -> String? {
+    private static func boundSettingName(_ side: String, of name: String) -> String? {
         guard let dot = name.firstIndex(of: ".") else { return nil }
         let what = name[dot...]
         let bounded = what.hasPrefix(".num.") ? what.dropFirst(".num".count) : what
-        let bound = "group.\(name[..<dot]).\(side)\(bounded)"
-        return Settings.broker(bound).map(\.name)
+        let boundSettingName = "group.\(name[..<dot]).\(side)\(bounded)"
+        return Settings.broker(boundSettingName).map(\.name)
     }
 }

@@ -12,7 +12,7 @@ public struct DelegationTokenSecret: Sendable {
 
     /// Returns the token's 64-byte HMAC.
     public func signature(ofToken id: String) throws(CryptographyError) -> SharedBytes {
-        try Digest.sha512.hmac(SharedBytes(utf8: id), key: key)
+        try Digest.sha512.hmac(SharedBytes(utf8: id), pbkdf2: key)
     }
 
     /// Derives the SCRAM keys for authenticating with a token. The user name is the token id, and the password is its

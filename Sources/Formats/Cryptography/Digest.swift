@@ -40,13 +40,13 @@ enum Digest {
     }
 
     /// Computes the HMAC of `text` (RFC 2104).
-    func hmac(_ text: SharedBytes, key: SharedBytes) throws(CryptographyError) -> SharedBytes {
+    func hmac(_ text: SharedBytes, pbkdf2: SharedBytes) throws(CryptographyError) -> SharedBytes {
         try unsafe output("HMAC") { code in
             // SAFETY: as in `hash`, with two inputs.
-            unsafe key.withUnsafeBytes { key in
+            unsafe pbkdf2.withUnsafeBytes { pbkdf2 in
                 unsafe text.withUnsafeBytes { text in
                     unsafe HMAC(
-                        function, key.baseAddress, Int32(key.count),
+                        function, pbkdf2.baseAddress, Int32(pbkdf2.count),
                         text.bindMemory(to: UInt8.self).baseAddress, text.count, code, nil) != nil
                 }
             }
@@ -54,17 +54,17 @@ enum Digest {
     }
 
     /// Derives a key as long as the hash, using PBKDF2 with HMAC (RFC 8018).
-    func key(
+    func pbkdf2(
         ofPassword password: SharedBytes, salt: SharedBytes, iterations: Int32
     ) throws(CryptographyError) -> SharedBytes {
-        try unsafe output("PBKDF2") { key in
+        try unsafe output("PBKDF2") { pbkdf2 in
             // SAFETY: as in `hash`, with two inputs.
             unsafe password.withUnsafeBytes { password in
                 unsafe salt.withUnsafeBytes { salt in
                     unsafe PKCS5_PBKDF2_HMAC(
                         password.bindMemory(to: CChar.self).baseAddress, Int32(password.count),
                         salt.bindMemory(to: UInt8.self).baseAddress, Int32(salt.count), iterations,
-                        function, Int32(count), key) == 1
+                        function, Int32(count), pbkdf2) == 1
                 }
             }
         }

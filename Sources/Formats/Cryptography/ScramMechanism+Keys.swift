@@ -29,16 +29,16 @@ extension ScramMechanism {
     public func saltedPassword(
         _ password: String, salt: SharedBytes, iterations: Int32
     ) throws(CryptographyError) -> SharedBytes {
-        try digest.key(
+        try digest.pbkdf2(
             ofPassword: SharedBytes(utf8: password), salt: salt, iterations: iterations)
     }
 
     public func keys(
         ofSaltedPassword saltedPassword: SharedBytes
     ) throws(CryptographyError) -> ScramKeys {
-        let clientKey = try digest.hmac(SharedBytes(utf8: "Client Key"), key: saltedPassword)
+        let clientKey = try digest.hmac(SharedBytes(utf8: "Client Key"), pbkdf2: saltedPassword)
         return ScramKeys(
             storedKey: try digest.hash(clientKey),
-            serverKey: try digest.hmac(SharedBytes(utf8: "Server Key"), key: saltedPassword))
+            serverKey: try digest.hmac(SharedBytes(utf8: "Server Key"), pbkdf2: saltedPassword))
     }
 }

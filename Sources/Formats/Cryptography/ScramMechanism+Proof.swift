@@ -8,16 +8,16 @@ extension ScramMechanism {
     public func proof(
         ofSaltedPassword saltedPassword: SharedBytes, over text: SharedBytes
     ) throws(CryptographyError) -> SharedBytes {
-        let clientKey = try digest.hmac(SharedBytes(utf8: "Client Key"), key: saltedPassword)
-        let signature = try digest.hmac(text, key: try digest.hash(clientKey))
+        let clientKey = try digest.hmac(SharedBytes(utf8: "Client Key"), pbkdf2: saltedPassword)
+        let signature = try digest.hmac(text, pbkdf2: try digest.hash(clientKey))
         return clientKey.xor(with: signature)
     }
 
     /// Returns whether `proof` shows that the client knows the password from which `storedKey` was derived.
-    public func accepts(
+    public func verifyClientProof(
         _ proof: SharedBytes, over text: SharedBytes, storedKey: SharedBytes
     ) throws(CryptographyError) -> Bool {
-        let signature = try digest.hmac(text, key: storedKey)
+        let signature = try digest.hmac(text, pbkdf2: storedKey)
         guard proof.count == signature.count else { return false }
         return try digest.hash(proof.xor(with: signature)).constantTimeEquals(storedKey)
     }
@@ -26,7 +26,7 @@ extension ScramMechanism {
     public func signature(
         over text: SharedBytes, serverKey: SharedBytes
     ) throws(CryptographyError) -> SharedBytes {
-        try digest.hmac(text, key: serverKey)
+        try digest.hmac(text, pbkdf2: serverKey)
     }
 }
 

@@ -73,14 +73,14 @@ internal import COpenSSL
 
 /// A minimal ASN.1 DER encoder (X.690) for passing keys and signatures to OpenSSL.
 private enum DER {
-    static func sequence(_ parts: [SharedBytes]) -> SharedBytes { item(0x30, parts) }
+    static func sequence(_ parts: [SharedBytes]) -> SharedBytes { encodeTLV(0x30, parts) }
 
     /// Encodes an unsigned big-endian integer.
     static func integer(_ magnitude: SharedBytes) -> SharedBytes {
         var digits = Array(magnitude.array.drop { $0 == 0 })
         // Prepend a zero byte if the high bit would be read as a sign.
         if digits.first.map({ $0 >= 0x80 }) ?? true { digits.insert(0, at: 0) }
-        return item(0x02, [SharedBytes(digits)])
+        return encodeTLV(0x02, [SharedBytes(digits)])
     }
 
     /// Encodes an RSA key as a SubjectPublicKeyInfo (RFC 5280 §4.1.2.7).
@@ -90,7 +90,7 @@ private enum DER {
             0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00,
         ]
         let numbers = sequence([integer(modulus), integer(exponent)])
-        return sequence([sequence([algorithm]), item(0x03, [[0], numbers])])
+        return sequence([sequence([algorithm]), encodeTLV(0x03, [[0], numbers])])
     }
 
     static func p256Key(x: SharedBytes, y: SharedBytes) -> SharedBytes {
@@ -99,10 +99,10 @@ private enum DER {
             0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01,
             0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07,
         ]
-        return sequence([sequence([algorithm]), item(0x03, [[0], [4], x, y])])
+        return sequence([sequence([algorithm]), encodeTLV(0x03, [[0], [4], x, y])])
     }
 
-    private static func item(_ tag: UInt8, _ parts: [SharedBytes]) -> SharedBytes {
+    private static func encodeTLV(_ tag: UInt8, _ parts: [SharedBytes]) -> SharedBytes {
         let count = parts.reduce(0) { $0 + $1.count }
         var writer = ByteWriter(capacity: count + 4)
         writer.integer(tag)

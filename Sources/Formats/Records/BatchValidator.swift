@@ -35,7 +35,7 @@ public enum BatchValidator {
         }
         guard scan.rejections.isEmpty else { throw .invalidRecords(scan.rejections) }
 
-        var storedBatch = try stored(
+        var storedBatch = try rebuildIfNeeded(
             batch, records: records, renumbers: scan.hasWrongOffsets, rules: rules)
         guard storedBatch.sizeInBytes <= rules.segmentBytes else {
             throw .largerThanSegment(
@@ -76,12 +76,12 @@ public enum BatchValidator {
     ) -> RecordBatchError {
         switch error {
         case .unknownCodec, .invalidOffsets, .invalidRecordCount:
-            let stored: UInt32 = payload.integer(at: RecordBatchHeader.FieldOffset.crc)
+            let rebuildIfNeeded: UInt32 = payload.integer(at: RecordBatchHeader.FieldOffset.crc)
             let length: Int32 = payload.integer(at: RecordBatchHeader.FieldOffset.batchLength)
             let size = Int(length) + RecordBatchHeader.lengthPrefix
             guard size <= payload.count else { return error }
             let computed = payload.crc32c(RecordBatchHeader.FieldOffset.attributes..<size)
-            return stored == computed ? error : .crcMismatch(stored: stored, computed: computed)
+            return rebuildIfNeeded == computed ? error : .crcMismatch(stored: rebuildIfNeeded, computed: computed)
         case .truncated, .tooSmall, .unsupportedMagic, .crcMismatch, .malformedRecord,
             .trailingBytes, .compression, .malformedControlRecord:
             return error
@@ -102,7 +102,7 @@ public enum BatchValidator {
 
     /// Returns the batch to append to the log. It is `batch` itself, unless a change of codec, offset deltas or
     /// attributes requires rebuilding it.
-    private static func stored(
+    private static func rebuildIfNeeded(
         _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool,
         rules: BatchValidationConfig
     ) throws(BatchRejection) -> RecordBatchView {
@@ -111,13 +111,13 @@ public enum BatchValidator {
             (codec, level) = (topicCodec, topicLevel)
         }
         let changesPayload = renumbers || codec != batch.compression
-        guard changesPayload || batch.header.attributes.hasBitsOnlyBrokersSet else { return batch }
+        guard changesPayload || batch.header.attributes.hasBrokerOnlyBits else { return batch }
         var header = batch.header
         header.attributes.set(codec)
         header.attributes.clearBitsOnlyBrokersSet()
         var payload = batch.payload
         if changesPayload {
-            let plain = renumbers ? renumbered(records, count: header.recordCount) : records
+            let plain = renumbers ? renumberOffsets(records, count: header.recordCount) : records
             do { payload = try codec.compress(plain, level: level) } catch {
                 throw .recompressionFailed(error)
             }
@@ -133,7 +133,7 @@ public enum BatchValidator {
     }
 
     /// Returns a copy of the validated `records` with consecutive offset deltas that start at 0.
-    private static func renumbered(_ records: SharedBytes, count: Int32) -> SharedBytes {
+    private static func renumberOffsets(_ records: SharedBytes, count: Int32) -> SharedBytes {
         var reader = ByteReader(records)
         var writer = ByteWriter(capacity: records.count + Int(count))
         do throws(DecodeError) {
@@ -161,7 +161,7 @@ public enum BatchValidator {
 
 extension RecordBatchAttributes {
     /// True if the delete horizon flag or an unassigned bit is set.
-    fileprivate var hasBitsOnlyBrokersSet: Bool { rawValue & ~0b11_1111 != 0 }
+    fileprivate var hasBrokerOnlyBits: Bool { rawValue & ~0b11_1111 != 0 }
 
     fileprivate mutating func clearBitsOnlyBrokersSet() { rawValue &= 0b11_1111 }
 

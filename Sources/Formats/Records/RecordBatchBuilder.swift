@@ -176,7 +176,7 @@ extension RecordBatchBuilder {
 
 extension RecordBatchBuilder {
     /// Builds an empty batch that keeps the offsets, producer state and timestamp of `header`, as compaction needs.
-    public static func emptied(_ header: RecordBatchHeader) -> SharedBytes {
+    public static func emptyBatch(_ header: RecordBatchHeader) -> SharedBytes {
         RecordBatchHeader(
             baseOffset: header.baseOffset, partitionLeaderEpoch: header.partitionLeaderEpoch,
             attributes: RecordBatchAttributes(

@@ -46,8 +46,8 @@ public struct RecordCursor {
         return Record(
             offset: header.baseOffset + Int64(fields.offsetDelta),
             timestamp: timestamp(fields.timestampDelta),
-            key: slice(fields.keyStart, fields.keyCount),
-            value: slice(fields.valueStart, fields.valueCount), headerCount: fields.headerCount,
+            key: slice(fields.keyStart, fields.keyLength),
+            value: slice(fields.valueStart, fields.valueLength), headerCount: fields.headerCount,
             headerBytes: fields.headerCount == 0
                 ? .empty : decompressed[fields.headersStart..<reader.position],
             sizeInBytes: fields.sizeInBytes)

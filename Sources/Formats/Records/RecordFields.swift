@@ -6,10 +6,10 @@ struct RecordFields {
     var timestampDelta: Int64 = 0
     var offsetDelta: Int32 = 0
     /// The length of the record's key in bytes, or -1 for a null key.
-    var keyCount = -1
+    var keyLength = -1
     var keyStart = 0
     /// The length of the record's value in bytes, or -1 for a null value.
-    var valueCount = -1
+    var valueLength = -1
     var valueStart = 0
     var headerCount = 0
     var headersStart = 0
@@ -34,10 +34,10 @@ struct RecordFields {
         attributes = try reader.int8()
         timestampDelta = try reader.varlong()
         offsetDelta = try reader.varint()
-        keyCount = try Self.skipBytes(&reader, countMin: -1)
-        keyStart = reader.position - max(keyCount, 0)
-        valueCount = try Self.skipBytes(&reader, countMin: -1)
-        valueStart = reader.position - max(valueCount, 0)
+        keyLength = try Self.skipBytes(&reader, countMin: -1)
+        keyStart = reader.position - max(keyLength, 0)
+        valueLength = try Self.skipBytes(&reader, countMin: -1)
+        valueStart = reader.position - max(valueLength, 0)
         headerCount = Int(try reader.varint())
         headersStart = reader.position
         guard headerCount >= 0 else { throw .invalidLength(headerCount) }

@@ -34,14 +34,14 @@ struct RecordValidationPass {
     mutating func run(over records: SharedBytes) throws(RecordBatchError) {
         var reader = ByteReader(records)
         for index in 0..<header.recordCount {
-            if let record = FastPathRecord(&reader) {
-                try check(record.timestampDelta, record.offsetDelta, record.keyCount, at: index)
+            if let record = FastPathRecordParser(&reader) {
+                try check(record.timestampDelta, record.offsetDelta, record.keyLength, at: index)
             } else {
                 let fields: RecordFields
                 do { fields = try RecordFields(&reader) } catch {
                     throw .malformedRecord(index: Int(index), RecordFormatError(error))
                 }
-                try check(fields.timestampDelta, fields.offsetDelta, fields.keyCount, at: index)
+                try check(fields.timestampDelta, fields.offsetDelta, fields.keyLength, at: index)
             }
             if rejections.count >= BatchValidator.rejectionsMax { return }
         }

@@ -37,7 +37,7 @@ public struct SASLServerExchange: Sendable {
     public mutating func received(
         _ token: SharedBytes, _ context: SASLServerContext
     ) throws(ServerAuthenticationError) -> Step {
-        var budget = NormalizationBudget()
+        var budget = UnicodeNormalizationBudget()
         guard budget.charge(token.utf8 ?? "") else {
             throw ServerAuthenticationError(
                 cause: "the client's message has too many combining marks")

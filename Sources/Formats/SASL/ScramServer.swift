@@ -67,7 +67,7 @@ struct ScramServer: Sendable {
         let keys = challenge.credential.keys
         let signature: SharedBytes?
         do throws(CryptographyError) {
-            let isCorrect = try mechanism.accepts(
+            let isCorrect = try mechanism.verifyClientProof(
                 final.proof, over: text, storedKey: keys.storedKey)
             signature =
                 isCorrect ? try mechanism.signature(over: text, serverKey: keys.serverKey) : nil

@@ -14,7 +14,7 @@ final class LogRateLimiter: Sendable {
         case suppressed
     }
 
-    struct Report: Equatable {
+    struct SuppressionReport: Equatable {
         let level: LogLevel
         let event: String
         let peer: String
@@ -39,7 +39,7 @@ final class LogRateLimiter: Sendable {
             var key = Key(event: event, peer: peer)
             if entries[key] == nil, entries.count >= Self.entriesMax {
                 entries = entries.filter {
-                    !Self.isOver($0.value, at: now) || $0.value.suppressed > 0
+                    !Self.hasIntervalElapsed($0.value, at: now) || $0.value.suppressed > 0
                 }
                 if entries.count >= Self.entriesMax { key = Key(event: event, peer: "others") }
             }
@@ -47,7 +47,7 @@ final class LogRateLimiter: Sendable {
                 entries[key] = Entry(level: level, since: now)
                 return .admitted(suppressed: 0)
             }
-            guard Self.isOver(entry, at: now) else {
+            guard Self.hasIntervalElapsed(entry, at: now) else {
                 entries[key]?.suppressed += 1
                 return .suppressed
             }
@@ -57,14 +57,14 @@ final class LogRateLimiter: Sendable {
     }
 
     /// Removes the entries whose interval has elapsed and returns their nonzero suppression counts, sorted.
-    func takeSuppressed(at now: Timestamp) -> [Report] {
+    func takeSuppressed(at now: Timestamp) -> [SuppressionReport] {
         entries.withLock { entries in
-            var reports: [Report] = []
-            for (key, entry) in entries where Self.isOver(entry, at: now) {
+            var reports: [SuppressionReport] = []
+            for (key, entry) in entries where Self.hasIntervalElapsed(entry, at: now) {
                 entries[key] = nil
                 guard entry.suppressed > 0 else { continue }
                 reports.append(
-                    Report(
+                    SuppressionReport(
                         level: entry.level, event: key.event, peer: key.peer,
                         count: entry.suppressed))
             }
@@ -73,7 +73,7 @@ final class LogRateLimiter: Sendable {
     }
 
     /// Whether the entry's interval has elapsed. A backward jump of the wall clock also ends the interval.
-    private static func isOver(_ entry: Entry, at now: Timestamp) -> Bool {
+    private static func hasIntervalElapsed(_ entry: Entry, at now: Timestamp) -> Bool {
         now < entry.since || now.rawValue - entry.since.rawValue >= interval
     }
 }

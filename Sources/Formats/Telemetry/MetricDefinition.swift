@@ -11,7 +11,7 @@ public struct MetricDefinition: Sendable {
         case summary(scale: Double)
 
         /// The kind of instrument (counter, gauge or histogram) that records this kind of metric.
-        var cell: Cell {
+        var cell: InstrumentKind {
             switch self {
             case .counter: .counter
             case .gauge, .maximum: .gauge
@@ -20,7 +20,7 @@ public struct MetricDefinition: Sendable {
         }
     }
 
-    enum Cell {
+    enum InstrumentKind {
         case counter, gauge, histogram
     }
 

@@ -10,7 +10,7 @@ public final class Metrics: Sendable {
     /// The maximum number of series per node. Further series can still be updated but are not exported.
     public static let seriesMax = 200_000
 
-    private struct Key: Hashable {
+    private struct SeriesKey: Hashable {
         let name: String
         let labels: [String]
     }
@@ -25,7 +25,7 @@ public final class Metrics: Sendable {
         var histograms: [Histogram] = []
     }
 
-    private let series = Mutex<[Key: Series]>([:])
+    private let series = Mutex<[SeriesKey: Series]>([:])
 
     public init() {}
 
@@ -37,7 +37,7 @@ public final class Metrics: Sendable {
     }
 
     /// Adds an existing counter to another series, such as a total that is exported next to the per-label series.
-    public func join(_ cell: Counter, _ metric: MetricDefinition, _ labels: String...) {
+    public func addToSeries(_ cell: Counter, _ metric: MetricDefinition, _ labels: String...) {
         update(metric, .counter, labels) { $0.counters.append(cell) }
     }
 
@@ -56,12 +56,12 @@ public final class Metrics: Sendable {
     }
 
     /// Adds an existing histogram to another series.
-    public func join(_ cell: Histogram, _ metric: MetricDefinition, _ labels: String...) {
+    public func addToSeries(_ cell: Histogram, _ metric: MetricDefinition, _ labels: String...) {
         update(metric, .histogram, labels) { $0.histograms.append(cell) }
     }
 
     /// Unregisters a counter and keeps its count in the series.
-    public func retire(_ counter: Counter, of metric: MetricDefinition, _ labels: String...) {
+    public func unregister(_ counter: Counter, of metric: MetricDefinition, _ labels: String...) {
         update(metric, .counter, labels) { series in
             guard let index = series.counters.firstIndex(where: { $0 === counter }) else { return }
             series.counters.remove(at: index)
@@ -71,7 +71,7 @@ public final class Metrics: Sendable {
 
     /// Unregisters a counter and drops its count, as for a deleted topic. A series without counters is removed.
     public func remove(_ counter: Counter, of metric: MetricDefinition, _ labels: String...) {
-        let key = Key(name: metric.name, labels: labels)
+        let key = SeriesKey(name: metric.name, labels: labels)
         series.withLock { table in
             table[key]?.counters.removeAll { $0 === counter }
             if table[key]?.counters.isEmpty == true { table[key] = nil }
@@ -79,26 +79,26 @@ public final class Metrics: Sendable {
     }
 
     /// Unregisters a gauge. A series without gauges is removed.
-    public func retire(_ gauge: Gauge, of metric: MetricDefinition, _ labels: String...) {
+    public func unregister(_ gauge: Gauge, of metric: MetricDefinition, _ labels: String...) {
         update(metric, .gauge, labels) { $0.gauges.removeAll { $0 === gauge } }
-        let key = Key(name: metric.name, labels: labels)
+        let key = SeriesKey(name: metric.name, labels: labels)
         series.withLock { if $0[key]?.gauges.isEmpty == true { $0[key] = nil } }
     }
 
     /// Removes a series and all its counters, gauges and histograms, for example when its topic or listener is deleted.
     public func remove(_ metric: MetricDefinition, _ labels: String...) {
-        let key = Key(name: metric.name, labels: labels)
+        let key = SeriesKey(name: metric.name, labels: labels)
         series.withLock { $0[key] = nil }
     }
 
     private func update(
-        _ metric: MetricDefinition, _ cell: MetricDefinition.Cell, _ labels: [String],
+        _ metric: MetricDefinition, _ cell: MetricDefinition.InstrumentKind, _ labels: [String],
         _ change: (inout Series) -> Void
     ) {
         precondition(metric.kind.cell == cell, "\(metric.name) is a different kind of metric")
         precondition(
             labels.count <= metric.labels.count, "\(metric.name) was given too many labels")
-        let key = Key(name: metric.name, labels: labels)
+        let key = SeriesKey(name: metric.name, labels: labels)
         series.withLock { table in
             guard table[key] != nil || table.count < Self.seriesMax else { return }
             change(&table[key, default: Series(metric: metric, labels: labels)])

@@ -38,20 +38,20 @@ public enum PrometheusEncoder {
         let name = sample.metric.name
         let labels = zip(sample.metric.labels, sample.labels).map { "\($0)=\"\(escaped($1))\"" }
         switch sample.value {
-        case .integer(let value): writer.utf8("\(name)\(braces(labels)) \(value)\n")
-        case .real(let value): writer.utf8("\(name)\(braces(labels)) \(text(value))\n")
+        case .integer(let value): writer.utf8("\(name)\(formatLabels(labels)) \(value)\n")
+        case .real(let value): writer.utf8("\(name)\(formatLabels(labels)) \(text(value))\n")
         case .summary(let summary, let scale):
             for quantile in HistogramSummary.quantiles {
                 let value = Double(summary.quantile(quantile)) * scale
                 let all = labels + ["quantile=\"\(quantile)\""]
-                writer.utf8("\(name)\(braces(all)) \(text(value))\n")
+                writer.utf8("\(name)\(formatLabels(all)) \(text(value))\n")
             }
-            writer.utf8("\(name)_sum\(braces(labels)) \(text(summary.sum * scale))\n")
-            writer.utf8("\(name)_count\(braces(labels)) \(summary.count)\n")
+            writer.utf8("\(name)_sum\(formatLabels(labels)) \(text(summary.sum * scale))\n")
+            writer.utf8("\(name)_count\(formatLabels(labels)) \(summary.count)\n")
         }
     }
 
-    private static func braces(_ labels: [String]) -> String {
+    private static func formatLabels(_ labels: [String]) -> String {
         labels.isEmpty ? "" : "{\(labels.joined(separator: ","))}"
     }
 

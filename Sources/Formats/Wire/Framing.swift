@@ -54,7 +54,7 @@ public func encodeResponse<M: ResponseMessage>(
 }
 
 /// The result of encoding a response within a memory limit.
-public enum BoundedEncoding: Sendable {
+public enum BoundedEncodingResult: Sendable {
     /// The complete frame.
     case frame(SharedBytes)
     /// The exact size in bytes of a frame that was too large to keep.
@@ -70,7 +70,7 @@ public enum BoundedEncoding: Sendable {
 ///   - sizeMax: The size in bytes above which measuring stops.
 public func encodeOrMeasureResponse<M: ResponseMessage>(
     _ message: M, version: Int16, correlationID: Int32, retainedMax: Int, sizeMax: Int
-) throws(EncodeError) -> BoundedEncoding {
+) throws(EncodeError) -> BoundedEncodingResult {
     var header = ResponseHeader()
     header.correlationID = correlationID
     var writer = ByteWriter(capacity: 512)

@@ -8,7 +8,7 @@ extension StructRenderer {
                 code.line("let flexible = version >= \(first)")
             }
             for field in fields {
-                guard let range = positional(field) else { continue }
+                guard let range = untaggedVersions(field) else { continue }
                 code.when(condition(range)) { decode(field, isTagged: false, &$0) }
             }
             guard hasFlexibleVersions else { return }
@@ -30,7 +30,7 @@ extension StructRenderer {
     }
 
     /// Returns an expression that selects the nullable or the non-nullable read, depending on the version.
-    private func choose(_ field: Field, _ nullable: String, _ plain: String) -> String {
+    private func readExpressionForVersion(_ field: Field, _ nullable: String, _ plain: String) -> String {
         switch nullability(field) {
         case "true": nullable
         case "false": plain
@@ -48,12 +48,12 @@ extension StructRenderer {
             code.line("\(name) = " + (isErrorCode(field) ? "ErrorCode(rawValue: \(read))" : read))
         case .string, .identifier:
             let type = Self.swiftType(field.type)
-            let read = choose(
+            let read = readExpressionForVersion(
                 field, "reader.nullable\(type)(flexible: \(compact))",
                 "reader.\(type.lowercased())(\(quoted), flexible: \(compact))")
             code.line("\(name) = try \(read)")
         case .bytes, .records:
-            let read = choose(
+            let read = readExpressionForVersion(
                 field, "reader.nullableBytes(flexible: \(compact))",
                 "reader.bytes(\(quoted), flexible: \(compact))")
             code.line("\(name) = try \(read)")
@@ -88,14 +88,14 @@ extension StructRenderer {
         guard case .structure(let type) = element else {
             let list = element.integerRange == nil ? reader(element) + "s" : "integers"
             let nullable = "reader.nullable\(list.prefix(1).uppercased() + list.dropFirst())"
-            let read = choose(
+            let read = readExpressionForVersion(
                 field, "\(nullable)(flexible: \(compact))",
                 "reader.\(list)(\(quoted), flexible: \(compact))")
             code.line("\(name) = try \(read)")
             return
         }
         let size = minimumSize(of: element, in: field.versions)
-        let count = choose(
+        let count = readExpressionForVersion(
             field, "reader.nullableArrayCount(flexible: \(compact), minimumSize: \(size))",
             "reader.arrayCount(\(quoted), flexible: \(compact), minimumSize: \(size))")
         let isOptional = field.nullable != nil

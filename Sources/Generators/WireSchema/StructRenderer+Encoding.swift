@@ -21,21 +21,21 @@ extension StructRenderer {
         }
         let isAbsentSomewhere = condition(field.versions) != nil
         let rejectsValue = isAbsentSomewhere && !field.isIgnorable
-        if let range = positional(field) {
+        if let range = untaggedVersions(field) {
             let test = condition(range)
             code.when(test) { encode(field, isTagged: false, to: "writer", &$0) }
             guard rejectsValue else { return }
             // Do not reject the value in versions where the field is tagged. The tagged section writes it later.
-            let absent = field.tag.flatMap { absence($0.versions).map { " && \($0)" } } ?? ""
+            let absent = field.tag.flatMap { absenceCondition($0.versions).map { " && \($0)" } } ?? ""
             if field.tag != nil, absent.isEmpty { return }
             code.otherwise("else if \(differsFromDefault(field))\(absent)", rejection)
-        } else if rejectsValue, let test = absence(field.versions) {
+        } else if rejectsValue, let test = absenceCondition(field.versions) {
             code.block("if \(test) && \(differsFromDefault(field))", rejection)
         }
     }
 
     /// Returns a Swift condition that is true if `version` is outside `range`, or nil if `range` covers all versions.
-    private func absence(_ range: VersionRange) -> String? {
+    private func absenceCondition(_ range: VersionRange) -> String? {
         if range.lower > versions.lower, range.upper >= versions.upper {
             return "version < \(range.lower)"
         }

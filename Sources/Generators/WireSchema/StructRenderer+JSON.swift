@@ -7,7 +7,7 @@ extension StructRenderer {
         code.block("public func writeJSON(to json: inout JSONWriter, version: Int16)") { code in
             code.line("json.beginObject()")
             for field in fields {
-                if let range = positional(field) {
+                if let range = untaggedVersions(field) {
                     code.when(condition(range)) { writeJSON(field, &$0) }
                 }
                 if let tag = field.tag {

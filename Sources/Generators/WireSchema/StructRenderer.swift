@@ -56,7 +56,7 @@ struct StructRenderer {
     }
 
     /// Returns the versions in which the field is encoded by position rather than in the tagged section.
-    func positional(_ field: Field) -> VersionRange? {
+    func untaggedVersions(_ field: Field) -> VersionRange? {
         guard let tag = field.tag else { return field.versions }
         // `SchemaChecker` guarantees that the tagged versions extend to the field's last version.
         return VersionRange(field.versions.lower, tag.versions.lower - 1)

@@ -24,7 +24,7 @@ final class EventLoopNetworkState: @unchecked Sendable {
 
     /// The maximum number of TLS handshake steps per loop iteration. A step may compute a signature, which takes up to
     /// a few milliseconds.
-    private static let handshakesPerTurnMax = 4
+    private static let handshakesPerIterationMax = 4
     private var handshakeQueue: [TCPConnection] = []
 
     private var dirty: [TCPConnection] = []
@@ -38,8 +38,8 @@ final class EventLoopNetworkState: @unchecked Sendable {
     deinit { unsafe parts.deallocate() }
 
     /// Flushes `connection` at the end of this loop iteration. A connection calls this at most once per iteration.
-    func flushAtEndOfTurn(_ connection: TCPConnection) {
-        if dirty.isEmpty { loop.atEndOfTurn { self.flushAll() } }
+    func flushAtEndOfIteration(_ connection: TCPConnection) {
+        if dirty.isEmpty { loop.atEndOfIteration { self.flushAll() } }
         dirty.append(connection)
     }
 
@@ -53,7 +53,7 @@ final class EventLoopNetworkState: @unchecked Sendable {
     }
 
     private func runHandshakeSteps() {
-        let some = handshakeQueue.prefix(Self.handshakesPerTurnMax)
+        let some = handshakeQueue.prefix(Self.handshakesPerIterationMax)
         handshakeQueue.removeFirst(some.count)
         // Post the next batch of handshake steps before running this one, so that connections queued meanwhile find it
         // already scheduled.
@@ -66,7 +66,7 @@ final class EventLoopNetworkState: @unchecked Sendable {
 
     private func flushAll() {
         swap(&dirty, &flushing)
-        for connection in flushing { connection.endOfTurn() }
+        for connection in flushing { connection.flushQueuedWrites() }
         flushing.removeAll(keepingCapacity: true)
     }
 }

@@ -179,6 +179,6 @@ struct FrameReader {
         storage = own
         filled = beginning.count
         length = declaredLength
-        if declaredLength > Framing.largeMin { startedFrameLength = declaredLength }
+        if declaredLength > Framing.largeFrameThreshold { startedFrameLength = declaredLength }
     }
 }

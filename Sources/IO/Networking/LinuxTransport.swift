@@ -44,7 +44,7 @@ public final class LinuxTransport: Transport {
         try Resolver.addresses(of: host, port: 0, .names, operation: "resolve").compactMap(\.host)
     }
 
-    public var descriptorPressure: FileDescriptorPressure { FileDescriptorCounter.supply }
+    public var descriptorPressure: FileDescriptorPressure { FileDescriptorCounter.pressure }
 
     // MARK: Listening
 

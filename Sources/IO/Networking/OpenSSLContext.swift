@@ -64,8 +64,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     private(set) var unknownCipherSuites: [String] = []
 
     init(_ settings: TLSSettings) throws(TLSError) {
-        let keys = try StoreSource.read(settings.keyStore)
-        let trusted = try StoreSource.read(settings.trustStore)
+        let keys = try KeyStoreSource.read(settings.keyStore)
+        let trusted = try KeyStoreSource.read(settings.trustStore)
         guard let context = unsafe ctls_make_context() else {
             throw TLSError("OpenSSL could not allocate a TLS context")
         }
@@ -90,7 +90,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
 
     // MARK: Stores
 
-    private func loadKeyStore(_ source: StoreSource) throws(TLSError) {
+    private func loadKeyStore(_ source: KeyStoreSource) throws(TLSError) {
         // SAFETY: the library reads `count` bytes and copies what it needs.
         let isLoaded = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
@@ -103,7 +103,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         }
     }
 
-    private func loadTrustStore(_ source: StoreSource?) throws(TLSError) {
+    private func loadTrustStore(_ source: KeyStoreSource?) throws(TLSError) {
         guard let source else {
             _ = unsafe ctls_trust_system(context)
             return
@@ -180,7 +180,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
 }
 
 /// The contents of a key store or trust store, read from a file or from an inline setting.
-private struct StoreSource {
+private struct KeyStoreSource {
     /// Magic numbers of Java's old formats, JKS and JCEKS.
     private static let oldFormats: [[UInt8]] = [
         [0xFE, 0xED, 0xFE, 0xED], [0xCE, 0xCE, 0xCE, 0xCE],
@@ -192,9 +192,9 @@ private struct StoreSource {
     /// The file path, or nil for PEM text given inline in the configuration.
     let path: String?
 
-    static func read(_ store: TLSSettings.Store?) throws(TLSError) -> StoreSource? {
+    static func read(_ store: TLSSettings.Store?) throws(TLSError) -> KeyStoreSource? {
         guard let store else { return nil }
-        return try StoreSource(store)
+        return try KeyStoreSource(store)
     }
 
     private init(_ store: TLSSettings.Store) throws(TLSError) {

@@ -96,7 +96,7 @@ extension TCPConnection {
         guard readiness.has(.writable) || readiness.has(.broken) else { return }
         let code = socket?.pendingError ?? 0
         guard code == 0 else { return attemptFailed(attempt, Errno(code)) }
-        guard let ends = endsOfSocket(), !SocketAddress.areSame(ends.local, ends.remote) else {
+        guard let ends = socketAddresses(), !SocketAddress.areSame(ends.local, ends.remote) else {
             // TCP self-connection: the kernel can pick an unused local target port as the source port. No process
             // listens on that port, so treat the connection as refused.
             return attemptFailed(attempt, Errno(ECONNREFUSED))
@@ -115,7 +115,7 @@ extension TCPConnection {
         if readiness.has(.readable) { ready(readiness.subtracting(.writable)) }
     }
 
-    private func endsOfSocket() -> (local: SocketAddress, remote: SocketAddress)? {
+    private func socketAddresses() -> (local: SocketAddress, remote: SocketAddress)? {
         guard let raw = socket?.raw else { return nil }
         guard let local = SocketAddress.local(of: raw) else { return nil }
         guard let remote = SocketAddress.remote(of: raw) else { return nil }

@@ -6,7 +6,7 @@ internal import Ports
 
 extension TCPConnection {
     /// The maximum number of reads per connection in one loop iteration, for fairness between connections.
-    static let readsPerTurnMax = 4
+    static let readsPerIterationMax = 4
     /// The time budget for one connection's reads in one event loop iteration. Handling the frames of a single read can
     /// be expensive.
     static let readingMax = Duration.milliseconds(2)
@@ -51,7 +51,7 @@ extension TCPConnection {
         let began = network.loop.clock
         while isOpen, isReadable, isReadingEnabled {
             guard
-                reads < Self.readsPerTurnMax,
+                reads < Self.readsPerIterationMax,
                 reads == 0 || network.loop.clock - began < Self.readingMax
             else { return scheduleRead() }
             reads += 1

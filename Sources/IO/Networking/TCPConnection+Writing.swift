@@ -31,11 +31,11 @@ extension TCPConnection {
     func scheduleFlush() {
         guard !isFlushScheduled else { return }
         isFlushScheduled = true
-        network.flushAtEndOfTurn(self)
+        network.flushAtEndOfIteration(self)
     }
 
     /// Flushes the data queued during this loop iteration.
-    func endOfTurn() {
+    func flushQueuedWrites() {
         isFlushScheduled = false
         flush()
     }
@@ -90,7 +90,7 @@ extension TCPConnection {
                 } else {
                     // Read a full step from disk, regardless of the free space in the socket buffer.
                     readFromDisk(
-                        range, most, file.path, device: file.device, checked: file.noteChecked
+                        range, most, file.path, device: file.device, checked: file.markVerified
                     ) { offset, count throws(FileError) in
                         try file.read(at: offset, count: count)
                     }

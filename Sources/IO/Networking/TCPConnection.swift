@@ -160,7 +160,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         if readiness.has(.ending) { mustReadToEnd = true }
         if readiness.has(.broken), !isOpen || !isReadingEnabled {
             // No read will surface the error and no more data can be sent, so close now.
-            return finish(brokenReason())
+            return finish(socketErrorCloseReason())
         }
         if readiness.has(.readable) || mustReadToEnd {
             isReadable = true
@@ -168,7 +168,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         }
     }
 
-    private func brokenReason() -> CloseReason {
+    private func socketErrorCloseReason() -> CloseReason {
         if isFinishing { return .closedLocally }
         let code = socket?.pendingError ?? 0
         return failure(Errno(code == 0 ? ECONNRESET : code), "receive")
@@ -236,7 +236,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     }
 
     private func notifyClosed(_ handler: any ConnectionHandler, _ reason: CloseReason) {
-        network.loop.atEndOfTurn { handler.closed(self, reason) }
+        network.loop.atEndOfIteration { handler.closed(self, reason) }
     }
 
     func releaseResources() {

@@ -15,7 +15,7 @@ final class TCPListener: Listener, @unchecked Sendable {
     // after `init`.
 
     /// The maximum number of connections accepted before the listener yields to other work.
-    private static let acceptsPerTurnMax = 64
+    private static let acceptsPerIterationMax = 64
     /// How long the listener backs off if it can neither accept nor reject a connection.
     private static let acceptBackoff = Duration.milliseconds(100)
     /// The minimum interval between two error reports.
@@ -102,7 +102,7 @@ final class TCPListener: Listener, @unchecked Sendable {
     // MARK: Accepting
 
     private func acceptWaiting(at listening: ListeningSocket) {
-        for _ in 0..<Self.acceptsPerTurnMax {
+        for _ in 0..<Self.acceptsPerIterationMax {
             guard isOpen else { return }
             do throws(Errno) {
                 if let accepted = try accept(at: listening) {
@@ -128,7 +128,7 @@ final class TCPListener: Listener, @unchecked Sendable {
 
     private var hasDescriptorsLeft: Bool {
         guard let threshold = options.rejectionThreshold else { return true }
-        let supply = FileDescriptorCounter.supplyByPresentLimit
+        let supply = FileDescriptorCounter.pressureAtCurrentLimit
         return supply < threshold
             || (supply < .rejectingAllConnections && options.usesDescriptorReserve?() == true)
     }

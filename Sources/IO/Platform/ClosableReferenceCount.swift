@@ -13,25 +13,25 @@ struct ClosableReferenceCount: ~Copyable, Sendable {
 
     /// Acquires a reference to the resource. Returns false if the resource is closed, in which case the caller must not
     /// use it.
-    func begin() -> Bool {
+    func tryAcquire() -> Bool {
         let before = state.wrappingAdd(1, ordering: .acquiring).oldValue
         return before < Self.closed
     }
 
-    /// Releases a reference. It must be called even if `begin` returned false. Returns true if the caller must release
+    /// Releases a reference. It must be called even if `tryAcquire` returned false. Returns true if the caller must release
     /// the resource.
-    func end() -> Bool {
+    func release() -> Bool {
         let after = state.wrappingSubtract(1, ordering: .acquiringAndReleasing).newValue
-        return after == Self.closed && claim()
+        return after == Self.closed && claimCleanup()
     }
 
     /// Marks the resource as closed. This method is idempotent. Returns true if the caller must release the resource.
     func close() -> Bool {
         let before = state.bitwiseOr(Self.closed, ordering: .acquiringAndReleasing).oldValue
-        return before == 0 && claim()
+        return before == 0 && claimCleanup()
     }
 
-    private func claim() -> Bool {
+    private func claimCleanup() -> Bool {
         state.compareExchange(
             expected: Self.closed, desired: Self.closed | Self.ended,
             ordering: .acquiringAndReleasing

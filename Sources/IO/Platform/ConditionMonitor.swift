@@ -28,7 +28,7 @@ final class ConditionMonitor<State>: @unchecked Sendable {
     }
 
     /// Changes the state and wakes one waiting thread.
-    func change<R>(_ body: (inout State) -> R) -> R {
+    func changeAndWakeOne<R>(_ body: (inout State) -> R) -> R {
         _ = unsafe pthread_mutex_lock(mutex)
         let result = body(&state)
         _ = unsafe pthread_cond_signal(condition)

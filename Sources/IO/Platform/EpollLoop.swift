@@ -10,23 +10,23 @@ internal import Synchronization
 /// once, after waking. Tasks and timers scheduled for "now" during an iteration run in the next one, so every iteration
 /// terminates. A trap in a task terminates the process, because a loop with corrupt state must not serve requests.
 ///
-/// **Loops can share threads (`isInTeam`).** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
+/// **Loops can share threads (`sharesThreads`).** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
 /// that task on its own thread while acting as the target loop. This is cheaper than switching between two threads. If
 /// the sender has more work, it wakes the target and both loops run in parallel.
 public final class EpollLoop: EventLoop, @unchecked Sendable {
-    // SAFETY: only the thread that holds the `turn` lock accesses the mutable state below (asserted by
-    // `preconditionOnLoop`). The exceptions are `mailbox`, `owner` and `thread`, which have their own synchronization.
+    // SAFETY: only the thread that holds the `iterationLock` lock accesses the mutable state below (asserted by
+    // `preconditionOnLoop`). The exceptions are `taskQueue`, `owner` and `thread`, which have their own synchronization.
 
     /// The maximum number of rounds of end-of-iteration tasks before the loop polls for events again. These tasks can
     /// schedule further end-of-iteration tasks.
-    static let endOfTurnRoundsMax = 16
+    static let endOfIterationRoundsMax = 16
 
     public let name: String
     /// Whether this event loop shares threads with other such loops, which then may run each other's tasks.
-    private let isInTeam: Bool
+    private let sharesThreads: Bool
     /// The lock that a thread holds while it runs an event loop iteration. It is released while the loop sleeps.
-    private let turn = Mutex<Void>(())
-    private let mailbox = EventLoopTaskQueue()
+    private let iterationLock = Mutex<Void>(())
+    private let taskQueue = EventLoopTaskQueue()
     private let wakeupDescriptor: Int32
     private let epoll: Int32
     /// The ID of the thread that runs the current iteration, or 0 between iterations.
@@ -36,8 +36,8 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     private var poller: Poller
     private var timers = TimerHeap()
     private var tasks: [EventLoopTaskQueue.PostedTask] = []
-    private var endOfTurn: [LoopTask] = []
-    private var endOfTurnRound: [LoopTask] = []
+    private var endOfIterationTasks: [LoopTask] = []
+    private var endOfIterationRound: [LoopTask] = []
     private var isStopping = false
     /// Sleeping loops that this loop has posted tasks to but has not woken yet.
     private var pendingWakeups: [EpollLoop] = []
@@ -58,11 +58,11 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     /// Creates a loop without starting it. Tasks can be posted before it starts.
     ///
-    /// - Parameter isInTeam: Whether this loop and other loops created with this flag may run each other's tasks. A
+    /// - Parameter sharesThreads: Whether this loop and other loops created with this flag may run each other's tasks. A
     ///   slow task on one of them can then delay the others.
-    public init(name: String, isInTeam: Bool = false) throws(Errno) {
+    public init(name: String, sharesThreads: Bool = false) throws(Errno) {
         self.name = name
-        self.isInTeam = isInTeam
+        self.sharesThreads = sharesThreads
         let poller = try Poller()
         wakeupDescriptor = poller.wakeupDescriptor
         epoll = poller.descriptor
@@ -99,21 +99,21 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         var length: Int64? = 0
         while let nanoseconds = length {
             arrived.wait(on: epoll, nanoseconds: nanoseconds)
-            length = turn.withLock { _ in
+            length = iterationLock.withLock { _ in
                 enter()
                 defer { leave() }
-                runTurn(arrived)
+                runIteration(arrived)
                 return isStopping ? nil : pollTimeout()
             }
         }
-        turn.withLock { _ in
+        iterationLock.withLock { _ in
             enter()
             defer { leave() }
             for source in poller.takeSources() { source.loopStopped() }
             flushWakeups()
             timers.removeAll()
-            endOfTurn = []
-            mailbox.take(into: &tasks)
+            endOfIterationTasks = []
+            taskQueue.take(into: &tasks)
             tasks = []
         }
     }
@@ -132,12 +132,12 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     // MARK: Loop iteration
 
-    private func runTurn(_ arrived: borrowing EpollEventBuffer) {
+    private func runIteration(_ arrived: borrowing EpollEventBuffer) {
         readClocks()
         for index in 0..<arrived.count {
             guard let (source, readiness) = poller.watcher(of: arrived[index]) else { continue }
             source.ready(readiness)
-            if !isInTeam || index + 1 < arrived.count { flushWakeups() }
+            if !sharesThreads || index + 1 < arrived.count { flushWakeups() }
         }
         runWork()
         processPendingWakeups()
@@ -150,18 +150,18 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     /// Runs the tasks posted so far, then the expired timers, then the end-of-iteration tasks.
     private func runWork() {
-        mailbox.take(into: &tasks)
+        taskQueue.take(into: &tasks)
         for task in tasks {
             task()
             flushOverdueWakeups()
         }
         tasks.removeAll(keepingCapacity: true)
-        let mark = timers.mark
+        let mark = timers.nextSequenceNumber
         while let work = timers.popDue(at: now, before: mark) {
             work()
             flushOverdueWakeups()
         }
-        runEndOfTurn()
+        runEndOfIterationTasks()
     }
 
     // MARK: Other loops
@@ -170,15 +170,15 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     /// it wakes those loops instead.
     private func processPendingWakeups() {
         guard !pendingWakeups.isEmpty else { return }
-        var rounds = isInTeam && !poller.hasEvents ? Self.helpRoundsMax : 0
-        while rounds > 0, !pendingWakeups.isEmpty, endOfTurn.isEmpty, mailbox.isEmpty {
+        var rounds = sharesThreads && !poller.hasEvents ? Self.helpRoundsMax : 0
+        while rounds > 0, !pendingWakeups.isEmpty, endOfIterationTasks.isEmpty, taskQueue.isEmpty {
             rounds -= 1
             swap(&pendingWakeups, &wakeupsInProgress)
             for loop in wakeupsInProgress {
-                if !loop.runTasks(onThreadOf: self), loop.mailbox.claimWakeup() { loop.wake() }
+                if !loop.runTasks(onThreadOf: self), loop.taskQueue.claimWakeup() { loop.wake() }
             }
             wakeupsInProgress.removeAll(keepingCapacity: true)
-            if !mailbox.isEmpty { runWork() }
+            if !taskQueue.isEmpty { runWork() }
         }
         flushWakeups()
     }
@@ -186,8 +186,8 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     /// Runs this loop's pending tasks on the thread of `helper` while this loop's own thread stays asleep. Returns
     /// false if this loop is already running, is stopping or does not share threads.
     private func runTasks(onThreadOf helper: EpollLoop) -> Bool {
-        guard isInTeam else { return false }
-        return turn.withLockIfAvailable { _ in
+        guard sharesThreads else { return false }
+        return iterationLock.withLockIfAvailable { _ in
             guard !isStopping else { return false }
             helper.leave()
             enter()
@@ -195,8 +195,8 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
             runWork()
             flushWakeups()
             // Wake the loop's own thread if there is work or a deadline that it would otherwise sleep through.
-            if isStopping || !endOfTurn.isEmpty || nextDeadline < sleepsUntil
-                || !mailbox.prepareToSleep()
+            if isStopping || !endOfIterationTasks.isEmpty || nextDeadline < sleepsUntil
+                || !taskQueue.prepareToSleep()
             {
                 wake()
             }
@@ -209,7 +209,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     /// Wakes the sleeping loops that this loop has posted tasks to.
     private func flushWakeups() {
         guard !pendingWakeups.isEmpty else { return }
-        for loop in pendingWakeups where loop.mailbox.claimWakeup() { loop.wake() }
+        for loop in pendingWakeups where loop.taskQueue.claimWakeup() { loop.wake() }
         pendingWakeups.removeAll(keepingCapacity: true)
     }
 
@@ -229,25 +229,25 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     /// Returns the epoll timeout in nanoseconds: 0 if work is pending, and negative if no timer is scheduled.
     private func pollTimeout() -> Int64 {
-        guard endOfTurn.isEmpty else { return 0 }
+        guard endOfIterationTasks.isEmpty else { return 0 }
         var length: Int64 = -1
         sleepsUntil = nextDeadline
         if sleepsUntil != .distantFuture {
             length = max(0, (sleepsUntil - SystemClock.monotonic()).inNanoseconds)
             if length == 0 { return 0 }
         }
-        return mailbox.prepareToSleep() ? length : 0
+        return taskQueue.prepareToSleep() ? length : 0
     }
 
-    private func runEndOfTurn() {
+    private func runEndOfIterationTasks() {
         var rounds = 0
-        while !endOfTurn.isEmpty, rounds < Self.endOfTurnRoundsMax {
-            swap(&endOfTurn, &endOfTurnRound)
-            for work in endOfTurnRound {
+        while !endOfIterationTasks.isEmpty, rounds < Self.endOfIterationRoundsMax {
+            swap(&endOfIterationTasks, &endOfIterationRound)
+            for work in endOfIterationRound {
                 work()
                 flushOverdueWakeups()
             }
-            endOfTurnRound.removeAll(keepingCapacity: true)
+            endOfIterationRound.removeAll(keepingCapacity: true)
             rounds += 1
         }
     }
@@ -260,15 +260,15 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         let task = EventLoopTaskQueue.PostedTask(work)
         if Self.current === self {
             // No wakeup is needed, because the loop checks its task queue before it sleeps.
-            _ = mailbox.enqueueWithoutWakeup(task)
-        } else if mailbox.enqueue(task) {
+            _ = taskQueue.enqueueWithoutWakeup(task)
+        } else if taskQueue.enqueue(task) {
             wake()
         }
     }
 
     public func postCoalesced(_ work: @escaping @Sendable () -> Void) {
         guard let sender = Self.current, sender !== self else { return post(work) }
-        guard mailbox.enqueueWithoutWakeup(EventLoopTaskQueue.PostedTask(work)),
+        guard taskQueue.enqueueWithoutWakeup(EventLoopTaskQueue.PostedTask(work)),
             sender.pendingWakeups.last !== self
         else { return }
         if sender.pendingWakeups.isEmpty { sender.pendingWakeupsSince = SystemClock.monotonic() }
@@ -293,9 +293,9 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         timers.disarm(timer)
     }
 
-    public func atEndOfTurn(_ work: @escaping () -> Void) {
+    public func atEndOfIteration(_ work: @escaping () -> Void) {
         preconditionOnLoop()
-        endOfTurn.append(LoopTask(work))
+        endOfIterationTasks.append(LoopTask(work))
     }
 
     // MARK: Descriptors

@@ -13,15 +13,15 @@ public enum FileDescriptorCounter {
 
     /// The descriptor availability. The limit is read from the kernel again only if descriptors appear scarce, because
     /// an operator may have raised it.
-    public static var supply: FileDescriptorPressure {
+    public static var pressure: FileDescriptorPressure {
         let count = inUse.load(ordering: .relaxed)
         let known = limit.load(ordering: .relaxed)
         if known > 0, FileDescriptorPressure(inUse: count, limit: known) == .ample { return .ample }
-        return supplyByPresentLimit
+        return pressureAtCurrentLimit
     }
 
-    /// The descriptor availability under the kernel's current limit. Unlike `supply`, it also detects a lowered limit.
-    public static var supplyByPresentLimit: FileDescriptorPressure {
+    /// The descriptor availability under the kernel's current limit. Unlike `pressure`, it also detects a lowered limit.
+    public static var pressureAtCurrentLimit: FileDescriptorPressure {
         // A negative result means that there is no limit.
         let result = Int(martlet_descriptor_limit())
         let present = result < 0 ? .max : result

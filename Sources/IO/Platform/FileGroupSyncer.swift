@@ -75,7 +75,7 @@ final class FileGroupSyncer: Sendable {
             guard let ours = file as? LinuxFile, ours.device == root.device else {
                 return Self.failure(of: file)
             }
-            return covered(ours, by: result)
+            return resultAfterSyncfs(ours, by: result)
         }
         let ofPaths = paths.map { path in
             Self.isOnOtherDevice(path, than: root.device)
@@ -139,7 +139,7 @@ final class FileGroupSyncer: Sendable {
     }
 
     /// Returns a file's result after `syncfs`. A closed file fails here too, as it does when synced individually.
-    private func covered(_ file: LinuxFile, by result: Int64) -> FileError? {
+    private func resultAfterSyncfs(_ file: LinuxFile, by result: Int64) -> FileError? {
         do throws(FileError) {
             _ = try file.size()
             try checked(result, "syncfs", directory)

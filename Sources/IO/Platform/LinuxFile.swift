@@ -51,13 +51,13 @@ public final class LinuxFile: File {
     public func use() -> OpenFileReference? { beginUse() ? OpenFileReference(self) : nil }
 
     private func beginUse() -> Bool {
-        if uses.begin() { return true }
+        if uses.tryAcquire() { return true }
         endUse()
         return false
     }
 
     func endUse() {
-        if uses.end() { closeDescriptor() }
+        if uses.release() { closeDescriptor() }
     }
 
     /// Runs one call on the descriptor, or throws if the file is closed.

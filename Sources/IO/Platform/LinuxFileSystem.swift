@@ -102,5 +102,5 @@ public final class LinuxFileSystem: FileSystem {
 
     public func makeFlusher(for directory: String) -> any Flusher { LinuxFlusher(for: directory) }
 
-    public var descriptorPressure: FileDescriptorPressure { FileDescriptorCounter.supply }
+    public var descriptorPressure: FileDescriptorPressure { FileDescriptorCounter.pressure }
 }

@@ -23,17 +23,17 @@ public final class LinuxFlusher: Flusher {
         _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
-        start(turn { $0.add(files, paths: paths, on: loop, completion: completion) })
+        start(nextSyncBatch { $0.add(files, paths: paths, on: loop, completion: completion) })
     }
 
     public func perform(_ work: @escaping @Sendable () -> Void) {
-        start(turn { $0.add(work: work) })
+        start(nextSyncBatch { $0.add(work: work) })
     }
 
     public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
     /// Applies a change to the queue and returns the sync batch that can start as a result, if any.
-    private func turn(after change: (inout FlushQueue) -> Void) -> FlushQueue.SyncBatch? {
+    private func nextSyncBatch(after change: (inout FlushQueue) -> Void) -> FlushQueue.SyncBatch? {
         let now = SystemClock.monotonic()
         return queue.withLock { queue in
             change(&queue)
@@ -47,19 +47,19 @@ public final class LinuxFlusher: Flusher {
             var next: FlushQueue.SyncBatch? = first
             while let ended = next {
                 self.run(ended)
-                next = self.turn { $0.end(ended) }
+                next = self.nextSyncBatch { $0.end(ended) }
             }
         }
     }
 
-    private func run(_ turn: FlushQueue.SyncBatch) {
+    private func run(_ nextSyncBatch: FlushQueue.SyncBatch) {
         // Post the completions before ending the sync batch, so that a failure is delivered before the success of a
         // later sync of the same file.
-        for (request, failure) in zip(turn.requests, group.sync(turn.requests)) {
+        for (request, failure) in zip(nextSyncBatch.requests, group.sync(nextSyncBatch.requests)) {
             let completion = request.completion
             request.loop.post { completion(failure) }
         }
-        guard let work = turn.work else { return }
+        guard let work = nextSyncBatch.work else { return }
         queue.withLock { $0.markSyncsComplete() }
         work()
     }

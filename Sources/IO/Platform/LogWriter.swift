@@ -54,7 +54,7 @@ public final class LogWriter: Sendable {
 
     /// Queues a line, given without its line feed. Callable from any thread; never waits for the output.
     public func write(_ line: String) {
-        queue.change { state in
+        queue.changeAndWakeOne { state in
             martlet_add_pending_log_lines(1)
             state.byteCount += line.utf8.count
             while state.byteCount > bytesMax, let oldest = state.lines.popFirst() {

@@ -21,7 +21,7 @@ public final class OpenFileReference: Sendable {
     }
 
     /// Records that the byte range has been verified since it was read from disk.
-    public func noteChecked(_ range: Range<Int64>) { file.markVerified(range) }
+    public func markVerified(_ range: Range<Int64>) { file.markVerified(range) }
 
     /// Reads up to `count` bytes at `offset`. May block on disk I/O.
     public func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes {

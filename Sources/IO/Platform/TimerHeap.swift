@@ -34,7 +34,7 @@ struct TimerHeap {
     var earliest: Instant? { heap.first?.deadline }
 
     /// The sequence number of the next timer. It separates existing timers from those scheduled later.
-    var mark: UInt64 { sequence }
+    var nextSequenceNumber: UInt64 { sequence }
 
     mutating func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         let slot: Int
@@ -58,9 +58,9 @@ struct TimerHeap {
         remove(at: slots[slot].heapIndex)
     }
 
-    /// Removes and returns the earliest timer's task if it has expired and its sequence number is below `mark`.
-    mutating func popDue(at now: Instant, before mark: UInt64) -> LoopTask? {
-        guard let first = heap.first, first.deadline <= now, first.sequence < mark else {
+    /// Removes and returns the earliest timer's task if it has expired and its sequence number is below `nextSequenceNumber`.
+    mutating func popDue(at now: Instant, before nextSequenceNumber: UInt64) -> LoopTask? {
+        guard let first = heap.first, first.deadline <= now, first.sequence < nextSequenceNumber else {
             return nil
         }
         return remove(at: 0)

@@ -6,12 +6,12 @@ extension WorkerPool {
         _ items: [Item], _ body: @escaping @Sendable (Item) -> Outcome
     ) -> [Outcome] {
         guard items.count > 1 else { return items.map(body) }
-        let progress = ConditionMonitor(Progress<Outcome>(count: items.count))
+        let progress = ConditionMonitor(ParallelMapProgress<Outcome>(count: items.count))
         // Any idle thread takes the next item, so no item waits for a thread that is busy or slow to wake.
         let work: @Sendable () -> Void = {
-            while let index = progress.change({ $0.begin() }) {
+            while let index = progress.changeAndWakeOne({ $0.begin() }) {
                 let outcome = body(items[index])
-                progress.change { $0.end(index, outcome) }
+                progress.changeAndWakeOne { $0.end(index, outcome) }
             }
         }
         for _ in 1..<min(items.count, threadsMax) { run(work) }
@@ -20,7 +20,7 @@ extension WorkerPool {
     }
 }
 
-private struct Progress<Outcome> {
+private struct ParallelMapProgress<Outcome> {
     private var outcomes: [Outcome?]
     private var begun = 0
     private var ended = 0

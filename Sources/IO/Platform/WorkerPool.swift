@@ -23,7 +23,7 @@ public final class WorkerPool: Sendable {
 
     /// Submits `work` to the pool. This method is thread-safe and does not block.
     public func run(_ work: @escaping @Sendable () -> Void) {
-        let needsThread = monitor.change { state in
+        let needsThread = monitor.changeAndWakeOne { state in
             state.work.append(work)
             guard state.work.count > state.idle, state.started < threadsMax else { return false }
             state.started += 1
@@ -38,7 +38,7 @@ public final class WorkerPool: Sendable {
             try SystemThread(name: name) { WorkerPool.runWorker(monitor) }.detach()
         } catch {
             // An existing thread will run the task. If there is none, the pool cannot make progress.
-            let left = monitor.change { state in
+            let left = monitor.changeAndWakeOne { state in
                 state.started -= 1
                 return state.started
             }
@@ -47,7 +47,7 @@ public final class WorkerPool: Sendable {
     }
 
     private static func runWorker(_ monitor: ConditionMonitor<State>) {
-        monitor.change { $0.idle += 1 }
+        monitor.changeAndWakeOne { $0.idle += 1 }
         while true {
             let work = monitor.wait { state -> (@Sendable () -> Void)?? in
                 if !state.work.isEmpty {
@@ -58,7 +58,7 @@ public final class WorkerPool: Sendable {
             }
             guard let work else { return }
             work()
-            monitor.change { $0.idle += 1 }
+            monitor.changeAndWakeOne { $0.idle += 1 }
         }
     }
 }

@@ -118,7 +118,7 @@ public final class BrokerServer: Sendable {
         ) { outcome in
             cluster.post { controlPlane in
                 node.remainingLogCount = 0
-                if let fault = outcome.fault {
+                if let fault = outcome.errorMessage {
                     failed(fault)
                     return
                 }
@@ -249,7 +249,7 @@ public final class BrokerServer: Sendable {
             if let http = try listenForMetrics(node, storage) { listeners.append(http) }
         } catch {
             for listener in listeners { listener.close() }
-            throw StartError(explain(error))
+            throw StartError(listenErrorMessage(error))
         }
         return listeners
     }
@@ -325,7 +325,7 @@ public final class BrokerServer: Sendable {
         return listener
     }
 
-    private static func explain(_ error: NetworkError) -> String {
+    private static func listenErrorMessage(_ error: NetworkError) -> String {
         switch error.kind {
         case .addressInUse:
             "\(error.address) is in use by another process. Stop that process, or change "

@@ -82,7 +82,7 @@ final class NodeStorage {
                 in: metadataDirectory, checked.directories.map(\.handle), world.fileSystem, log)
         } catch {
             throw StartError(
-                LogDirectory.remedy(for: .file(error), at: metadataDirectory.directory.path))
+                LogDirectory.errorMessage(for: .file(error), at: metadataDirectory.directory.path))
         }
         do throws(MetadataStoreError) {
             let metadata = try MetadataStore.open(
@@ -99,7 +99,7 @@ final class NodeStorage {
                         "logEnd": metadata.log.logEndOffset.rawValue,
                         "bytesCutOff": opening.truncatedBytes,
                         "segmentsRemoved": opening.segmentsRemoved,
-                        "fault": opening.fault ?? "none",
+                        "fault": opening.firstCorruption ?? "none",
                     ])
             }
             if metadata.dataLossMarker.exists, configuration.isController {

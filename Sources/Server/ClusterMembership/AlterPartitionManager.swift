@@ -42,7 +42,7 @@ final class AlterPartitionManager {
         guard !isArmed, !isInFlight else { return }
         isArmed = true
         guard let deadline else {
-            loop.atEndOfTurn { [weak self] in self?.send() }
+            loop.atEndOfIteration { [weak self] in self?.send() }
             return
         }
         loop.scheduleTimer(at: deadline) { [weak self] in self?.send() }

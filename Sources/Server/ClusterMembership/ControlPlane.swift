@@ -19,7 +19,7 @@ package final class ControlPlane {
     let shards: [LoopBound<any MetadataListener>]
     /// The shards that serve connections: `shards`, and that of the controller listeners if there is one.
     private let servingShards: [LoopBound<any MetadataListener>]
-    private let logOwners: [LoopBound<any LogOwner>]
+    private let logOwners: [LoopBound<any LogMaintainer>]
     private let stalls: DiskStallMonitor
     private let storage: BrokerStorage
     package let quorum: RaftDriver
@@ -56,7 +56,7 @@ package final class ControlPlane {
         node: Node, shards: [LoopBound<any MetadataListener>], quorum: RaftDriver,
         controller: ControllerDriver?,
         registration: BrokerLifecycleManager.Registration?, storage: BrokerStorage,
-        listenerShard: LoopBound<any MetadataListener>?, logOwners: [LoopBound<any LogOwner>]
+        listenerShard: LoopBound<any MetadataListener>?, logOwners: [LoopBound<any LogMaintainer>]
     ) {
         self.logOwners = logOwners
         self.storage = storage
@@ -110,7 +110,7 @@ package final class ControlPlane {
             self?.lifecycle?.appliedOffsetAdvanced()
             self?.barrier.release()
         }
-        if let lifecycle { join(lifecycle) }
+        if let lifecycle { attachLifecycleManager(lifecycle) }
         quorum.start()
         snapshots.start()
         stalls.start()
@@ -128,7 +128,7 @@ package final class ControlPlane {
         }
     }
 
-    private func join(_ lifecycle: BrokerLifecycleManager) {
+    private func attachLifecycleManager(_ lifecycle: BrokerLifecycleManager) {
         lifecycle.appliedOffset = { [weak self] in self?.publisher.appliedOffset ?? .none }
         lifecycle.quorumFailureCause = { [weak self] in self?.quorum.clusterIDMismatch }
         lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
@@ -306,7 +306,7 @@ extension MetadataRecord {
 
 extension ControlPlane: QuorumListener {
     package func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
-        publisher.loaded(records, endingAt: position)
+        publisher.loadSnapshot(records, endingAt: position)
         controller?.snapshotLoaded(records, endingAt: position)
         publishKRaftVersion()
     }

@@ -109,7 +109,7 @@ final class ControllerChannel {
         guard let controller else { return nil }
         let newConnection = PeerConnection(
             host: controller.endpoint.host, port: controller.endpoint.port, clientID: clientID,
-            loop: loop, transport: transport, security: security.expecting(controller.id))
+            loop: loop, transport: transport, security: security.withExpectedNodeID(controller.id))
         newConnection.disconnected = { [weak self] reason in self?.disconnected?(reason) }
         newConnection.negotiated = { [weak self] versions in self?.negotiated?(versions) }
         connection = newConnection

@@ -43,7 +43,7 @@ final class DirectoryAssignmentsManager {
         guard !isArmed, !isInFlight, brokerEpoch != .none else { return }
         isArmed = true
         guard delay > .zero else {
-            loop.atEndOfTurn { [weak self] in self?.send() }
+            loop.atEndOfIteration { [weak self] in self?.send() }
             return
         }
         loop.scheduleTimer(at: loop.now + delay) { [weak self] in self?.send() }

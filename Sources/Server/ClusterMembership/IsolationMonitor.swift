@@ -65,7 +65,7 @@ package final class IsolationMonitor {
     private func evaluate() {
         let before = detector.status
         detector.evaluate(hasLease: node.lease.isRenewing(at: loop.now), now: loop.now) {
-            successors()
+            leaderCandidates()
         }
         let status = detector.status
         guard status != before else { return }
@@ -91,7 +91,7 @@ package final class IsolationMonitor {
     }
 
     /// Returns the unfenced brokers that the controller could elect for a partition that this broker leads.
-    private func successors() -> Set<BrokerID> {
+    private func leaderCandidates() -> Set<BrokerID> {
         let image = image()
         if let cached, cached.offset == image.position.lastOffset { return cached.brokers }
         let own = node.configuration.nodeID

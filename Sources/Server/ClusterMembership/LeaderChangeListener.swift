@@ -21,7 +21,7 @@ struct LeaderChangeListener {
     let shards: [LoopBound<any MetadataListener>]
 
     func metadataPublished(_ image: MetadataImage, _ delta: MetadataDelta) {
-        for moves in LeaderMoves.all(in: delta, image) {
+        for moves in LeaderChangeSummary.all(in: delta, image) {
             node.log.info("leadersMoved", moves.logFields)
             guard node.configuration.isBroker, !moves.topics.isEmpty, let id = moves.from,
                 id != node.configuration.nodeID, delta.before.broker(id)?.isActive == true,

@@ -111,7 +111,7 @@ package final class MetadataPublisher {
     }
 
     /// Replaces all replayed state with the contents of a snapshot.
-    func loaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+    func loadSnapshot(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         replay = MetadataBatchLoader()
         hasACLChanges = true
         hasNewCredentials = true
@@ -143,7 +143,7 @@ package final class MetadataPublisher {
     private func arm() {
         guard !isArmed else { return }
         isArmed = true
-        loop.atEndOfTurn { [weak self] in self?.publish() }
+        loop.atEndOfIteration { [weak self] in self?.publish() }
     }
 
     private func publish() {

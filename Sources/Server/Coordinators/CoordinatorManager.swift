@@ -28,11 +28,11 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     package var groupCoordinators: [PartitionKey: GroupCoordinator] = [:]
     let groupMetrics: GroupMetrics
     /// The transaction coordinators and the marker sender of this shard.
-    package private(set) lazy var transactions = ShardTransactions(self)
+    package private(set) lazy var transactions = TransactionCoordinatorManager(self)
     /// Looks up the end offset of any partition in the cluster.
     private(set) lazy var endOffsets = EndOffsetClient(self)
     /// The share coordinators of the `__share_group_state` partitions that this shard leads.
-    private(set) lazy var shareState = ShardShareCoordinators(self)
+    private(set) lazy var shareState = ShareCoordinatorManager(self)
     /// Sends requests to the share coordinator of any share partition.
     package private(set) lazy var sharePersister = SharePersister(self)
     /// The coordinator managers of all shards by shard index, including this one. Set before the loops serve requests.
@@ -189,7 +189,7 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     /// that coordinator is not available on this broker.
     func withShareCoordinator(
         _ key: ShareStateKey, onRejection: @escaping @Sendable (ErrorCode) -> Void,
-        _ body: @escaping @Sendable (ShareStateCoordinator) -> Void
+        _ body: @escaping @Sendable (ShareCoordinator) -> Void
     ) {
         withCoordinator(key.coordinatorKey, in: InternalTopics.shareState, onRejection, body) {
             $0.shareState.coordinators[$1]

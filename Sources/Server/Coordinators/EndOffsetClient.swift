@@ -31,7 +31,7 @@ final class EndOffsetClient {
     func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
 
     /// Calls `done` once, on this loop, with each partition's end offset as consumers see it, or with an error.
-    func find(
+    func fetchEndOffsets(
         _ partitions: [PartitionKey], failures: Int = 0,
         _ done: @escaping (OffsetsByPartition) -> Void
     ) {
@@ -48,7 +48,7 @@ final class EndOffsetClient {
             let backoff = Self.backoffMin.doubled(failures, upTo: Self.backoffMax)
             self.context.loop.scheduleTimer(at: self.context.loop.now + backoff) { [weak self] in
                 guard let self else { return done(all) }
-                self.find(retriable, failures: failures + 1) { done(all.merging($0) { $1 }) }
+                self.fetchEndOffsets(retriable, failures: failures + 1) { done(all.merging($0) { $1 }) }
             }
         }
         let leaders = byLeader.sorted { $0.key < $1.key }
@@ -82,7 +82,7 @@ final class EndOffsetClient {
         _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
     ) {
         let items = partitions.map { key in
-            PartitionQuery<OffsetLookup.PartitionLookup, OffsetLookup.PartitionLookupResult>.Item(
+            PartitionQuery<OffsetLookup.PartitionLookup, OffsetLookup.PartitionLookupResult>.KeyedQuery(
                 key: key,
                 query: .init(
                     index: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest,

@@ -11,7 +11,7 @@ internal import Telemetry
 extension GroupCoordinator {
     /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `onRejection` instead if
     /// the coordinator has been unloaded in the meantime or the background queue is full.
-    package func check(
+    package func validateRegex(
         _ pattern: Identifier, in group: Identifier,
         onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator, PatternError?) -> Void
@@ -52,9 +52,9 @@ extension GroupCoordinator {
     static let retryBackoff = Duration.seconds(1)
 
     /// Matches the group's patterns against all topic names.
-    func resolve(_ group: Identifier) {
+    func scheduleRegexResolution(_ group: Identifier) {
         // Defer to the end of the loop iteration, because the subscribing member's record may follow this effect.
-        context.loop.atEndOfTurn { [weak self] in self?.match(group) }
+        context.loop.atEndOfIteration { [weak self] in self?.resolveRegexes(group) }
     }
 
     /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
@@ -62,10 +62,10 @@ extension GroupCoordinator {
         from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool
     ) {
         guard isSubscribing || subscribers.isAwaitingPrincipal(group) else { return }
-        if subscribers.record(principal, in: group) { resolve(group) }
+        if subscribers.record(principal, in: group) { scheduleRegexResolution(group) }
     }
 
-    private func match(_ group: Identifier) {
+    private func resolveRegexes(_ group: Identifier) {
         let patterns = stateMachine.patterns(of: group)
         let image = context.image
         let authorizer = context.authorizer
@@ -95,7 +95,7 @@ extension GroupCoordinator {
         }
         guard !isQueued else { return }
         context.loop.scheduleTimer(at: context.loop.now + Self.retryBackoff) { [weak self] in
-            self?.match(group)
+            self?.resolveRegexes(group)
         }
     }
 
@@ -109,7 +109,7 @@ extension GroupCoordinator {
                 ["group": group, "pattern": failure.pattern, "cause": "\(failure.error)"])
         }
         handle { stateMachine, now, time in
-            stateMachine.resolved(
+            stateMachine.applyResolvedRegexes(
                 group, found, version: image.position.lastOffset.rawValue, now: now, time: time)
         }
     }
@@ -139,7 +139,7 @@ extension Optional<Authorizer> {
 }
 
 /// The principal that last subscribed in each group, used to filter pattern matches by ACLs.
-struct PatternSubscribers {
+struct RegexSubscriberPrincipals {
     /// The maximum number of groups to track. At the limit the table is cleared, and later heartbeats refill it.
     static let countMax = 10_000
 

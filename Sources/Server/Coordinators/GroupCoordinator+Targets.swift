@@ -8,7 +8,7 @@ extension GroupCoordinator {
     func scheduleTargetAssignment(_ group: Identifier) {
         // Defer to the end of the loop iteration, because the records that the assignment is based on may follow this
         // effect.
-        context.loop.atEndOfTurn { [weak self] in self?.computeTargetAssignment(group) }
+        context.loop.atEndOfIteration { [weak self] in self?.computeTargetAssignment(group) }
     }
 
     private func computeTargetAssignment(_ group: Identifier) {

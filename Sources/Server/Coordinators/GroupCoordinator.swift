@@ -21,7 +21,7 @@ package final class GroupCoordinator: Coordinator {
     private let runtime: CoordinatorRuntime<GroupReply>
     package private(set) var stateMachine: GroupCoordinatorShard
     let streamsTopics: StreamsTopicCreator
-    var subscribers = PatternSubscribers()
+    var subscribers = RegexSubscriberPrincipals()
 
     init(_ partition: Partition, epoch: LeaderEpoch, coordinatorManager: CoordinatorManager) {
         self.coordinatorManager = coordinatorManager
@@ -67,7 +67,7 @@ package final class GroupCoordinator: Coordinator {
     }
 
     private func activate(_ bytes: Int, _ took: Duration) {
-        coordinatorManager.groupMetrics.loaded(took: took)
+        coordinatorManager.groupMetrics.recordLoadTime(took: took)
         let counts = stateMachine.groupCounts
         context.node.log.info(
             "groupsLoaded",
@@ -160,7 +160,7 @@ package final class GroupCoordinator: Coordinator {
             switch effect {
             case .reply(let ticket, let reply): runtime.completeWhenCommitted(ticket, reply)
             case .write(let records, let producer, let then): write(records, by: producer, then)
-            case .resolve(let group): resolve(group)
+            case .resolve(let group): scheduleRegexResolution(group)
             case .computeTarget(let group): scheduleTargetAssignment(group)
             case .changeShareState(let task): changeShareState(task)
             case .rebalanced(let group, let rebalance): report(group, rebalance)
@@ -182,7 +182,7 @@ package final class GroupCoordinator: Coordinator {
         switch append(records, by: producer) {
         case .success(let required):
             stateMachine.appended(records, by: producer)
-            coordinatorManager.groupMetrics.wrote(records)
+            coordinatorManager.groupMetrics.recordWrite(records)
             runtime.commits.recordWrite(records[0].groupID, upTo: required)
             runtime.commits.wait(for: required) { [weak self] error in
                 self?.completeWrite(then, error)
@@ -218,7 +218,7 @@ package final class GroupCoordinator: Coordinator {
     }
 
     private func report(_ group: Identifier, _ rebalance: RebalanceSummary) {
-        coordinatorManager.groupMetrics.rebalanced()
+        coordinatorManager.groupMetrics.recordRebalance()
         context.node.log.info(
             "groupRebalanced",
             [

@@ -50,16 +50,16 @@ final class GroupMetrics {
             ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"])
     }
 
-    func rebalanced() { rebalances.add() }
+    func recordRebalance() { rebalances.add() }
 
     func recordTargetAssignment() { targets.add() }
 
-    func loaded(took: Duration) {
+    func recordLoadTime(took: Duration) {
         longestLoad = max(longestLoad, took.inMilliseconds)
         loadTime.set(longestLoad)
     }
 
-    func wrote(_ records: [GroupRecord]) {
+    func recordWrite(_ records: [GroupRecord]) {
         for record in records {
             guard case .offset(_, let value) = record else { continue }
             if value == nil { deletions.add() } else { commits.add() }

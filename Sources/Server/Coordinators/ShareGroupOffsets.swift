@@ -52,7 +52,7 @@ extension CoordinatorManager {
                 }
             }
             let begun = partitions.filter { completedCounts[$0] != nil }
-            self.endOffsets.find(begun) { ends in
+            self.endOffsets.fetchEndOffsets(begun) { ends in
                 for (key, end) in ends {
                     if end.error == .none {
                         found[key]?.lag = max(0, end.offset.rawValue - (completedCounts[key] ?? 0))

@@ -21,17 +21,17 @@ final class ShareStateMetrics {
         states = registry.gauge(MetricCatalog.shareStates)
     }
 
-    func loaded(took: Duration) {
+    func recordLoadTime(took: Duration) {
         longestLoad = max(longestLoad, took.inMilliseconds)
         loadTime.set(longestLoad)
     }
 
-    func wrote(_ count: Int) { writes.add(Int64(count)) }
+    func recordWrite(_ count: Int) { writes.add(Int64(count)) }
 
-    func committed(after time: Duration, at now: Instant) { writeTime.record(time, at: now) }
+    func recordCommitLatency(after time: Duration, at now: Instant) { writeTime.record(time, at: now) }
 
     /// Recomputes the gauges. Called once a second.
-    func updateGauges(_ coordinators: [ShareStateCoordinator]) {
+    func updateGauges(_ coordinators: [ShareCoordinator]) {
         let waiting = coordinators.count { $0.isLoading }
         loading.set(Int64(waiting))
         active.set(Int64(coordinators.count - waiting))

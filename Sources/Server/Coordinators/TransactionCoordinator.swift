@@ -64,7 +64,7 @@ package final class TransactionCoordinator: Coordinator {
     }
 
     private func activate(_ bytes: Int, _ took: Duration) {
-        coordinatorManager.transactions.metrics.loaded(took: took)
+        coordinatorManager.transactions.metrics.recordLoadTime(took: took)
         context.node.log.info(
             "transactionsLoaded",
             [
@@ -217,7 +217,7 @@ package final class TransactionCoordinator: Coordinator {
                 guard held[change.id] != nil, !stateMachine.isCompleting(change.id) else {
                     continue
                 }
-                context.loop.atEndOfTurn { [weak self] in self?.resumeHeldRequests(change.id) }
+                context.loop.atEndOfIteration { [weak self] in self?.resumeHeldRequests(change.id) }
             }
             if let pendingReply {
                 runtime.commits.wait(for: required) { [weak self] error in

@@ -98,7 +98,7 @@ final class TransactionMarkerSender {
             return
         }
         brokersInFlight.insert(leader)
-        let groups = Self.grouped(markers)
+        let groups = Self.groupByTransaction(markers)
         let request = Self.request(groups)
         let markersInOrder = groups.flatMap { $0 }
         if leader == context.nodeID {
@@ -120,7 +120,7 @@ final class TransactionMarkerSender {
     }
 
     /// Groups markers by transaction and sorts each group by partition, which is the order used in the request.
-    private static func grouped(_ markers: [Marker]) -> [[Marker]] {
+    private static func groupByTransaction(_ markers: [Marker]) -> [[Marker]] {
         var groups: [[Marker]] = []
         var places: [ObjectIdentifier: Int] = [:]
         for marker in markers {
@@ -186,7 +186,7 @@ final class TransactionMarkerSender {
     }
 
     private func reportWritten(_ markers: [Marker]) {
-        for group in Self.grouped(markers) {
+        for group in Self.groupByTransaction(markers) {
             let transaction = group[0].transaction
             transaction.coordinator?.markersWritten(transaction.order, in: group.map(\.partition))
         }

@@ -14,12 +14,12 @@ final class TransactionMetrics {
         loadTime = registry.gauge(MetricCatalog.transactionLoadTime)
         failures = registry.counter(MetricCatalog.verificationFailures)
         markersAwaitingRetry = registry.gauge(MetricCatalog.markersAwaitingRetry)
-        states = TransactionMetadata.State.stored.map {
+        states = TransactionMetadata.State.logValue.map {
             ($0, registry.gauge(MetricCatalog.transactions, $0.name))
         }
     }
 
-    func loaded(took: Duration) {
+    func recordLoadTime(took: Duration) {
         longestLoad = max(longestLoad, took.inMilliseconds)
         loadTime.set(longestLoad)
     }

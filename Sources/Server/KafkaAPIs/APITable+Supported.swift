@@ -66,9 +66,9 @@ extension APITable {
             APIEntry(.removeRaftVoter, 0...0, on: allListeners, RemoveRaftVoterHandler.handle),
             APIEntry(.updateRaftVoter, 0...0, on: controller, UpdateRaftVoterHandler.handle),
         ]
-        entries += groups(on: broker)
-        entries += transactions(on: broker)
-        entries += shareState(on: broker)
+        entries += groupAPIs(on: broker)
+        entries += transactionAPIs(on: broker)
+        entries += shareStateAPIs(on: broker)
         entries += [
             APIEntry(.shareFetch, 1...2, on: broker, ShareFetchHandler.handle),
             APIEntry(.shareAcknowledge, 1...2, on: broker, ShareAcknowledgeHandler.handle),
@@ -78,7 +78,7 @@ extension APITable {
     }()
 
     /// The transaction coordinator APIs, and WriteTxnMarkers, which the coordinator sends to partition leaders.
-    private static func transactions(on broker: [ListenerKind]) -> [APIEntry] {
+    private static func transactionAPIs(on broker: [ListenerKind]) -> [APIEntry] {
         [
             APIEntry(.initProducerId, 0...5, on: broker, InitProducerIdHandler.handle),
             APIEntry(.addPartitionsToTxn, 0...5, on: broker, AddPartitionsToTxnHandler.handle),
@@ -93,17 +93,17 @@ extension APITable {
     }
 
     /// The share coordinator APIs. Group coordinators and partition leaders call them through `SharePersister`.
-    private static func shareState(on broker: [ListenerKind]) -> [APIEntry] {
+    private static func shareStateAPIs(on broker: [ListenerKind]) -> [APIEntry] {
         [
-            shareState(InitializeShareGroupStateRequest.self, 0...0, broker),
-            shareState(ReadShareGroupStateRequest.self, 0...0, broker),
-            shareState(WriteShareGroupStateRequest.self, 0...1, broker),
-            shareState(DeleteShareGroupStateRequest.self, 0...0, broker),
-            shareState(ReadShareGroupStateSummaryRequest.self, 0...1, broker),
+            shareStateAPIs(InitializeShareGroupStateRequest.self, 0...0, broker),
+            shareStateAPIs(ReadShareGroupStateRequest.self, 0...0, broker),
+            shareStateAPIs(WriteShareGroupStateRequest.self, 0...1, broker),
+            shareStateAPIs(DeleteShareGroupStateRequest.self, 0...0, broker),
+            shareStateAPIs(ReadShareGroupStateSummaryRequest.self, 0...1, broker),
         ]
     }
 
-    private static func shareState<Request: ShareStateRequest>(
+    private static func shareStateAPIs<Request: ShareStateRequest>(
         _ type: Request.Type, _ versions: ClosedRange<Int16>, _ broker: [ListenerKind]
     ) -> APIEntry {
         APIEntry(Request.apiKey, versions, on: broker) { (scope) throws(DecodeError) in
@@ -115,7 +115,7 @@ extension APITable {
     }
 
     /// The group coordinator APIs.
-    private static func groups(on broker: [ListenerKind]) -> [APIEntry] {
+    private static func groupAPIs(on broker: [ListenerKind]) -> [APIEntry] {
         [
             // Like Kafka, advertise v2 as the minimum (KIP-896). `OffsetCommitHandler` explains why v0 and v1 are
             // accepted.

@@ -88,7 +88,7 @@ package final class PartitionGauges {
 
     private func updateLogSizes(_ replicaManager: ReplicaManager) {
         for (key, size) in sizes where replicaManager.partitions[key] == nil {
-            registry.retire(
+            registry.unregister(
                 size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)"
             )
             sizes[key] = nil

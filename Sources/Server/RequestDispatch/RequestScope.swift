@@ -65,7 +65,7 @@ extension RequestScope {
     ///
     /// Describe APIs use this where one entry can produce a large result. Their responses then stay proportional to
     /// the state of the broker. An entry whose key is nil is always kept.
-    package func limitingRepeats<Entry, Key: Hashable>(
+    package func droppingExcessDuplicates<Entry, Key: Hashable>(
         _ entries: [Entry], by key: (Entry) -> Key?
     ) -> [Entry] {
         guard entries.count > RequestEntryLimits.repeatsMax else { return entries }
@@ -81,8 +81,8 @@ extension RequestScope {
     }
 
     /// Returns `names` without those that occur more than `RequestEntryLimits.repeatsMax` times.
-    package func limitingRepeats<Name: Hashable>(_ names: [Name]) -> [Name] {
-        limitingRepeats(names) { Optional($0) }
+    package func droppingExcessDuplicates<Name: Hashable>(_ names: [Name]) -> [Name] {
+        droppingExcessDuplicates(names) { Optional($0) }
     }
 }
 

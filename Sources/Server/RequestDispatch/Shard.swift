@@ -80,7 +80,7 @@ package final class Shard {
             context.node.health.dataLoopRan(context.index, at: context.loop.now)
             gauges.count(replicaManager, fetcherManager, fetchSessions)
             coordinatorManager.updateGauges()
-            shares.countRecords()
+            shares.updateGauges()
             start()
         }
     }

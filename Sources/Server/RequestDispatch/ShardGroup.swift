@@ -14,8 +14,8 @@ package struct ShardGroup: Sendable {
     let fetchSessions: [LoopBound<FetchSessionManager>]
     let coordinatorManagers: [LoopBound<CoordinatorManager>]
     let shares: [LoopBound<SharePartitionManager>]
-    package let logReceivers: [LoopBound<any LogReceiver>]
-    package let logOwners: [LoopBound<any LogOwner>]
+    package let logReceivers: [LoopBound<any LoadedLogListener>]
+    package let logOwners: [LoopBound<any LogMaintainer>]
     package let metadataListeners: [LoopBound<any MetadataListener>]
 
     /// Creates a group from all shards of a node. The shards must not be in use on their loops yet.

@@ -46,7 +46,7 @@ extension ClientConnection {
 
     /// Returns true if the authentication state allows the request in `frame`. Otherwise this method consumes the frame
     /// as a raw SASL token, ignores it, or closes the connection.
-    func admits(_ frame: SharedBytes) -> Bool {
+    func checkAuthenticationState(_ frame: SharedBytes) -> Bool {
         guard !hasFailedAuthentication, let login = identity.login else { return false }
         guard !login.awaitsRawToken else {
             process(rawToken: frame)

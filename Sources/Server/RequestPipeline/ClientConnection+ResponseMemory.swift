@@ -48,7 +48,7 @@ extension ClientConnection {
 
     /// Releases the connection's `ResponseBudget` reservation. Called when the transport has dropped the send queue.
     func releaseResponseMemory() {
-        unread = UnreadResponses()
+        unread = SendQueueMemoryEstimate()
         waitingBytes = 0
         chargedBytes = 0
         for timer in responseMemory.waiting.values { connection.loop.cancelTimer(timer) }

@@ -14,7 +14,7 @@ internal import Wire
 /// Back-pressure: the connection stops reading and starting requests while it has `inFlightMax` requests in flight,
 /// `inFlightBytesMax` request bytes in flight, or `unsentMax` unsent response bytes. It also stops reading while the
 /// node's `RequestBudget` is exhausted, unless the peer is another node. One read can contain thousands of requests, so
-/// the connection yields the event loop after `turnMax`.
+/// the connection yields the event loop after `requestTimeSliceMax`.
 ///
 /// Unread responses are charged to the node's `ResponseBudget`. Requests that arrive when the loop has used up its time
 /// slice wait in the `TimeSliceScheduler`.
@@ -27,8 +27,8 @@ package final class ClientConnection: ConnectionHandler {
     static let unsentMax = 16 << 20
 
     /// How long the requests from one read may occupy the event loop.
-    private static let turnMax = Duration.milliseconds(2)
-    private static let turnNanoseconds = turnMax.inMilliseconds * 1_000_000
+    private static let requestTimeSliceMax = Duration.milliseconds(2)
+    private static let requestTimeSliceNanoseconds = requestTimeSliceMax.inMilliseconds * 1_000_000
     /// The maximum frame size at which a request of a `latencySensitive` API starts even if the loop's time slice is
     /// used up.
     private static let priorityFrameMax = 32 << 10
@@ -50,11 +50,11 @@ package final class ClientConnection: ConnectionHandler {
     /// The total size in bytes of the completed responses that are waiting for earlier responses.
     var waitingBytes = 0
     /// The memory of the responses in the send queue.
-    var unread = UnreadResponses()
+    var unread = SendQueueMemoryEstimate()
     /// The bytes that are charged to the `ResponseBudget`.
     var chargedBytes = 0
     var responseMemory = ResponseMemoryState()
-    /// True if starting this connection's last requests occupied the event loop for `turnMax` or longer.
+    /// True if starting this connection's last requests occupied the event loop for `requestTimeSliceMax` or longer.
     private var isExpensive = false
     private var isReading = true
     /// True while the connection is queued for memory in the node's `RequestBudget`.
@@ -151,7 +151,7 @@ package final class ClientConnection: ConnectionHandler {
             isStartingLastRequest = index == frames.count - 1
             startRequest(frame)
             isExpensive =
-                connection.loop.clock.nanoseconds - startedAt.nanoseconds >= Self.turnNanoseconds
+                connection.loop.clock.nanoseconds - startedAt.nanoseconds >= Self.requestTimeSliceNanoseconds
         }
         updateFlowControl()
     }
@@ -225,7 +225,7 @@ package final class ClientConnection: ConnectionHandler {
 
     private func startRequest(_ frame: SharedBytes) {
         guard provisionalPool?.allows(frame, on: self) != false else { return }
-        guard identity.login == nil || admits(frame) else { return }
+        guard identity.login == nil || checkAuthenticationState(frame) else { return }
         let slot = firstSlot + UInt64(slots.count)
         slots.append(nil)
         inFlightBytes += frame.count
@@ -400,7 +400,7 @@ enum RequestOutcome: Sendable {
     /// The estimated memory in bytes that the response holds.
     var byteCount: Int {
         guard case .pieces(let pieces) = self else { return 0 }
-        return UnreadResponses.memory(of: pieces)
+        return SendQueueMemoryEstimate.memory(of: pieces)
     }
 }
 

@@ -48,7 +48,7 @@ package final class RequestDispatcher {
         responseBudget =
             listener.kind == .broker
             ? context.node.responseBudget : context.node.controllerResponseBudget
-        scheduler = context.turns
+        scheduler = context.timeSliceScheduler
     }
 
     /// Decodes the header in `frame` and dispatches the request. The caller must close the connection if this throws.

@@ -48,13 +48,13 @@ package enum RequestEntryLimits {
     /// Decodes a request body and returns it with its number of entries.
     ///
     /// - Throws: `tooManyElements` if the request exceeds a limit on entries, or another error if it is malformed
-    ///   or its strings exceed a `NormalizationBudget`.
+    ///   or its strings exceed a `UnicodeNormalizationBudget`.
     package static func decode<Request: RequestMessage>(
         _ body: SharedBytes, version: Int16
     ) throws(DecodeError) -> (request: Request, entries: Int) {
         let limit = limit(of: Request.apiKey)
         var reader = ByteReader(body, elementBudget: limit)
-        reader.normalizationBudget = NormalizationBudget()
+        reader.normalizationBudget = UnicodeNormalizationBudget()
         let request = try Request(from: &reader, version: version)
         let entries = limit - reader.elementBudget
         guard

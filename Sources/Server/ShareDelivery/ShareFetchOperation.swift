@@ -54,7 +54,7 @@ package final class ShareFetchOperation: ParkedFetch {
     private var timer: TimerID?
     private var watches: [LoopBound<ShareFetchWatch>] = []
     /// The token with which a partition woke this fetch. It is released when the acquisition attempt ends.
-    private var turn: ShareWakeupToken?
+    private var wakeupToken: ShareWakeupToken?
 
     /// - Parameter finish: Called once, with one result per partition.
     package init(
@@ -119,7 +119,7 @@ package final class ShareFetchOperation: ParkedFetch {
     }
 
     private func finishRound() {
-        defer { endTurn() }
+        defer { releaseWakeupToken() }
         let hasResults = results.contains {
             $0.count > 0 || $0.error != .none || $0.isSessionClosed
         }
@@ -174,12 +174,12 @@ package final class ShareFetchOperation: ParkedFetch {
     }
 
     /// Retries the fetch after a partition has reported new records or a state change.
-    func wake(round: Int, _ turn: ShareWakeupToken?) {
+    func wake(round: Int, _ wakeupToken: ShareWakeupToken?) {
         guard phase == .waiting, round == self.round else {
-            turn?.end()
+            wakeupToken?.end()
             return
         }
-        self.turn = turn
+        self.wakeupToken = wakeupToken
         cancelWatches()
         startRound()
     }
@@ -209,9 +209,9 @@ package final class ShareFetchOperation: ParkedFetch {
 
     package func processEnded() { watches = [] }
 
-    private func endTurn() {
-        turn?.end()
-        turn = nil
+    private func releaseWakeupToken() {
+        wakeupToken?.end()
+        wakeupToken = nil
     }
 
     private func cancelWatches() {

@@ -48,7 +48,7 @@ package enum ShareFetchResponseRenderer {
             capacity: 64 + partitions.count * 80)
         frame.writer.int32(Int32(clamping: fields.throttleTime.inMilliseconds))
         frame.writer.int16(fields.error.rawValue)
-        frame.writer.compact(nil)
+        frame.writer.compactString(nil)
         frame.writer.int32(Int32(clamping: fields.lockTimeout.inMilliseconds))
         let topics = partitions.chunked { $0.key.topicID == $1.key.topicID }
         frame.writer.unsignedVarint(UInt32(topics.count + 1))
@@ -63,9 +63,9 @@ package enum ShareFetchResponseRenderer {
         frame.writer.unsignedVarint(UInt32(nodes.count + 1))
         for node in nodes {
             frame.writer.int32(node.id.rawValue)
-            frame.writer.compact(node.host)
+            frame.writer.compactString(node.host)
             frame.writer.int32(node.port)
-            frame.writer.compact(node.rack?.text)
+            frame.writer.compactString(node.rack?.text)
             frame.writer.unsignedVarint(0)
         }
         frame.writer.unsignedVarint(0)
@@ -76,9 +76,9 @@ package enum ShareFetchResponseRenderer {
         let result = partition.result
         frame.writer.int32(partition.key.partition)
         frame.writer.int16(result.error.rawValue)
-        frame.writer.compact(nil)
+        frame.writer.compactString(nil)
         frame.writer.int16(partition.acknowledgement.rawValue)
-        frame.writer.compact(nil)
+        frame.writer.compactString(nil)
         frame.writer.int32((result.currentLeader?.id ?? .none).rawValue)
         frame.writer.int32((result.currentLeader?.epoch ?? .none).rawValue)
         frame.writer.unsignedVarint(0)

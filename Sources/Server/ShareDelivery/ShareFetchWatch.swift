@@ -36,7 +36,7 @@ struct ShareWakeupToken: Sendable {
 
     func end() {
         let number = self.number
-        partition.post { $0.turnEnded(number) }
+        partition.post { $0.wakeupTokenReleased(number) }
     }
 }
 

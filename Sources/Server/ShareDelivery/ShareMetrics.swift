@@ -28,21 +28,21 @@ final class ShareMetrics {
         sessions = registry.gauge(MetricCatalog.shareSessions)
     }
 
-    func acknowledged(_ acknowledgement: ShareAcknowledgement) {
-        acknowledgement.forEachCount { type, count in acknowledgements[type]?.add(count) }
+    func recordAcknowledgement(_ acknowledgement: ShareAcknowledgement) {
+        acknowledgement.forEachCount { type, updateGauges in acknowledgements[type]?.add(updateGauges) }
     }
 
     func lockTimedOut() { timeouts.add() }
 
     func sessionLost() { lostSessions.add() }
 
-    func loaded(latency: Duration) {
+    func recordLoadTime(latency: Duration) {
         longestLoad = max(longestLoad, latency.inMilliseconds)
         loadTime.set(longestLoad)
     }
 
     /// - Parameter sessions: The broker's total number of share sessions. All loops but one pass 0.
-    func count(partitions: Int, inFlight: Int64, sessions: Int) {
+    func updateGauges(partitions: Int, inFlight: Int64, sessions: Int) {
         self.sessions.set(Int64(sessions))
         self.partitions.set(Int64(partitions))
         self.inFlight.set(inFlight)

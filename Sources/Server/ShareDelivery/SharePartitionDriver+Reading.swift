@@ -222,8 +222,8 @@ private struct SelectedBatches {
         var pieces: [OutgoingChunk] = []
         for run in runs {
             guard let slice,
-                let more = try partition.pieces(
-                    of: slice.part(run.bytes, from: run.from, upTo: run.end))
+                let more = try partition.outgoingChunks(
+                    of: slice.subslice(run.bytes, from: run.from, upTo: run.end))
             else { return nil }
             pieces += more
         }

@@ -20,7 +20,7 @@ final class SharePartitionDriver {
     /// The backoff after a state write with an unknown outcome.
     static let writeBackoff = Duration.milliseconds(500)
     /// The timeout of a `ShareWakeupToken` that is never released.
-    static let turnTimeout = Duration.seconds(5)
+    static let wakeupTokenTimeout = Duration.seconds(5)
     /// How long a leadership confirmation from the share coordinator remains valid.
     static let confirmationValidity = Duration.milliseconds(50)
 
@@ -48,8 +48,8 @@ final class SharePartitionDriver {
     private var queue = ShareFetchWaiters()
     /// A counter of the events that may have made records available.
     private(set) var changeCount: UInt64 = 0
-    private var turn: (number: UInt64, at: Instant)?
-    private var turnCount: UInt64 = 0
+    private var activeWakeupToken: (number: UInt64, at: Instant)?
+    private var wakeupTokenCount: UInt64 = 0
 
     private var pendingCompletions: [RequestTicket: (ErrorCode) -> Void] = [:]
     private var ticketCount: UInt64 = 0
@@ -145,8 +145,8 @@ final class SharePartitionDriver {
             return loadFailed(.corruptMessage)
         }
         isLoading = false
-        shares.metrics.loaded(latency: context.loop.now - createdAt)
-        changed()
+        shares.metrics.recordLoadTime(latency: context.loop.now - createdAt)
+        handleStateChange()
         endIfUnused()
     }
 
@@ -172,7 +172,7 @@ final class SharePartitionDriver {
 
     // MARK: Members
 
-    func has(_ member: Identifier) -> Bool { members.contains(member) }
+    func hasMember(_ member: Identifier) -> Bool { members.contains(member) }
 
     /// Registers a fetching member. For a new member, checks the state epoch, because the group may have been recreated
     /// or its offsets altered while it was empty.
@@ -188,7 +188,7 @@ final class SharePartitionDriver {
             }
             // If the read failed, a stale state epoch is still fenced when the member's acknowledgements are written.
             driver.unconfirmedMembers.remove(member)
-            driver.changed()
+            driver.handleStateChange()
         }
     }
 
@@ -200,7 +200,7 @@ final class SharePartitionDriver {
         members.remove(member)
         unconfirmedMembers.remove(member)
         stateMachine?.memberLeft(member)
-        changed()
+        handleStateChange()
         endIfUnused()
     }
 
@@ -224,7 +224,7 @@ final class SharePartitionDriver {
         } catch {
             return done(error.code)
         }
-        shares.metrics.acknowledged(acknowledgements)
+        shares.metrics.recordAcknowledgement(acknowledgements)
         guard isDone == false else { return done(.none) }
         pendingCompletions[ticket] = done
         store()
@@ -247,22 +247,22 @@ final class SharePartitionDriver {
         }
         switch error {
         case .none:
-            changed()
+            handleStateChange()
             endIfUnused()
         case .coordinatorNotAvailable:
             nextWriteAt = context.loop.now + Self.writeBackoff
             context.loop.scheduleTimer(at: nextWriteAt) { [weak self] in
                 guard let self, !self.isEnded else { return }
-                self.changed()
+                self.handleStateChange()
                 self.endIfUnused()
             }
-            changed()
-        default: fenced(error)
+            handleStateChange()
+        default: handleFenced(error)
         }
     }
 
     /// Discards the in-memory state because a newer leader has read the state, or the group was reset or deleted.
-    private func fenced(_ error: ErrorCode) {
+    private func handleFenced(_ error: ErrorCode) {
         context.node.log.info(
             "sharePartitionFenced",
             ["group": group, "partition": partition.name, "cause": error])
@@ -328,7 +328,7 @@ final class SharePartitionDriver {
                     until: driver.context.loop.now + Self.confirmationValidity)
                 driver.logAdvanced()
             case .coordinatorNotAvailable: break
-            default: driver.fenced(error)
+            default: driver.handleFenced(error)
             }
         }
     }
@@ -336,7 +336,7 @@ final class SharePartitionDriver {
     // MARK: Changes
 
     /// Persists pending changes, schedules lock timeouts and wakes parked fetches after records became available.
-    func changed() {
+    func handleStateChange() {
         changeCount += 1
         store()
         armLockTimer()
@@ -363,7 +363,7 @@ final class SharePartitionDriver {
     private func expireLocks() {
         timer = nil
         if stateMachine?.timePassed(now: context.loop.now) == true { shares.metrics.lockTimedOut() }
-        changed()
+        handleStateChange()
     }
 
     var isAcquirable: Bool {
@@ -384,22 +384,22 @@ final class SharePartitionDriver {
     /// Wakes the next parked fetch if records are available and no other fetch holds the `ShareWakeupToken`.
     private func wake() {
         guard !queue.isEmpty, !isEnded, isAcquirable else { return }
-        if let turn, context.loop.now - turn.at < Self.turnTimeout { return }
+        if let activeWakeupToken, context.loop.now - activeWakeupToken.at < Self.wakeupTokenTimeout { return }
         guard let next = queue.next(after: changeCount) else { return }
-        turnCount += 1
-        turn = (turnCount, context.loop.now)
-        next.fire(ShareWakeupToken(partition: LoopBound(self, on: context.loop), number: turnCount))
+        wakeupTokenCount += 1
+        activeWakeupToken = (wakeupTokenCount, context.loop.now)
+        next.fire(ShareWakeupToken(partition: LoopBound(self, on: context.loop), number: wakeupTokenCount))
     }
 
-    func turnEnded(_ number: UInt64) {
-        guard turn?.number == number else { return }
-        turn = nil
+    func wakeupTokenReleased(_ number: UInt64) {
+        guard activeWakeupToken?.number == number else { return }
+        activeWakeupToken = nil
         wake()
     }
 
     func settingsChanged(_ settings: ShareSettings) {
         stateMachine?.settings = settings
-        changed()
+        handleStateChange()
     }
 
     /// Closes the share partition after leadership is lost or the last member has left.
@@ -436,7 +436,7 @@ extension ShareState {
     }
 }
 
-extension SharePartitionDriver: PartitionReader {
+extension SharePartitionDriver: PartitionLogListener {
     func leaderEpochChanged(to epoch: LeaderEpoch) {
         if !leadershipBegan(epoch) { shares.end(self) }
     }

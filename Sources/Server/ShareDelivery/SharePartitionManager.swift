@@ -52,13 +52,13 @@ package final class SharePartitionManager {
                         rejection: replicaManager.missingPartitionResult(of: part.key))
                 )
             }
-            if let rejection = partition.rejection(currentLeaderEpoch: .none) {
+            if let rejection = partition.validateEpochAndRole(currentLeaderEpoch: .none) {
                 return (part.index, SharePartitionResult(rejection: rejection))
             }
             // Do not add a member without a share session, because nothing would ever remove it.
             let known = groups[request.member.group]?[part.key]
             guard
-                known?.has(request.member.id) == true
+                known?.hasMember(request.member.id) == true
                     || context.node.shareSessions.has(request.member)
             else {
                 var result = SharePartitionResult()
@@ -96,7 +96,7 @@ package final class SharePartitionManager {
             return done(
                 SharePartitionResult(rejection: replicaManager.missingPartitionResult(of: key)))
         }
-        if let rejection = partition.rejection(currentLeaderEpoch: .none) {
+        if let rejection = partition.validateEpochAndRole(currentLeaderEpoch: .none) {
             return done(SharePartitionResult(rejection: rejection))
         }
         // Without a share partition, as after a leader change, the member has no acquired records here.
@@ -112,7 +112,7 @@ package final class SharePartitionManager {
 
     /// Releases a member's acquired records after its share session has ended.
     func memberLeft(_ member: ShareSessionKey) {
-        for driver in inOrder(groups[member.group]) { driver.memberLeft(member.id) }
+        for driver in sortedByPartition(groups[member.group]) { driver.memberLeft(member.id) }
     }
 
     private func begin(_ partition: Partition, with group: Identifier) -> SharePartitionDriver? {
@@ -124,7 +124,7 @@ package final class SharePartitionManager {
         return driver
     }
 
-    private func inOrder(_ some: [PartitionKey: SharePartitionDriver]?) -> [SharePartitionDriver] {
+    private func sortedByPartition(_ some: [PartitionKey: SharePartitionDriver]?) -> [SharePartitionDriver] {
         (some ?? [:]).values.sorted { $0.partition.name < $1.partition.name }
     }
 
@@ -164,17 +164,17 @@ package final class SharePartitionManager {
     package func settingsChanged(of group: Identifier? = nil) {
         if let group { settings[group] = nil } else { settings = [:] }
         for group in group.map({ [$0] }) ?? groups.keys.sorted() {
-            for driver in inOrder(groups[group]) { driver.settingsChanged(settings(of: group)) }
+            for driver in sortedByPartition(groups[group]) { driver.settingsChanged(settings(of: group)) }
         }
     }
 
     /// Recomputes the share delivery gauges. Called once a second.
-    package func countRecords() {
+    package func updateGauges() {
         var inFlight: Int64 = 0
         for partitions in groups.values {
             for driver in partitions.values { inFlight += driver.stateMachine?.inFlightCount ?? 0 }
         }
-        metrics.count(
+        metrics.updateGauges(
             partitions: count, inFlight: inFlight,
             sessions: context.index == 0 ? context.node.shareSessions.count : 0)
     }

@@ -152,7 +152,7 @@ struct BrokerHeartbeatManager: Sendable {
     }
 
     /// Returns the unfenced broker whose deadline expired first, if any has expired.
-    func expired(at now: Instant) -> BrokerID? {
+    func firstExpiredBroker(at now: Instant) -> BrokerID? {
         heartbeatStates.filter { $0.value.canExpire && $0.value.deadline <= now }
             .min { ($0.value.deadline, $0.key) < ($1.value.deadline, $1.key) }?.key
     }

@@ -41,18 +41,18 @@ extension Controller {
     public func alterPartitions(
         _ alterations: [ISRChangeRequest], by leader: BrokerID, epoch: BrokerEpoch
     ) throws(ControllerError) -> ControllerResult<[ISRChangeResult]> {
-        _ = try checkedBroker(leader, epoch)
+        _ = try validatedRegistration(leader, epoch)
         var draft = draft
         var results: [ISRChangeResult] = []
         for alteration in alterations {
             results.append(
                 ISRChangeResult(
-                    key: alteration.key, outcome: alter(alteration, by: leader, in: &draft)))
+                    key: alteration.key, outcome: applyISRChange(alteration, by: leader, in: &draft)))
         }
         return ControllerResult(draft.records, results)
     }
 
-    private func alter(
+    private func applyISRChange(
         _ alteration: ISRChangeRequest, by leader: BrokerID, in draft: inout MetadataDraft
     ) -> Result<PartitionImage, ControllerError> {
         let key = alteration.key

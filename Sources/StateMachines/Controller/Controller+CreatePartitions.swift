@@ -71,7 +71,7 @@ extension Controller {
         let factor = topic.partition(0)?.replicas.count ?? 1
         let replicas: [[BrokerID]]
         if let given = growth.assignments {
-            replicas = try checked(given, added: added, factor: factor, draft)
+            replicas = try validatedAssignments(given, added: added, factor: factor, draft)
         } else {
             replicas = try place(added, factor, &placer)
         }
@@ -82,7 +82,7 @@ extension Controller {
         }
     }
 
-    private func checked(
+    private func validatedAssignments(
         _ assignments: [[BrokerID]], added: Int, factor: Int, _ draft: MetadataDraft
     ) throws(ControllerError) -> [[BrokerID]] {
         guard assignments.count == added else {

@@ -57,7 +57,7 @@ extension Controller {
         let configs = try checkedConfigs(topic.configs)
         let replicas =
             try topic.assignments.isEmpty
-            ? placed(topic, &placer) : checkedAssignments(topic, draft)
+            ? placeReplicas(topic, &placer) : checkedAssignments(topic, draft)
         // Each partition needs a record, so reject an excessive count before allocating the records.
         guard replicas.count <= recordsMax else {
             throw ControllerError(
@@ -143,7 +143,7 @@ extension Controller {
         }
     }
 
-    private func placed(
+    private func placeReplicas(
         _ topic: NewTopic, _ placer: inout ReplicaPlacer
     ) throws(ControllerError) -> [[BrokerID]] {
         guard topic.replicationFactor == -1 || topic.replicationFactor > 0 else {

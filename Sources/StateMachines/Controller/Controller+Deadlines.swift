@@ -38,11 +38,11 @@ extension Controller {
     ) -> ControllerResult<TimerTaskOutcome> {
         guard active != nil else { return ControllerResult([], .nothing) }
         extendDeadlinesAfterStall(now: now)
-        if let expiredBroker = active?.liveness.expired(at: now) {
+        if let expiredBroker = active?.liveness.firstExpiredBroker(at: now) {
             return fenceExpiredBroker(expiredBroker)
         }
         if let due = active?.timers.unclean, due <= now { return electUncleanly(now: now) }
-        if let due = active?.timers.balance, due <= now { return balance(now: now) }
+        if let due = active?.timers.balance, due <= now { return electPreferredLeaders(now: now) }
         if let due = active?.timers.tokens, due <= now {
             return removeExpiredTokens(now: now, date: date)
         }
@@ -86,7 +86,7 @@ extension Controller {
             draft.records, elections == 0 ? .nothing : .electedUncleanly(elections: elections))
     }
 
-    private mutating func balance(now: Instant) -> ControllerResult<TimerTaskOutcome> {
+    private mutating func electPreferredLeaders(now: Instant) -> ControllerResult<TimerTaskOutcome> {
         var draft = draft
         let before = draft.image
         before.forEachPartition { topic, key, partition in

@@ -24,7 +24,7 @@ extension Controller {
             throw ControllerError(
                 .unsupportedVersion, "metadata.version does not support directory assignment")
         }
-        let registration = try checkedBroker(broker, epoch)
+        let registration = try validatedRegistration(broker, epoch)
         var draft = draft
         var codes: [ErrorCode] = []
         var offline: [PartitionKey] = []

@@ -61,7 +61,7 @@ extension Controller {
     public mutating func heartbeat(
         _ request: BrokerHeartbeat, now: Instant
     ) throws(ControllerError) -> ControllerResult<BrokerHeartbeatReply> {
-        let broker = try checkedBroker(request.broker, request.epoch)
+        let broker = try validatedRegistration(request.broker, request.epoch)
         guard active != nil else { throw notControllerError }
         active?.liveness.recordHeartbeat(
             request.broker, at: now, metadataOffset: request.metadataOffset)

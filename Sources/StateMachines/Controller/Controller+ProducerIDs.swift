@@ -7,7 +7,7 @@ extension Controller {
     public func allocateProducerIDs(
         to broker: BrokerID, epoch: BrokerEpoch
     ) throws(ControllerError) -> ControllerResult<Range<Int64>> {
-        _ = try checkedBroker(broker, epoch)
+        _ = try validatedRegistration(broker, epoch)
         let first = image.nextProducerID.rawValue
         guard first <= .max - ControllerSettings.producerIDBlock else {
             throw ControllerError(.unknownServerError, "Producer ids are exhausted")

@@ -72,15 +72,15 @@ extension Controller {
         let key = PartitionKey(topic.id, name.partition)
         var change = draft.change(of: partition, key, in: name.topic)
         if let target = request.target {
-            try begin(target, of: partition, mayChangeFactor: mayChangeFactor, &change, draft)
+            try startReassignment(target, of: partition, mayChangeFactor: mayChangeFactor, &change, draft)
         } else {
-            try revert(partition, name, &change, draft)
+            try cancelReassignment(partition, name, &change, draft)
         }
         draft.append(change)
     }
 
     /// Starts a reassignment. The replica list becomes the target replicas in order, followed by those being removed.
-    private func begin(
+    private func startReassignment(
         _ target: [BrokerID], of partition: PartitionImage, mayChangeFactor: Bool,
         _ change: inout PartitionChangeBuilder, _ draft: MetadataDraft
     ) throws(ControllerError) {
@@ -100,7 +100,7 @@ extension Controller {
         }
     }
 
-    private func revert(
+    private func cancelReassignment(
         _ partition: PartitionImage, _ name: TopicPartition, _ change: inout PartitionChangeBuilder,
         _ draft: MetadataDraft
     ) throws(ControllerError) {

@@ -144,15 +144,15 @@ extension Controller {
                 isMetadata
                 ? image.metadataVersion.level : image.level(of: feature.name)
             guard !feature.levels.contains(level) else { continue }
-            throw unsupported(feature.name, level, feature.levels, node)
+            throw unsupportedFeatureError(feature.name, level, feature.levels, node)
         }
         for (name, level) in image.finalizedFeatures
         where !features.contains(where: { $0.name == name }) {
-            throw unsupported(name, level, 0...0, node)
+            throw unsupportedFeatureError(name, level, 0...0, node)
         }
     }
 
-    private func unsupported(
+    private func unsupportedFeatureError(
         _ feature: String, _ level: Int16, _ levels: ClosedRange<Int16>, _ node: String
     ) -> ControllerError {
         ControllerError(
@@ -200,7 +200,7 @@ extension Controller {
     }
 
     /// Returns the broker's registration, or throws STALE_BROKER_EPOCH if it is missing or has another epoch.
-    func checkedBroker(
+    func validatedRegistration(
         _ broker: BrokerID, _ epoch: BrokerEpoch
     ) throws(ControllerError) -> BrokerRegistration {
         guard let known = image.broker(broker) else {

@@ -75,7 +75,7 @@ extension Controller {
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
         let token = try renewableToken(id, of: principal, at: now)
         if let period { return extendExpiry(token, for: period, at: now) }
-        return ControllerResult([Self.removal(of: token)], now)
+        return ControllerResult([Self.removalRecord(of: token)], now)
     }
 
     /// Removes expired tokens.
@@ -84,7 +84,7 @@ extension Controller {
     ) -> ControllerResult<TimerTaskOutcome> {
         let expired = image.allDelegationTokens.lazy.filter { $0.isExpired(at: date) }
             .prefix(ControllerSettings.electionsMax)
-        let records = expired.map(Self.removal)
+        let records = expired.map(Self.removalRecord)
         let isMore = records.count == ControllerSettings.electionsMax
         active?.timers.tokens = isMore ? now : now + settings.tokenCheckInterval
         return ControllerResult(
@@ -139,7 +139,7 @@ extension Controller {
         return own >= Self.tokensOfRequesterMax
     }
 
-    private static func removal(of token: DelegationTokenRecord) -> MetadataRecord {
+    private static func removalRecord(of token: DelegationTokenRecord) -> MetadataRecord {
         var record = RemoveDelegationTokenRecord()
         record.tokenID = token.tokenID
         return .removeDelegationToken(record)

@@ -6,7 +6,7 @@ public import Model
 /// The state machine of an active or standby controller. It corresponds to Kafka's `QuorumController`.
 ///
 /// **Decide, check, append, accept.** An operation returns records and a response without changing the image. The
-/// driver validates the records with `check`, appends them to the metadata log and passes them to `accept`. That
+/// driver validates the records with `check`, appends them to the metadata log and passes them to `applyAppendedRecords`. That
 /// updates the uncommitted image, so the next operation sees them. The driver sends the response once the high
 /// watermark has passed the records.
 ///
@@ -67,7 +67,7 @@ public struct Controller: Sendable {
 extension Controller {
     /// Replays committed records, whichever controller wrote them. `records` is empty for a batch of control records,
     /// which only advances the position.
-    public mutating func committed(
+    public mutating func replayCommitted(
         _ records: [MetadataRecord], endingAt position: MetadataPosition
     ) throws(MetadataReplayError) {
         try log.replay(records, endingAt: position)
@@ -130,7 +130,7 @@ extension Controller {
 
     /// Applies records that were appended to the log, ending at `position`, to the uncommitted image. No other records
     /// may have been applied since these were validated.
-    public mutating func accept(
+    public mutating func applyAppendedRecords(
         _ decision: ValidatedMetadataRecords, endingAt position: MetadataPosition, now: Instant
     ) {
         precondition(active != nil, "only the active controller may accept records")

@@ -108,7 +108,7 @@ extension GroupCoordinatorShard {
     ) -> ConsumerMember {
         let id = draft.group.id
         let before = draft.group.members[member.id]
-        if member != before { draft.add(ConsumerGroupRecordFactory.member(id, member)) }
+        if member != before { draft.add(ConsumerGroupRecordFactory.memberRecord(id, member)) }
         let hasChanged =
             before == nil || member.topics != before?.topics || member.pattern != before?.pattern
             || member.rackID != before?.rackID
@@ -132,7 +132,7 @@ extension GroupCoordinatorShard {
         }
         let next = draft.group.reconcile(member, owned: owned, image)
         if next != member || before == nil {
-            draft.add(ConsumerGroupRecordFactory.current(id, next))
+            draft.add(ConsumerGroupRecordFactory.currentAssignmentRecord(id, next))
         }
         finishRebalanceIfStable(draft.group, member.id, &context)
         return next
@@ -200,7 +200,7 @@ extension GroupCoordinatorShard {
             consumers.sessions.cancelRebalanceTimeout(
                 GroupMemberKey(group: group.id, member: member.id))
             context.write(
-                [ConsumerGroupRecordFactory.current(group.id, member.afterTemporaryLeave())],
+                [ConsumerGroupRecordFactory.currentAssignmentRecord(group.id, member.afterTemporaryLeave())],
                 then: .reply(ticket, .heartbeat(reply)))
             return
         }
@@ -222,7 +222,7 @@ extension GroupCoordinatorShard {
             return
         }
         var draft = ConsumerGroupDraft(group)
-        for member in removed { draft.add(ConsumerGroupRecordFactory.removal(group.id, member)) }
+        for member in removed { draft.add(ConsumerGroupRecordFactory.memberTombstones(group.id, member)) }
         draft.removeUnusedPatterns()
         draft.bumpEpoch(image, &context)
         let last = removed.last ?? ""

@@ -83,12 +83,12 @@ extension ConsumerGroupDraft {
             member.assigned = assigned.subtracting(taken)
             taken = taken.union(assigned)
             add([
-                ConsumerGroupRecordFactory.member(old.id, member),
+                ConsumerGroupRecordFactory.memberRecord(old.id, member),
                 ConsumerGroupRecordFactory.target(old.id, of: member.id, member.assigned),
-                ConsumerGroupRecordFactory.current(old.id, member),
+                ConsumerGroupRecordFactory.currentAssignmentRecord(old.id, member),
             ])
         }
-        add(ConsumerGroupRecordFactory.group(old.id, epoch: old.generation, hash: 0))
+        add(ConsumerGroupRecordFactory.groupEpochRecord(old.id, epoch: old.generation, hash: 0))
     }
 }
 

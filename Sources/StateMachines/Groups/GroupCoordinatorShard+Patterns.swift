@@ -41,7 +41,7 @@ extension GroupCoordinatorShard {
 
     /// Stores the topics that a group's patterns matched at metadata offset `version`. A pattern that could not be
     /// resolved is absent from `found` and keeps its previous topics.
-    public mutating func resolved(
+    public mutating func applyResolvedRegexes(
         _ id: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])], version: Int64,
         now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -59,7 +59,7 @@ extension GroupCoordinatorShard {
                 // A new pattern that matches no topic is stored without bumping the group epoch.
                 hasChanged = hasChanged || before ?? [] != topics
                 draft.add(
-                    ConsumerGroupRecordFactory.pattern(
+                    ConsumerGroupRecordFactory.regularExpressionRecord(
                         id, pattern,
                         ResolvedRegularExpression(
                             topics: topics, version: version, timestamp: context.time)))

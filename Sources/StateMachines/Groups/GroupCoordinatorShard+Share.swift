@@ -69,7 +69,7 @@ extension GroupCoordinatorShard {
     ) -> ShareMember {
         let id = draft.group.id
         let before = draft.group.members[member.id]
-        if member != before { draft.add(ShareGroupRecordFactory.member(id, member)) }
+        if member != before { draft.add(ShareGroupRecordFactory.memberRecord(id, member)) }
         let hasChanged = member.topics != before?.topics
         if hasChanged {
             draft.bumpEpoch(image, &context)
@@ -79,7 +79,7 @@ extension GroupCoordinatorShard {
         draft.updateTargetAssignmentIfDue(image, &context)
         guard hasChanged || member.epoch != draft.group.targetEpoch else { return member }
         let next = draft.group.reconciled(member, image)
-        if next != member { draft.add(ShareGroupRecordFactory.current(id, next)) }
+        if next != member { draft.add(ShareGroupRecordFactory.currentAssignmentRecord(id, next)) }
         return next
     }
 
@@ -140,7 +140,7 @@ extension GroupCoordinatorShard {
         then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
     ) {
         var draft = ShareGroupDraft(group)
-        draft.add(ShareGroupRecordFactory.removal(group.id, member))
+        draft.add(ShareGroupRecordFactory.memberTombstones(group.id, member))
         draft.bumpEpoch(image, &context)
         reportRebalance(draft.group, cause, member, &context)
         context.write(draft.records, then: then)

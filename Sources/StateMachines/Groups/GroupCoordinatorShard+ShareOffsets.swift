@@ -125,7 +125,7 @@ extension GroupCoordinatorShard {
         shares.taskStarted(task, context)
         var states = draft.group.states
         update(&states, image)
-        let record = ShareGroupRecordFactory.states(draft.group.id, states)
+        let record = ShareGroupRecordFactory.statePartitionMetadataRecord(draft.group.id, states)
         context.write(draft.records + [.share(record)], then: .shareStates(task))
     }
 }

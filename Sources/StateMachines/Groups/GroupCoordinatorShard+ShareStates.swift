@@ -24,7 +24,7 @@ extension GroupCoordinatorShard {
         shares.taskStarted(task, context)
         var states = group.states
         states.beginInitializing(missing, image)
-        return (.share(ShareGroupRecordFactory.states(group.id, states)), task)
+        return (.share(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states)), task)
     }
 
     /// Handles the share coordinators' responses to a request to initialize or delete share state.
@@ -64,8 +64,8 @@ extension GroupCoordinatorShard {
             return
         }
         var draft = ShareGroupDraft(group)
-        let states = group.states.changed(by: task, failures)
-        if states != group.states { draft.add(ShareGroupRecordFactory.states(group.id, states)) }
+        let states = group.states.applyingOutcome(by: task, failures)
+        if states != group.states { draft.add(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states)) }
         draft.bumpEpochIfChanged(image, &context)
         reportRebalance(draft.group, .topicsChanged, "", &context)
         completeTask(task, failures, draft.records, &context)
@@ -143,7 +143,7 @@ extension GroupCoordinatorShard {
             purpose: .groupDeletion(ticket), number: shares.nextTaskNumber())
         shares.taskStarted(task, context)
         context.write(
-            [.share(ShareGroupRecordFactory.states(group.id, states))], then: .shareStates(task))
+            [.share(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states))], then: .shareStates(task))
     }
 
     private mutating func writeShareGroupTombstones(
@@ -165,14 +165,14 @@ extension GroupCoordinatorShard {
             var states = group.states
             states.remove(topics)
             guard states != group.states else { continue }
-            context.write([.share(ShareGroupRecordFactory.states(id, states))])
+            context.write([.share(ShareGroupRecordFactory.statePartitionMetadataRecord(id, states))])
         }
     }
 }
 
 extension ShareStatePartitionMetadata {
     /// Returns the state partition metadata after applying the outcome of a task.
-    fileprivate func changed(
+    fileprivate func applyingOutcome(
         by task: ShareStateTask, _ failures: [PartitionKey: ErrorCode]
     ) -> ShareStatePartitionMetadata {
         var states = self

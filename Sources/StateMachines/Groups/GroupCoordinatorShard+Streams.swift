@@ -37,7 +37,7 @@ extension GroupCoordinatorShard {
         let known =
             hasTopology
             ? draft.group.topology.map { ConfiguredTopology($0, image) }
-            : streams.plan(of: id, image, at: context.now)
+            : streams.configuredTopology(of: id, image, at: context.now)
         guard let plan = known else {
             throw GroupRequestError(
                 .invalidRequest, "The group has no topology. The member must rejoin.")
@@ -68,7 +68,7 @@ extension GroupCoordinatorShard {
     ) -> StreamsMember {
         let id = draft.group.id
         let before = draft.group.members[member.id]
-        if member != before { draft.add(StreamsGroupRecordFactory.member(id, member)) }
+        if member != before { draft.add(StreamsGroupRecordFactory.memberRecord(id, member)) }
         let assignmentConfig = StreamsAssignmentConfig(of: id, image, context.settings.streams)
         let hasOtherTopics =
             hasTopology || streams.isMarkedStale(id)
@@ -89,7 +89,7 @@ extension GroupCoordinatorShard {
         let owned = request.isJoining ? StreamsTasks() : request.owned
         let next = draft.group.reconcile(member, owned: owned)
         if next != member || before == nil {
-            draft.add(StreamsGroupRecordFactory.current(id, next))
+            draft.add(StreamsGroupRecordFactory.currentAssignmentRecord(id, next))
         }
         finishRebalanceIfStable(draft.group, next.id, &context)
         return next
@@ -213,7 +213,7 @@ extension GroupCoordinatorShard {
         }
         streams.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group.id, member: member.id))
         context.write(
-            [.streams(StreamsGroupRecordFactory.current(group.id, member.afterTemporaryLeave()))],
+            [.streams(StreamsGroupRecordFactory.currentAssignmentRecord(group.id, member.afterTemporaryLeave()))],
             then: .reply(ticket, .streams(reply)))
     }
 
@@ -223,8 +223,8 @@ extension GroupCoordinatorShard {
         then: GroupWriteCompletion = .nothing, _ context: inout GroupEventContext
     ) {
         var draft = StreamsGroupDraft(group)
-        draft.add(StreamsGroupRecordFactory.removal(group.id, member.id))
-        if let plan = streams.plan(of: group.id, image, at: context.now) {
+        draft.add(StreamsGroupRecordFactory.memberTombstones(group.id, member.id))
+        if let plan = streams.configuredTopology(of: group.id, image, at: context.now) {
             draft.bumpEpoch(
                 plan, image, StreamsAssignmentConfig(of: group.id, image, context.settings.streams))
             streams.open.rebalanceStarted(group.id, cause, member.id, context)

@@ -66,7 +66,7 @@ extension GroupCoordinatorShard {
     mutating func streamsTargetDue(_ id: Identifier, _ context: inout GroupEventContext) {
         streams.endDelay(of: id, at: context.now)
         guard let group = streams.groups[id],
-            let plan = streams.plan(of: id, image, at: context.now)
+            let plan = streams.configuredTopology(of: id, image, at: context.now)
         else { return }
         var draft = StreamsGroupDraft(group)
         updateTargetAssignmentIfDue(&draft, plan, &context)
@@ -93,8 +93,8 @@ extension GroupCoordinatorShard {
             guard let group = streams.groups[id],
                 topics?.contains(where: group.topics.contains) != false
             else { continue }
-            streams.invalidatePlan(of: id)
-            guard !group.members.isEmpty, let plan = streams.plan(of: id, image, at: context.now),
+            streams.invalidateTopology(of: id)
+            guard !group.members.isEmpty, let plan = streams.configuredTopology(of: id, image, at: context.now),
                 plan.validatedEpoch != group.validatedEpoch
                     || group.hash(of: image) != group.metadataHash
             else { continue }

@@ -18,7 +18,7 @@ extension GroupCoordinatorShard {
         guard let group = streams.groups[id], group.epoch > group.targetEpoch,
             let topology = group.topology, let number = streams.inFlightTargets.begin(id)
         else { return nil }
-        let plan = streams.cachedPlan(of: id) ?? ConfiguredTopology(topology, image)
+        let plan = streams.cachedTopology(of: id) ?? ConfiguredTopology(topology, image)
         let assignmentConfig = StreamsAssignmentConfig(of: id, image, settings.streams)
         return TargetAssignmentTask(group, plan, assignmentConfig, number: number)
     }
@@ -66,7 +66,7 @@ extension GroupCoordinatorShard {
     ) {
         guard streams.inFlightTargets.end(target.group, target.number),
             let group = streams.groups[target.group], target.epoch > group.targetEpoch,
-            let plan = streams.plan(of: target.group, image, at: context.now)
+            let plan = streams.configuredTopology(of: target.group, image, at: context.now)
         else { return }
         var draft = StreamsGroupDraft(group)
         if group.hasAnyMember(in: target) { draft.applyTarget(target, context) }

@@ -47,7 +47,7 @@ extension Raft {
         case lostLogDataRecovered
         case leadershipChanged(LeaderAndTerm)
         /// Write an entry to the process log.
-        case report(Report)
+        case report(DiagnosticEvent)
     }
 
     /// The contents of the first batch that a new leader appends (Kafka's `LeaderChangeMessage`).
@@ -66,7 +66,7 @@ extension Raft {
     }
 
     /// An anomaly or another event that is logged for the operator.
-    public enum Report: Equatable, Sendable {
+    public enum DiagnosticEvent: Equatable, Sendable {
         /// Two nodes were reported as leader of the same term, which means that a voter lost its persisted vote.
         case conflictingLeaders(term: Term, known: BrokerID, claimed: BrokerID)
         /// The leader's response required truncating committed records. The follower rejected it.

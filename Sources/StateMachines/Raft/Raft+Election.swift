@@ -59,7 +59,7 @@ extension Raft {
     private mutating func recordVote(
         for candidate: ReplicaKey, now: Instant, _ effects: inout [Effect]
     ) {
-        let deadline = drawElectionDeadline(now: now)
+        let deadline = randomElectionDeadline(now: now)
         switch role {
         case .unattached(var state):
             state.voted = candidate

@@ -110,7 +110,7 @@ extension Raft {
                 max(delay, (now - since) / 16), delay * PeerRequestManager.backoffMultiplierMax)
         }
         discoveryNotBefore = now + delay
-        let choice = choices[random.below(choices.count)]
+        let choice = choices[random.nextInt(choices.count)]
         send(
             .fetch(fetch(maxWait: .zero)), to: choice.peer, at: choice.address, now: now,
             &effects)

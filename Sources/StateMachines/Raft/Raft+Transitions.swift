@@ -37,7 +37,7 @@ extension Raft {
     }
 
     /// Returns a random election deadline. Each role transition picks a new one, so that split votes do not repeat.
-    mutating func drawElectionDeadline(now: Instant) -> Instant {
+    mutating func randomElectionDeadline(now: Instant) -> Instant {
         let timeout = electionTimeout
         return now + random.jittered(timeout)
     }
@@ -123,7 +123,7 @@ extension Raft {
         in newTerm: Term, leader: BrokerID? = nil, voted: ReplicaKey? = nil, now: Instant,
         _ effects: inout [Effect]
     ) {
-        let deadline = drawElectionDeadline(now: now)
+        let deadline = randomElectionDeadline(now: now)
         discoveryNotBefore = max(discoveryNotBefore, now)
         enter(
             .unattached(Unattached(leader: leader, voted: voted, electionDeadline: deadline)),
@@ -147,7 +147,7 @@ extension Raft {
         precondition(canBecomeCandidate, "only an eligible voter can start an election")
         let prospective = Prospective(
             leader: leader, leaderAddress: leaderAddress, voted: electionState.voted,
-            tally: VoteTally(own: key), electionDeadline: drawElectionDeadline(now: now))
+            tally: VoteTally(own: key), electionDeadline: randomElectionDeadline(now: now))
         enter(.prospective(prospective), in: term, &effects)
         if voters.isOnly(key) { becomeCandidate(now: now, &effects) }
     }
@@ -157,7 +157,7 @@ extension Raft {
         // Only a malicious peer can have driven the term this high.
         guard term < Limit.lastTerm else { return }
         let candidate = Candidate(
-            tally: VoteTally(own: key), electionDeadline: drawElectionDeadline(now: now))
+            tally: VoteTally(own: key), electionDeadline: randomElectionDeadline(now: now))
         enter(.candidate(candidate), in: term.next, &effects)
         if voters.isOnly(key) { becomeLeader(grantedBy: [key], now: now, &effects) }
     }
@@ -198,7 +198,7 @@ extension Raft {
         }
         let resigned = Resigned(
             successors: successors.map(\.key), unacknowledged: others.map(\.key.id),
-            electionDeadline: drawElectionDeadline(now: now))
+            electionDeadline: randomElectionDeadline(now: now))
         enter(.resigned(resigned), in: term, &effects)
         lastLeader?.steppedDownAt = now
     }

@@ -122,7 +122,7 @@ public struct LeaderReplica: Sendable {
         }
         followers[index].fetched(
             from: offset, leaderEnd: logEnd, brokerEpoch: brokerEpoch, now: now)
-        let change = isEligible ? expansion(for: followers[index]) : nil
+        let change = isEligible ? maybeExpandISR(for: followers[index]) : nil
         if let change { pendingChange = change }
         let moved = inMaximalISR(follower) ? advanceHighWatermark() : false
         return .recorded(highWatermarkMoved: moved, change: change)
@@ -136,7 +136,7 @@ public struct LeaderReplica: Sendable {
 
     /// Proposes adding a follower to the ISR once it has reached both the high watermark and the start of this leader
     /// epoch. It then has every record that is or may be committed (KIP-497, KIP-903).
-    private func expansion(for follower: FollowerProgress) -> ISRChange? {
+    private func maybeExpandISR(for follower: FollowerProgress) -> ISRChange? {
         guard pendingChange == nil, !isRecovering else { return nil }
         guard !inSyncReplicas.contains(follower.id) else { return nil }
         guard let end = follower.acknowledgedEnd else { return nil }

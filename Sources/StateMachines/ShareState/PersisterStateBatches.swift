@@ -19,7 +19,7 @@ public struct PersisterStateBatch: Equatable, Sendable {
     }
 
     /// Returns the part of the batch within `from...through`, or nil if they do not overlap.
-    fileprivate func part(from: Offset, through: Offset) -> PersisterStateBatch? {
+    fileprivate func clamped(from: Offset, through: Offset) -> PersisterStateBatch? {
         PersisterStateBatch(
             first: max(first, from), last: min(last, through), deliveryState: deliveryState,
             deliveryCount: deliveryCount)
@@ -65,16 +65,16 @@ public struct PersisterStateBatches: Equatable, Sendable {
         }
         var open = batch.first
         for known in list[begin..<end] {
-            take(known.part(from: .zero, through: batch.first - 1))
-            take(batch.part(from: open, through: known.first - 1))
-            if let shared = known.part(from: batch.first, through: batch.last) {
+            take(known.clamped(from: .zero, through: batch.first - 1))
+            take(batch.clamped(from: open, through: known.first - 1))
+            if let shared = known.clamped(from: batch.first, through: batch.last) {
                 let isRetained = shared.isFurther(than: batch)
-                take(isRetained ? shared : batch.part(from: shared.first, through: shared.last))
+                take(isRetained ? shared : batch.clamped(from: shared.first, through: shared.last))
             }
             open = max(open, known.last.next)
-            take(known.part(from: batch.last.next, through: known.last))
+            take(known.clamped(from: batch.last.next, through: known.last))
         }
-        take(batch.part(from: open, through: batch.last))
+        take(batch.clamped(from: open, through: batch.last))
         list.replaceSubrange(begin..<end, with: merged)
     }
 
@@ -83,6 +83,6 @@ public struct PersisterStateBatches: Equatable, Sendable {
         let firstRetained = list.firstIndexAfter { $0.last >= start }
         list.removeSubrange(..<firstRetained)
         guard let first = list.first, first.first < start else { return }
-        list[0] = first.part(from: start, through: first.last) ?? first
+        list[0] = first.clamped(from: start, through: first.last) ?? first
     }
 }

@@ -48,7 +48,7 @@ struct InFlightBatch: Equatable, Sendable {
     }
 
     /// Returns true if this batch directly follows `other` and can be merged with it.
-    func continues(_ other: InFlightBatch) -> Bool {
+    func canMergeAfter(_ other: InFlightBatch) -> Bool {
         other.end == first && other.deliveryCount == deliveryCount
             && other.persistence == persistence
             && other.state == state

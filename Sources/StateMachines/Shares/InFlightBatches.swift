@@ -11,7 +11,7 @@ struct InFlightBatches: Sendable {
 
     /// True if the in-flight batches are non-empty, sorted, non-overlapping and fully merged. Used in assertions.
     var areInOrder: Bool {
-        zip(all, all.dropFirst()).allSatisfy { $0.end <= $1.first && !$1.continues($0) }
+        zip(all, all.dropFirst()).allSatisfy { $0.end <= $1.first && !$1.canMergeAfter($0) }
             && all.allSatisfy { $0.first < $0.end }
     }
 
@@ -28,7 +28,7 @@ struct InFlightBatches: Sendable {
             return
         }
         precondition(last.end <= run.first, "in-flight batches must be appended in offset order")
-        if run.continues(last) { all[all.count - 1].end = run.end } else { all.append(run) }
+        if run.canMergeAfter(last) { all[all.count - 1].end = run.end } else { all.append(run) }
     }
 
     /// Applies `body` to every in-flight batch in `range`. Batches that cross the range's bounds are split first.
@@ -78,7 +78,7 @@ struct InFlightBatches: Sendable {
         var retained = max(range.lowerBound - 1, 0)
         guard retained + 1 < end else { return }
         for index in retained + 1..<end {
-            if all[index].continues(all[retained]) {
+            if all[index].canMergeAfter(all[retained]) {
                 all[retained].end = all[index].end
             } else {
                 retained += 1

@@ -38,14 +38,14 @@ extension SharePartition {
         _ range: Range<Offset>, isLockedTo member: Identifier
     ) throws(AcknowledgementError) {
         guard range.upperBound > startOffset else { return }
-        guard !runs.isEmpty else { throw .notAcquired }
+        guard !inFlightBatches.isEmpty else { throw .notAcquired }
         guard range.upperBound <= endOffset else { throw .unknownRecords }
-        var index = runs.index(from: max(range.lowerBound, startOffset))
-        guard index < runs.all.count, runs.all[index].first < range.upperBound else {
+        var index = inFlightBatches.index(from: max(range.lowerBound, startOffset))
+        guard index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound else {
             throw .notAcquired
         }
-        while index < runs.all.count, runs.all[index].first < range.upperBound {
-            guard case .acquired(let lock) = runs.all[index].state, lock.member == member else {
+        while index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound {
+            guard case .acquired(let lock) = inFlightBatches.all[index].state, lock.member == member else {
                 throw .notAcquired
             }
             index += 1
@@ -56,7 +56,7 @@ extension SharePartition {
         _ range: Range<Offset>, _ outcome: PersistedRecordState
     ) {
         let deliveryCountLimit = settings.deliveryCountLimit
-        runs.change(range) { run in
+        inFlightBatches.change(range) { run in
             guard case .acquired(let lock) = run.state else {
                 preconditionFailure("only acquired records can be acknowledged")
             }
@@ -66,7 +66,7 @@ extension SharePartition {
     }
 
     private mutating func renew(_ range: Range<Offset>, until deadline: Instant) {
-        runs.change(range) { run in
+        inFlightBatches.change(range) { run in
             guard case .acquired(var lock) = run.state else {
                 preconditionFailure("only the locks of acquired records can be renewed")
             }
@@ -88,7 +88,7 @@ extension SharePartition {
         guard let due = nextDeadline, due <= now else { return false }
         let hasFreed = releaseLocks { $0.until <= now }
         nextDeadline = nil
-        for run in runs.all {
+        for run in inFlightBatches.all {
             guard case .acquired(let lock) = run.state else { continue }
             nextDeadline = min(nextDeadline ?? lock.until, lock.until)
         }
@@ -100,7 +100,7 @@ extension SharePartition {
         defer { assertInvariants() }
         let deliveryCountLimit = settings.deliveryCountLimit
         var first: Offset?
-        runs.changeAll { run in
+        inFlightBatches.changeAll { run in
             guard case .acquired(let lock) = run.state, shouldRelease(lock) else { return false }
             run.state = run.deliveryCount >= deliveryCountLimit ? .archived : .available
             run.persistence = .unsaved
@@ -120,7 +120,7 @@ extension SharePartition {
     public mutating func logStartMoved(to offset: Offset) {
         guard offset > startOffset else { return }
         defer { assertInvariants() }
-        runs.removeAll(below: offset)
+        inFlightBatches.removeAll(below: offset)
         startOffset = offset
         endOffset = max(endOffset, offset)
         dropFinished()
@@ -128,9 +128,9 @@ extension SharePartition {
 
     /// Advances the start offset past acknowledged and archived records.
     mutating func dropFinished() {
-        let live = runs.all.firstIndex { !$0.isFinished }
-        startOffset = live.map { runs.all[$0].first } ?? endOffset
-        if live != 0 { runs.removeAll(below: startOffset) }
+        let live = inFlightBatches.all.firstIndex { !$0.isFinished }
+        startOffset = live.map { inFlightBatches.all[$0].first } ?? endOffset
+        if live != 0 { inFlightBatches.removeAll(below: startOffset) }
         searchFrom = max(searchFrom, startOffset)
     }
 }

@@ -45,7 +45,7 @@ extension SharePartition {
         guard let first = acquisition.acquired.first?.first else { return }
         defer { assertInvariants() }
         for records in acquisition.acquired {
-            runs.change(records.first..<records.end) { run in
+            inFlightBatches.change(records.first..<records.end) { run in
                 run.state = .available
                 run.deliveryCount -= 1
             }
@@ -59,9 +59,9 @@ extension SharePartition {
     ) {
         var from = range.lowerBound
         while from < range.upperBound, acquisition.hasCapacity {
-            let index = runs.index(from: from)
-            guard index < runs.all.count, runs.all[index].first < range.upperBound else { return }
-            let run = runs.all[index]
+            let index = inFlightBatches.index(from: from)
+            guard index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound else { return }
+            let run = inFlightBatches.all[index]
             from = max(from, run.first)
             let end = min(run.end, range.upperBound)
             if run.isAvailable { acquire(from..<end, of: run, for: &acquisition) }
@@ -89,7 +89,7 @@ extension SharePartition {
         let range = part.lowerBound..<part.lowerBound + count
         let lock = acquisition.lock
         let deliveryCount = run.deliveryCount == .max ? .max : run.deliveryCount + 1
-        runs.change(range) { run in
+        inFlightBatches.change(range) { run in
             run.state = .acquired(lock)
             run.deliveryCount = deliveryCount
         }
@@ -101,15 +101,15 @@ extension SharePartition {
     private mutating func acquireNew(
         _ range: Range<Offset>, for acquisition: inout ShareAcquisition
     ) {
-        let inFlight = runs.isEmpty ? 0 : range.lowerBound - startOffset
-        let capacity = min(Int64(settings.inFlightMax), Self.runsMax) - inFlight
+        let inFlight = inFlightBatches.isEmpty ? 0 : range.lowerBound - startOffset
+        let capacity = min(Int64(settings.inFlightMax), Self.inFlightRecordsMax) - inFlight
         guard capacity > 0, !acquisition.hasSuspects else { return acquisition.close() }
         var count = min(
-            range.upperBound - range.lowerBound, acquisition.capacity, Self.runsMax - inFlight)
+            range.upperBound - range.lowerBound, acquisition.capacity, Self.inFlightRecordsMax - inFlight)
         if acquisition.isStrict { count = min(count, capacity) }
         let end = range.lowerBound + count
-        if runs.isEmpty { startOffset = range.lowerBound }
-        runs.append(
+        if inFlightBatches.isEmpty { startOffset = range.lowerBound }
+        inFlightBatches.append(
             InFlightBatch(
                 first: range.lowerBound, end: end, deliveryCount: 1,
                 state: .acquired(acquisition.lock)))
@@ -120,7 +120,7 @@ extension SharePartition {
     /// Archives the available records in `range`, because they are no longer in the log or must not be delivered.
     private mutating func archive(_ range: Range<Offset>) {
         guard !range.isEmpty, range.lowerBound < endOffset else { return }
-        runs.change(range) { run in if run.isAvailable { run.state = .archived } }
+        inFlightBatches.change(range) { run in if run.isAvailable { run.state = .archived } }
         dropFinished()
     }
 
@@ -128,6 +128,6 @@ extension SharePartition {
     private mutating func skip(to offset: Offset) {
         guard offset > endOffset else { return }
         endOffset = offset
-        if runs.isEmpty { startOffset = offset }
+        if inFlightBatches.isEmpty { startOffset = offset }
     }
 }

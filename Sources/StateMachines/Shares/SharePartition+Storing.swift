@@ -15,13 +15,13 @@ extension SharePartition {
         var start: Offset?
         var liveCount: Int64 = 0
         var batches: [StateBatch] = []
-        runs.changeAll { run in
+        inFlightBatches.changeAll { run in
             let unsentChange = run.unsentChange
             if !run.willBeFinished {
                 start = start ?? run.first
                 liveCount += run.count
             }
-            if start != nil, let unsentChange { batches.join(unsentChange) }
+            if start != nil, let unsentChange { batches.appendMerging(unsentChange) }
             return run.markSent()
         }
         let from = start ?? endOffset
@@ -41,7 +41,7 @@ extension SharePartition {
         let deliveryCountLimit = settings.deliveryCountLimit
         // After a failure, the next write carries the unsaved changes.
         if !isStored { needsWrite = true }
-        runs.changeAll { run in
+        inFlightBatches.changeAll { run in
             let wasSent = run.persistence == .sent
             if wasSent { run.persistence = isStored ? .saved : .unsaved }
             guard case .acknowledging(let lock, let outcome, isSent: true) = run.state else {
@@ -70,10 +70,10 @@ extension SharePartition {
 
     func assertInvariants() {
         assert(startOffset <= endOffset, "the start offset must not exceed the end offset")
-        assert((startOffset == endOffset) == runs.isEmpty, "in-flight records must be tracked")
-        assert(runs.all.first.map { !$0.isFinished && $0.first == startOffset } ?? true)
-        assert(runs.all.last.map { $0.end <= endOffset } ?? true)
-        assert(runs.areInOrder, "in-flight batches must be sorted and merged")
+        assert((startOffset == endOffset) == inFlightBatches.isEmpty, "in-flight records must be tracked")
+        assert(inFlightBatches.all.first.map { !$0.isFinished && $0.first == startOffset } ?? true)
+        assert(inFlightBatches.all.last.map { $0.end <= endOffset } ?? true)
+        assert(inFlightBatches.areInOrder, "in-flight batches must be sorted and merged")
     }
 }
 
@@ -114,7 +114,7 @@ extension InFlightBatch {
 
 extension [StateBatch] {
     /// Appends a batch, or extends the last one if the two are adjacent and have the same state and delivery count.
-    fileprivate mutating func join(_ batch: StateBatch) {
+    fileprivate mutating func appendMerging(_ batch: StateBatch) {
         if let last, last.end == batch.first, last.outcome == batch.outcome,
             last.deliveryCount == batch.deliveryCount
         {

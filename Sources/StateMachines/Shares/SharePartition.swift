@@ -22,7 +22,7 @@ public import Model
 public struct SharePartition: Sendable {
     /// The hard limit on in-flight records, regardless of settings and batch size. It ensures that the state can be
     /// persisted even if every record is in a different state from its neighbours.
-    public static let runsMax: Int64 = 40_000
+    public static let inFlightRecordsMax: Int64 = 40_000
 
     /// The share-partition start offset (SPSO): the first record that is neither acknowledged nor archived.
     public internal(set) var startOffset: Offset
@@ -34,7 +34,7 @@ public struct SharePartition: Sendable {
     /// A time no later than the next lock expiry, or nil if no lock can expire.
     public internal(set) var nextDeadline: Instant?
 
-    var runs = InFlightBatches()
+    var inFlightBatches = InFlightBatches()
     /// A search hint: no record below this offset is available.
     var searchFrom: Offset
 
@@ -76,7 +76,7 @@ public struct SharePartition: Sendable {
     private mutating func append(
         _ range: Range<Offset>, _ state: InFlightBatch.State, _ deliveryCount: Int16
     ) {
-        runs.append(
+        inFlightBatches.append(
             InFlightBatch(
                 first: range.lowerBound, end: range.upperBound, deliveryCount: deliveryCount,
                 state: state))
@@ -87,14 +87,14 @@ public struct SharePartition: Sendable {
 
     /// The number of offsets between `startOffset` and `endOffset`.
     public var inFlightCount: Int64 { endOffset - startOffset }
-    public var runCount: Int { runs.all.count }
+    public var runCount: Int { inFlightBatches.all.count }
 
     /// The offset for the next fetch: the first available record, or `endOffset` if there is none.
     public var nextOffset: Offset {
         mutating get {
-            var index = runs.index(from: searchFrom)
-            while index < runs.all.count, !runs.all[index].isAvailable { index += 1 }
-            searchFrom = index < runs.all.count ? runs.all[index].first : endOffset
+            var index = inFlightBatches.index(from: searchFrom)
+            while index < inFlightBatches.all.count, !inFlightBatches.all[index].isAvailable { index += 1 }
+            searchFrom = index < inFlightBatches.all.count ? inFlightBatches.all[index].first : endOffset
             return searchFrom
         }
     }

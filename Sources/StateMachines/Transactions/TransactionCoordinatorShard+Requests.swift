@@ -9,7 +9,7 @@ extension TransactionCoordinatorShard {
     /// transaction if it has one.
     ///
     /// - Parameter newProducerID: An unused producer ID. The driver provides one after a `needsProducerID` reply.
-    public func initialize(
+    public func initProducerID(
         _ request: InitProducerIDParams, newProducerID: ProducerID?, _ ticket: RequestTicket,
         time: Timestamp
     ) -> [TransactionEffect] {
@@ -34,7 +34,7 @@ extension TransactionCoordinatorShard {
             return [.reply(ticket, .error(.concurrentTransactions))]
         case .ongoing:
             // Abort first. The producer retries and gets its new epoch once the abort is complete.
-            var aborted = known.fenced(time)
+            var aborted = known.abortingAndFencingProducer(time)
             if request.currentProducer != nil { aborted.lastEpoch = known.epoch }
             return [write(request.id, aborted, ticket, .error(.concurrentTransactions))]
         case .empty, .completeCommit, .completeAbort:
@@ -99,7 +99,7 @@ extension TransactionCoordinatorShard {
 
     /// Checks which of the partitions belong to the producer's transaction. Partition leaders request this before they
     /// accept transactional records (KIP-890).
-    public func verify(_ request: AddPartitionsParams, _ ticket: RequestTicket)
+    public func verifyPartitions(_ request: AddPartitionsParams, _ ticket: RequestTicket)
         -> [TransactionEffect]
     {
         switch validateProducer(request.id, request.producer) {
@@ -149,7 +149,7 @@ extension TransactionCoordinatorShard {
     // MARK: EndTxn
 
     /// Handles EndTxn. The response is sent once the decision is committed, and the markers are written afterwards.
-    public func end(
+    public func endTransaction(
         _ request: EndTransactionParams, newProducerID: ProducerID?, _ ticket: RequestTicket,
         time: Timestamp
     ) -> [TransactionEffect] {

@@ -190,7 +190,7 @@ public struct TransactionCoordinatorShard: Sendable {
             guard let transaction = transactions[id],
                 time - transaction.startedAt > transaction.timeout
             else { return nil }
-            return write(id, transaction.fenced(time))
+            return write(id, transaction.abortingAndFencingProducer(time))
         }
     }
 

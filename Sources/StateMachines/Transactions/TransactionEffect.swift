@@ -28,7 +28,7 @@ public struct TransactionChange: Equatable, Sendable {
     public var isDecision: Bool { after?.state.isCompleting == true }
 
     public var record: TransactionRecord {
-        TransactionRecord(id, after?.stored(version: recordVersion))
+        TransactionRecord(id, after?.logValue(version: recordVersion))
     }
 }
 

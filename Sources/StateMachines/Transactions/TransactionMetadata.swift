@@ -24,7 +24,7 @@ public struct TransactionMetadata: Equatable, Sendable {
         case prepareEpochFence = 7
 
         /// The states that a coordinator writes to the log.
-        public static let stored: [State] = [
+        public static let logValue: [State] = [
             .empty, .ongoing, .prepareCommit, .prepareAbort, .completeCommit, .completeAbort,
         ]
 
@@ -90,7 +90,7 @@ public struct TransactionMetadata: Equatable, Sendable {
 
     /// Returns the state after a coordinator-initiated abort. The markers carry a bumped epoch, so partitions reject
     /// further writes from the producer.
-    func fenced(_ time: Timestamp) -> TransactionMetadata {
+    func abortingAndFencingProducer(_ time: Timestamp) -> TransactionMetadata {
         precondition(state == .ongoing, "only an ongoing transaction can be aborted")
         var after = self
         after.state = .prepareAbort
@@ -122,7 +122,7 @@ public struct TransactionMetadata: Equatable, Sendable {
 extension TransactionMetadata {
     /// Decodes a log value. Returns nil if its state is not one that coordinators store.
     init?(_ value: TransactionLogValue) {
-        guard let state = State(rawValue: value.transactionStatus), State.stored.contains(state)
+        guard let state = State(rawValue: value.transactionStatus), State.logValue.contains(state)
         else { return nil }
         self.state = state
         producerID = ProducerID(value.producerID)
@@ -141,7 +141,7 @@ extension TransactionMetadata {
     }
 
     /// Encodes the state as a log value. Version 0 omits the tagged fields.
-    func stored(version: Int16) -> TransactionLogValue {
+    func logValue(version: Int16) -> TransactionLogValue {
         var value = TransactionLogValue()
         value.producerID = producerID.rawValue
         value.producerEpoch = epoch
@@ -151,10 +151,10 @@ extension TransactionMetadata {
         value.transactionStartTimestampMs = startedAt.rawValue
         value.transactionPartitions = state == .empty ? nil : []
         for (topic, partitions) in partitions.byTopic {
-            var stored = TransactionLogValue.PartitionsSchema()
-            stored.topic = topic
-            stored.partitionIDs = partitions
-            value.transactionPartitions?.append(stored)
+            var logValue = TransactionLogValue.PartitionsSchema()
+            logValue.topic = topic
+            logValue.partitionIDs = partitions
+            value.transactionPartitions?.append(logValue)
         }
         if version >= 1 {
             value.previousProducerID = previousProducerID.rawValue

@@ -110,15 +110,15 @@ struct AssignorTests {
     ) {
         var random = PRNG(seed: seed)
         let counts = Dictionary(
-            uniqueKeysWithValues: (0..<4).map { (Identifier("t\($0)"), Int32(random.below(12))) })
-        var members = (0..<1 + random.below(7)).map { number in
-            let topics = counts.keys.sorted().filter { _ in random.below(3) > 0 }
+            uniqueKeysWithValues: (0..<4).map { (Identifier("t\($0)"), Int32(random.nextInt(12))) })
+        var members = (0..<1 + random.nextInt(7)).map { number in
+            let topics = counts.keys.sorted().filter { _ in random.nextInt(3) > 0 }
             return member(
                 "m\(number)", topics, generation: 0,
-                rack: random.below(2) == 0 ? nil : "r\(random.below(3))")
+                rack: random.nextInt(2) == 0 ? nil : "r\(random.nextInt(3))")
         }
         let racks = counts.mapValues { count in
-            (0..<count).map { _ -> Set<Identifier> in ["r\(random.below(3))"] }
+            (0..<count).map { _ -> Set<Identifier> in ["r\(random.nextInt(3))"] }
         }
         // A cooperative assignment needs several rebalances to converge.
         for round in 1...4 {
@@ -145,12 +145,12 @@ struct AssignorTests {
     {
         var random = PRNG(seed: seed)
         let counts: [Identifier: Int32] = [
-            "t": Int32(random.below(30)), "u": Int32(random.below(9)),
+            "t": Int32(random.nextInt(30)), "u": Int32(random.nextInt(9)),
         ]
         let all = Assignor.partitions([member("x", ["t", "u"])], counts)
-        var members = (0..<1 + random.below(6)).map { member("m\($0)", ["t", "u"]) }
-        for partition in all where random.below(2) == 0 {
-            let index = random.below(members.count)
+        var members = (0..<1 + random.nextInt(6)).map { member("m\($0)", ["t", "u"]) }
+        for partition in all where random.nextInt(2) == 0 {
+            let index = random.nextInt(members.count)
             let owned = members[index].owned + [partition]
             members[index] = member("m\(index)", ["t", "u"], owns: owned)
         }
@@ -206,7 +206,7 @@ struct AssignorTests {
     @Test func `decoding random bytes as a subscription or assignment never traps`() {
         var random = PRNG(seed: 11)
         for _ in 0..<3_000 {
-            let bytes = (0..<random.below(60)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            let bytes = (0..<random.nextInt(60)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
             for assignor in [Assignor.sticky, .cooperativeSticky] {
                 do {
                     _ = try ConsumerProtocol.member(

@@ -242,7 +242,7 @@ struct ConnectionTests {
             for item in harness.pendingRequests {
                 var writer = ByteWriter()
                 writer.int32(item.header.correlationID)
-                for _ in 0..<random.below(60) {
+                for _ in 0..<random.nextInt(60) {
                     writer.int8(Int8(truncatingIfNeeded: random.next()))
                 }
                 harness.core.received([writer.finish()], on: item.connection, now: harness.now)

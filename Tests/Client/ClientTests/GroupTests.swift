@@ -169,7 +169,7 @@ struct GroupTests {
 
     @Test func `a member waits for the rebalance listener before it releases a partition`() throws {
         var harness = ClientTestHarness.group { $0.commitsAutomatically = false }
-        harness.core.setListening(true)
+        harness.core.setHasRebalanceListener(true)
         try harness.becomeStable()
         // Fetching starts only after the listener has handled the assignment.
         #expect(!harness.hasPendingRequest(.fetch))

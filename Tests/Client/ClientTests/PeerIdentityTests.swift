@@ -25,9 +25,9 @@ struct PeerIdentityTests {
     ) throws -> Bool {
         network.ensureConnection(to: peer, now: .zero)
         let index = try #require(network.indexByPeer[peer])
-        let id = try #require(network.links[index].connection)
+        let id = try #require(network.connections[index].connection)
         network.connected(id, now: .zero)
-        let request = try #require(network.links[index].inFlight.first)
+        let request = try #require(network.connections[index].inFlight.first)
         var api = ApiVersionsResponse.ApiVersion()
         api.apiKey = ApiKey.metadata.rawValue
         var response = ApiVersionsResponse()
@@ -38,7 +38,7 @@ struct PeerIdentityTests {
         let frame = try encodeResponse(
             response, version: request.version, correlationID: request.correlationID)
         network.received(frame.suffix(from: 4), on: id, now: .zero)
-        return network.links[index].isReady
+        return network.connections[index].isReady
     }
 
     @Test(

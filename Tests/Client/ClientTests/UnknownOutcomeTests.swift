@@ -52,10 +52,10 @@ struct UnknownOutcomeTests {
 
     /// Returns whether the last of `codes` is attributed to an earlier attempt.
     private func isAttributed(
-        _ kind: TopicChange.Kind, before: TopicChange.TopicState, _ codes: [ErrorCode],
+        _ kind: TopicOperationRetryState.Kind, before: TopicOperationRetryState.TopicState, _ codes: [ErrorCode],
         afterLostResponse: Bool = false
     ) -> Bool {
-        var change = TopicChange(kind, before: before)
+        var change = TopicOperationRetryState(kind, before: before)
         for code in codes { change.record(code, afterLostResponse: afterLostResponse) }
         return codes.last.map { change.mayBeCausedByEarlierAttempt($0) } ?? false
     }

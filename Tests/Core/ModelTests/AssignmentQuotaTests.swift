@@ -5,14 +5,14 @@ import Testing
 @Suite("Balanced quotas and range assignment")
 struct AssignmentQuotaTests {
     @Test func `a balanced assignment counts the items that members already have`() {
-        #expect(taken([3, 1, 2], of: BalancedQuota(of: 7, having: [3, 0, 0])) == [1])
+        #expect(taken([3, 1, 2], of: BalancedAssignmentQuota(of: 7, having: [3, 0, 0])) == [1])
         // Five items among three members: only the first two may receive a second item.
-        #expect(taken([1, 1, 1], of: BalancedQuota(of: 5, having: [0, 0, 0])) == [1, 1])
-        #expect(taken([4, 2, 1], of: BalancedQuota(of: 4, having: [4, 0])) == [1])
+        #expect(taken([1, 1, 1], of: BalancedAssignmentQuota(of: 5, having: [0, 0, 0])) == [1, 1])
+        #expect(taken([4, 2, 1], of: BalancedAssignmentQuota(of: 4, having: [4, 0])) == [1])
     }
 
     /// Returns the entries of `counts` for which `share` allows another item.
-    private func taken(_ counts: [Int], of share: BalancedQuota) -> [Int] {
+    private func taken(_ counts: [Int], of share: BalancedAssignmentQuota) -> [Int] {
         var share = share
         return counts.filter { share.tryAssign(having: $0) }
     }

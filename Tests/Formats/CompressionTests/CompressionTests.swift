@@ -99,13 +99,13 @@ struct CompressionTests {
         for round in 0..<3_000 {
             var bytes =
                 round % 5 == 0
-                ? Self.noise(random.below(64), seed: UInt64(round)).array
-                : seeds[random.below(seeds.count)].array
-            for _ in 0..<random.below(6) where !bytes.isEmpty {
-                bytes[random.below(bytes.count)] = UInt8(random.below(256))
+                ? Self.noise(random.nextInt(64), seed: UInt64(round)).array
+                : seeds[random.nextInt(seeds.count)].array
+            for _ in 0..<random.nextInt(6) where !bytes.isEmpty {
+                bytes[random.nextInt(bytes.count)] = UInt8(random.nextInt(256))
             }
-            if random.below(4) == 0 { bytes.removeLast(random.below(bytes.count + 1)) }
-            if random.below(8) == 0 { bytes += Self.noise(random.below(20), seed: 3).array }
+            if random.nextInt(4) == 0 { bytes.removeLast(random.nextInt(bytes.count + 1)) }
+            if random.nextInt(8) == 0 { bytes += Self.noise(random.nextInt(20), seed: 3).array }
             do throws(CompressionError) {
                 let decompressed = try codec.decompress(SharedBytes(bytes), limit: limit)
                 #expect(decompressed.count <= limit)

@@ -3,7 +3,7 @@ import Testing
 @testable import Configuration
 
 @Suite("DescribeConfigs entries")
-struct DescribedSettingTests {
+struct DescribedConfigEntryTests {
     private func entry(_ name: String, in entries: [DescribedConfigEntry]) throws
         -> DescribedConfigEntry
     {

@@ -11,7 +11,7 @@ struct InvalidConfigurationInputTests {
         let letters = Array("ab=: \\\n\r\t#!u0019,.@[]/é")
         for _ in 0..<2000 {
             let text = String(
-                (0..<random.below(60)).map { _ in letters[random.below(letters.count)] })
+                (0..<random.nextInt(60)).map { _ in letters[random.nextInt(letters.count)] })
             guard let properties = try? Properties(parsing: text) else { continue }
             #expect(throws: InvalidConfiguration.self) {
                 try NodeConfiguration.parse(properties, hostName: "here")

@@ -66,7 +66,7 @@ struct SettingResolutionTests {
                 "cleanup.policy": "compact", "retention.ms": "-1", "min.insync.replicas": "2",
                 "flush.before.ack": "false", "compression.type": "zstd",
             ], broker: BrokerSettings())
-        #expect(topic.isCompacted && !topic.isDeleted)
+        #expect(topic.isCompacted && !topic.hasDeletePolicy)
         #expect(topic.retention == nil)
         #expect(topic.retentionBytes == nil)
         #expect(topic.minInSyncReplicas == 2)

@@ -59,11 +59,11 @@ struct SettingsTests {
     func `the closest known name is suggested for a misspelled setting`(
         misspelled: String, expected: String
     ) {
-        #expect(Settings.nearest(to: misspelled, in: Settings.broker) == expected)
+        #expect(Settings.closestName(to: misspelled, in: Settings.broker) == expected)
     }
 
     @Test func `no suggestion is made for a name that resembles no setting`() {
-        #expect(Settings.nearest(to: "colour.of.the.bikeshed", in: Settings.broker) == nil)
+        #expect(Settings.closestName(to: "colour.of.the.bikeshed", in: Settings.broker) == nil)
     }
 
     @Test(arguments: [

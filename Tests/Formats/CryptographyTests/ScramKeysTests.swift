@@ -25,13 +25,13 @@ struct ScramKeysTests {
         let messages = SharedBytes(
             utf8: "n=user,r=rOprNGfwEbeRWgbNEkqO,r=\(nonce),s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096,"
                 + "c=biws,r=\(nonce)")
-        let serverSignature = try Digest.sha256.hmac(messages, key: keys.serverKey)
+        let serverSignature = try Digest.sha256.hmac(messages, pbkdf2: keys.serverKey)
         #expect(
             serverSignature
                 == bytes("eabae24d1062db75a9451ff0b6ea7e98c8546549ff741e672d3251b2397de46e"))
 
         let proof = bytes("747cdb65aa56224e2352137e52d7bdcad6a0f738df30782caa69a2cfb0277554")
-        let clientSignature = try Digest.sha256.hmac(messages, key: keys.storedKey)
+        let clientSignature = try Digest.sha256.hmac(messages, pbkdf2: keys.storedKey)
         let clientKey = SharedBytes(zip(proof.array, clientSignature.array).map { $0 ^ $1 })
         #expect(try Digest.sha256.hash(clientKey) == keys.storedKey)
     }

@@ -290,17 +290,17 @@ struct BatchValidatorTests {
         var random = PRNG(seed: 467)
         let payloads = GoldenBatches.all + [GoldenBatches.transactional]
         for round in 0..<10_000 {
-            let bytes = forged(payloads[random.below(payloads.count)]) { array in
-                for _ in 0..<random.below(5) {
-                    array[random.below(array.count)] = UInt8(random.below(256))
+            let bytes = forged(payloads[random.nextInt(payloads.count)]) { array in
+                for _ in 0..<random.nextInt(5) {
+                    array[random.nextInt(array.count)] = UInt8(random.nextInt(256))
                 }
             }
             rules.compressionPolicy =
                 round % 2 == 0
                 ? .asProduced
-                : .recompressed(CompressionCodec.allCases[random.below(5)], level: nil)
+                : .recompressed(CompressionCodec.allCases[random.nextInt(5)], level: nil)
             rules.timestampAfterMax = .milliseconds(Int64.max)
-            rules.isCompacted = random.below(4) == 0
+            rules.isCompacted = random.nextInt(4) == 0
             do throws(BatchRejection) {
                 let valid = try validate(bytes)
                 #expect(valid.batch.isCRCValid())

@@ -39,14 +39,14 @@ struct RecordBatchBuilderTests {
         options.baseOffset = 1_099_511_627_776
         var random = PRNG(seed: 7)
         func bytes(_ bound: Int) -> SharedBytes? {
-            if random.below(4) == 0 { return nil }
-            let count = random.below(bound)
-            return SharedBytes((0..<count).map { _ in UInt8(random.below(4)) })
+            if random.nextInt(4) == 0 { return nil }
+            let count = random.nextInt(bound)
+            return SharedBytes((0..<count).map { _ in UInt8(random.nextInt(4)) })
         }
         var builder = RecordBatchBuilder(options)
         var written: [Record] = []
         for _ in 0..<500 {
-            let headers = (0..<random.below(3)).map {
+            let headers = (0..<random.nextInt(3)).map {
                 RecordHeader("header \($0)", value: bytes(300))
             }
             let time = Timestamp(Int64.random(in: -1...(1 << 50), using: &random))

@@ -95,10 +95,10 @@ struct RecordBatchViewTests {
         var random = PRNG(seed: 61)
         for _ in 0..<20_000 {
             var bytes = GoldenBatches.plain.array
-            for _ in 0..<(1 + random.below(4)) {
-                bytes[random.below(RecordBatchHeader.size)] = UInt8(random.below(256))
+            for _ in 0..<(1 + random.nextInt(4)) {
+                bytes[random.nextInt(RecordBatchHeader.size)] = UInt8(random.nextInt(256))
             }
-            bytes.removeLast(random.below(3) == 0 ? random.below(bytes.count + 1) : 0)
+            bytes.removeLast(random.nextInt(3) == 0 ? random.nextInt(bytes.count + 1) : 0)
             guard let batch = try? RecordBatchView(SharedBytes(bytes)) else { continue }
             #expect(batch.sizeInBytes <= bytes.count)
             #expect(batch.nextOffset > batch.lastOffset)

@@ -104,11 +104,11 @@ struct RecordCursorTests {
     @Test func `reading records from a corrupt batch never traps`() {
         var random = PRNG(seed: 2)
         for round in 0..<10_000 {
-            let golden = GoldenBatches.all[random.below(5)]
+            let golden = GoldenBatches.all[random.nextInt(5)]
             let bytes = forged(golden) { array in
                 let from = round % 2 == 0 ? 61 : 0
-                for _ in 0..<(1 + random.below(5)) {
-                    array[from + random.below(array.count - from)] = UInt8(random.below(256))
+                for _ in 0..<(1 + random.nextInt(5)) {
+                    array[from + random.nextInt(array.count - from)] = UInt8(random.nextInt(256))
                 }
             }
             guard let batch = try? RecordBatchView(bytes) else { continue }

@@ -31,7 +31,7 @@ struct MetricsTests {
         let metrics = Metrics()
         let cell = metrics.counter(MetricCatalog.isrShrinks)
         cell.add(5)
-        metrics.retire(cell, of: MetricCatalog.isrShrinks)
+        metrics.unregister(cell, of: MetricCatalog.isrShrinks)
         metrics.counter(MetricCatalog.isrShrinks).add(1)
         #expect(text(metrics).contains("isrshrinks_total 6\n"))
     }

@@ -62,23 +62,23 @@ struct MalformedInputTests {
 
     private func mutated(_ bytes: [UInt8], _ generator: inout PRNG) -> [UInt8] {
         var bytes = bytes
-        switch generator.below(5) {
+        switch generator.nextInt(5) {
         case 0:
-            bytes = Array(bytes.prefix(generator.below(bytes.count + 1)))
+            bytes = Array(bytes.prefix(generator.nextInt(bytes.count + 1)))
         case 1:
-            bytes = (0..<generator.below(200)).map { _ in
+            bytes = (0..<generator.nextInt(200)).map { _ in
                 UInt8(truncatingIfNeeded: generator.next())
             }
         case 2 where !bytes.isEmpty:
-            for _ in 0...generator.below(4) {
-                bytes[generator.below(bytes.count)] = UInt8(truncatingIfNeeded: generator.next())
+            for _ in 0...generator.nextInt(4) {
+                bytes[generator.nextInt(bytes.count)] = UInt8(truncatingIfNeeded: generator.next())
             }
         case 3 where bytes.count >= 5:
-            let length = lengths[generator.below(lengths.count)]
-            let at = generator.below(bytes.count - length.count + 1)
+            let length = lengths[generator.nextInt(lengths.count)]
+            let at = generator.nextInt(bytes.count - length.count + 1)
             bytes.replaceSubrange(at..<at + length.count, with: length)
         default:
-            bytes += [UInt8](repeating: 0xff, count: generator.below(8))
+            bytes += [UInt8](repeating: 0xff, count: generator.nextInt(8))
         }
         return bytes
     }

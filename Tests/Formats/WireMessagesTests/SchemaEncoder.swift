@@ -25,7 +25,7 @@ struct SchemaEncoder {
                 encode(field, isTagged: false, to: &out)
                 continue
             }
-            if isPlain || generator.below(100) >= tagPercent { continue }
+            if isPlain || generator.nextInt(100) >= tagPercent { continue }
             var body = ByteWriter()
             encode(field, isTagged: true, to: &body)
             var plain = self
@@ -38,8 +38,8 @@ struct SchemaEncoder {
         }
         guard isFlexible else { return }
         tagged.sort { $0.0 < $1.0 }
-        if !isPlain, generator.below(10) == 0 {
-            tagged.append((UInt32(1000 + generator.below(1_000_000)), [1, 2, 3]))
+        if !isPlain, generator.nextInt(10) == 0 {
+            tagged.append((UInt32(1000 + generator.nextInt(1_000_000)), [1, 2, 3]))
         }
         out.unsignedVarint(UInt32(tagged.count))
         for (tag, body) in tagged {
@@ -54,11 +54,11 @@ struct SchemaEncoder {
         let mayBeNull = field.nullable?.contains(version) == true
         let isNull =
             mayBeNull
-            && (isPlain ? field.defaultValue == .null : generator.below(100) < nullPercent)
+            && (isPlain ? field.defaultValue == .null : generator.nextInt(100) < nullPercent)
         if isNull { return null(field, isTagged: isTagged, isCompact: isCompact, to: &out) }
         switch field.type {
         case .array(let element):
-            let count = isPlain ? 0 : generator.below(4)
+            let count = isPlain ? 0 : generator.nextInt(4)
             length(count, isCompact: isCompact, isString: false, to: &out)
             for _ in 0..<count {
                 value(element, field, isCompact: isCompact, to: &out)
@@ -97,25 +97,25 @@ struct SchemaEncoder {
         _ type: FieldType, _ field: Field, isCompact: Bool, to out: inout ByteWriter
     ) {
         switch type {
-        case .bool: out.bool(isPlain ? field.defaultValue == .bool(true) : generator.below(2) == 1)
+        case .bool: out.bool(isPlain ? field.defaultValue == .bool(true) : generator.nextInt(2) == 1)
         case .int8: out.int8(integer(field))
         case .int16: out.int16(integer(field))
         case .uint16: out.uint16(integer(field))
         case .int32: out.int32(integer(field))
         case .uint32: out.uint32(integer(field))
         case .int64: out.int64(integer(field))
-        case .float64: out.float64(isPlain ? 0 : Double(generator.below(1_000_000)) / 64 - 5)
+        case .float64: out.float64(isPlain ? 0 : Double(generator.nextInt(1_000_000)) / 64 - 5)
         case .uuid:
             out.uint64(isPlain ? 0 : generator.next())
             out.uint64(isPlain ? 0 : generator.next())
         case .string, .identifier:
             let text =
                 isPlain
-                ? "" : ["", "a", "größe", String(repeating: "x", count: 130)][generator.below(4)]
+                ? "" : ["", "a", "größe", String(repeating: "x", count: 130)][generator.nextInt(4)]
             length(text.utf8.count, isCompact: isCompact, isString: true, to: &out)
             out.utf8(text)
         case .bytes, .records:
-            let count = isPlain ? 0 : [0, 1, 5, 200][generator.below(4)]
+            let count = isPlain ? 0 : [0, 1, 5, 200][generator.nextInt(4)]
             length(count, isCompact: isCompact, isString: false, to: &out)
             for _ in 0..<count { out.integer(UInt8(truncatingIfNeeded: generator.next())) }
         case .structure(let name):
@@ -130,6 +130,6 @@ struct SchemaEncoder {
             guard case .integer(let value) = field.defaultValue else { return 0 }
             return T(truncatingIfNeeded: value)
         }
-        return [0, 1, T.min, T.max, T(truncatingIfNeeded: generator.next())][generator.below(5)]
+        return [0, 1, T.min, T.max, T(truncatingIfNeeded: generator.next())][generator.nextInt(5)]
     }
 }

@@ -21,7 +21,7 @@ struct CleaningModelTests {
         var value = 0
 
         mutating func step() throws {
-            switch random.below(20) {
+            switch random.nextInt(20) {
             case 0..<9: try append()
             case 9..<11: try test.log.roll(now: 1000)
             case 11..<13:
@@ -38,10 +38,10 @@ struct CleaningModelTests {
         }
 
         private mutating func append() throws {
-            let count = 1 + random.below(4)
+            let count = 1 + random.nextInt(4)
             let records = (0..<count).map { _ -> (String, String?) in
                 value += 1
-                return ("k\(random.below(6))", "\(value)")
+                return ("k\(random.nextInt(6))", "\(value)")
             }
             for (index, (key, value)) in records.enumerated() {
                 written.append(
@@ -59,20 +59,20 @@ struct CleaningModelTests {
                 return
             }
             let job = try test.log.beginCleaning(logToClean, rules, cleanerResources(), now: 2000)
-            for _ in 0..<random.below(20) {
+            for _ in 0..<random.nextInt(20) {
                 switch try job.step() {
                 case .inProgress, .closed, .needsBatches: continue
                 case .ready(let group, _):
-                    if random.below(5) == 0 { return }
+                    if random.nextInt(5) == 0 { return }
                     let removal = try test.log.replaceSegments(group, of: job, now: 2000)
-                    if random.below(2) == 0 { try removal?.perform(on: test.system) }
+                    if random.nextInt(2) == 0 { try removal?.perform(on: test.system) }
                 case .done(let outcome):
                     test.log.cleaningEnded(job, outcome)
                     test.saved.cleanedUpTo = test.log.cleanedUpTo
                     return
                 }
             }
-            if random.below(2) == 0 {
+            if random.nextInt(2) == 0 {
                 try test.log.cleaningFailed(job)
                 try job.discard()
             }

@@ -24,7 +24,7 @@ struct LogDirectoryTests {
             _ = try LogDirectory("/data", on: system)
             Issue.record("locked twice")
         } catch {
-            #expect(LogDirectory.remedy(for: error, at: "/data").contains("another process"))
+            #expect(LogDirectory.errorMessage(for: error, at: "/data").contains("another process"))
         }
         directory.release()
         _ = try LogDirectory("/data", on: system)
@@ -90,7 +90,7 @@ struct LogDirectoryTests {
         #expect(contents.recoveryPoints == offsets)
         #expect(contents.checkpointState(of: TopicPartition("a", 10)).recoveryPoint == 7)
         #expect(contents.checkpointState(of: TopicPartition("c", 0)).recoveryPoint == 0)
-        #expect(contents.faults.isEmpty)
+        #expect(contents.checkpointErrors.isEmpty)
     }
 
     @Test func `a corrupt checkpoint file is reported and treated as empty`() throws {
@@ -100,8 +100,8 @@ struct LogDirectoryTests {
             system.write([0xff, 0xfe], to: "/data/log-start-offset-checkpoint")
             let contents = try LogDirectory("/data", on: system).takeContents()
             #expect(contents.recoveryPoints.isEmpty)
-            #expect(contents.faults.count == 2)
-            #expect(contents.faults[0].contains("/data/recovery-point-offset-checkpoint"))
+            #expect(contents.checkpointErrors.count == 2)
+            #expect(contents.checkpointErrors[0].contains("/data/recovery-point-offset-checkpoint"))
         }
     }
 
@@ -124,7 +124,7 @@ struct LogDirectoryTests {
             bytes[bit / 8] ^= 1 << UInt8(bit % 8)
             system.write(bytes, to: path)
             let contents = try directory.takeContents()
-            #expect(contents.faults.count == 1, "bit \(bit)")
+            #expect(contents.checkpointErrors.count == 1, "bit \(bit)")
             #expect(contents.logStarts.isEmpty, "bit \(bit)")
         }
         system.write(Array("0\n2\na 1 12\norders 0 0\n".utf8), to: path)

@@ -101,7 +101,7 @@ struct MidLogCorruptionTests {
             let synced = bytes.count / 2
             var random = PRNG(seed: seed)
             for place in synced..<bytes.count where place % 512 == 0 || place == synced {
-                guard random.below(2) == 0 else { continue }
+                guard random.nextInt(2) == 0 else { continue }
                 let end = min(bytes.count, (place / 512 + 1) * 512)
                 for lost in place..<end { bytes[lost] = 0 }
             }

@@ -23,7 +23,7 @@ struct PartitionLogModelTests {
         var end: Offset { batches.last?.nextOffset ?? 0 }
 
         mutating func step() throws {
-            switch random.below(100) {
+            switch random.nextInt(100) {
             case 0..<35: try appendAsLeader()
             case 35..<50: try appendAsFollower()
             case 50..<70: try read()
@@ -41,8 +41,8 @@ struct PartitionLogModelTests {
 
         mutating func appendAsLeader() throws {
             var batch = makeBatch(
-                (0...random.below(4)).map { _ in value }, size: random.below(120),
-                time: 1000 + Int64(random.below(500)))
+                (0...random.nextInt(4)).map { _ in value }, size: random.nextInt(120),
+                time: 1000 + Int64(random.nextInt(500)))
             value += 1
             let result = try test.log.appendNew(&batch, epoch: epoch, now: Timestamp(1000))
             #expect(result.firstOffset == end)
@@ -52,15 +52,15 @@ struct PartitionLogModelTests {
         mutating func appendAsFollower() throws {
             var writer = ByteWriter()
             var next = end
-            for _ in 0...random.below(4) {
-                if random.below(6) == 0 { epoch = epoch.next }
-                let batch = makeBatch([value], size: random.below(200), at: next, epoch: epoch)
+            for _ in 0...random.nextInt(4) {
+                if random.nextInt(6) == 0 { epoch = epoch.next }
+                let batch = makeBatch([value], size: random.nextInt(200), at: next, epoch: epoch)
                 value += 1
                 next = batch.nextOffset
                 writer.bytes(batch.bytes)
                 batches.append(batch.header)
             }
-            let isCutOff = random.below(2) == 0
+            let isCutOff = random.nextInt(2) == 0
             if isCutOff {
                 writer.bytes(makeBatch([value], at: next, epoch: epoch).bytes[0..<40])
             }
@@ -70,9 +70,9 @@ struct PartitionLogModelTests {
 
         mutating func read() throws {
             let log = test.log
-            let from = Offset(Int64(random.below(Int(end.rawValue) + 1)))
-            let bound = Offset(Int64(random.below(Int(end.rawValue) + 1)))
-            let maxBytes = random.below(1500)
+            let from = Offset(Int64(random.nextInt(Int(end.rawValue) + 1)))
+            let bound = Offset(Int64(random.nextInt(Int(end.rawValue) + 1)))
+            let maxBytes = random.nextInt(1500)
             let slice = try log.read(from: from, upTo: bound, maxBytes: maxBytes, minOneBatch: true)
             var found: [RecordBatchHeader] = []
             var sequence = RecordBatchSequence(try slice.load())
@@ -90,7 +90,7 @@ struct PartitionLogModelTests {
 
         mutating func flush() throws {
             if let ticket = test.log.prepareFlush() { tickets.append(ticket) }
-            guard !tickets.isEmpty, random.below(3) > 0 else { return }
+            guard !tickets.isEmpty, random.nextInt(3) > 0 else { return }
             for ticket in tickets {
                 try ticket.sync(on: test.system)
                 test.log.flushCompleted(ticket)
@@ -100,7 +100,7 @@ struct PartitionLogModelTests {
         }
 
         mutating func truncate() throws {
-            let to = Offset(Int64(random.below(Int(end.rawValue) + 1)))
+            let to = Offset(Int64(random.nextInt(Int(end.rawValue) + 1)))
             earlier.append(batches)
             try test.log.truncate(to: to, now: Timestamp(1000))
             batches.removeAll { $0.lastOffset >= to }

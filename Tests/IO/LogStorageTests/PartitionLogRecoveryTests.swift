@@ -48,7 +48,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.logEndOffset == 2)
         #expect(test.log.recoveryReport.segmentsRemoved == 1)
         #expect(test.log.recoveryReport.truncatedBytes == size / 5 * 3)
-        #expect(test.log.recoveryReport.fault != nil)
+        #expect(test.log.recoveryReport.firstCorruption != nil)
         #expect(test.log.latestEpoch == 0)
         #expect(test.system.contents(path(Self.log))!.count == size / 5 * 2)
         try test.append([1], epoch: 3)
@@ -454,16 +454,16 @@ struct PartitionLogRecoveryTests {
         try test.stopAndStart()
         try test.log.close()
         let names = test.system.names(TestLog.directory)
-        for _ in 0...random.below(3) {
-            let name = path("/" + names[random.below(names.count)])
+        for _ in 0...random.nextInt(3) {
+            let name = path("/" + names[random.nextInt(names.count)])
             var bytes = test.system.contents(name) ?? []
-            switch random.below(4) {
-            case 0: bytes = (0..<random.below(300)).map { _ in UInt8(random.below(256)) }
-            case 1: bytes = Array(bytes.prefix(random.below(bytes.count + 1)))
-            case 2: bytes += (0..<random.below(100)).map { _ in UInt8(random.below(256)) }
+            switch random.nextInt(4) {
+            case 0: bytes = (0..<random.nextInt(300)).map { _ in UInt8(random.nextInt(256)) }
+            case 1: bytes = Array(bytes.prefix(random.nextInt(bytes.count + 1)))
+            case 2: bytes += (0..<random.nextInt(100)).map { _ in UInt8(random.nextInt(256)) }
             default:
-                for _ in 0..<random.below(8) where !bytes.isEmpty {
-                    bytes[random.below(bytes.count)] = UInt8(random.below(256))
+                for _ in 0..<random.nextInt(8) where !bytes.isEmpty {
+                    bytes[random.nextInt(bytes.count)] = UInt8(random.nextInt(256))
                 }
             }
             test.system.write(bytes, to: name)

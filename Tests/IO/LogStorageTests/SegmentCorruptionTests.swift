@@ -125,7 +125,7 @@ struct SegmentCorruptionTests {
         var random = PRNG(seed: 5)
         for byte in 0..<count {
             let test = try written()
-            try flip(random.below(8), of: byte, kind, test)
+            try flip(random.nextInt(8), of: byte, kind, test)
             let (scan, found) = try damage(test)
             let damage = try #require(found, "byte \(byte) of .\(kind)")
             #expect(damage.path == path(kind) || kind == "log")

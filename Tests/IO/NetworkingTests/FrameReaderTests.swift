@@ -45,8 +45,8 @@ struct FrameReaderTests {
         let sizes = [0, 1, 3, 4, 100, 5_000, 70_000, 300_000]
         var expected: [[UInt8]] = []
         var stream: [UInt8] = []
-        for _ in 0..<(5 + random.below(10)) {
-            let size = random.below(sizes[random.below(sizes.count)] + 1)
+        for _ in 0..<(5 + random.nextInt(10)) {
+            let size = random.nextInt(sizes[random.nextInt(sizes.count)] + 1)
             let fill = UInt8(truncatingIfNeeded: random.next())
             expected.append((0..<size).map { UInt8(truncatingIfNeeded: $0) ^ fill })
             stream += SharedBytes(expected[expected.count - 1]).framed.array
@@ -56,9 +56,9 @@ struct FrameReaderTests {
         let readMax = [1, 7, 1_000, 65_536, 1 << 20][Int(seed % 5)]
         if readMax == 1 { stream = Array(stream.prefix(20_000)) }
         while at < stream.count {
-            at += try feed.read(stream[at...], limit: 1 + random.below(readMax))
+            at += try feed.read(stream[at...], limit: 1 + random.nextInt(readMax))
             // Recycling the arena must not overwrite frames that are still retained.
-            if random.below(3) == 0 { feed.arena.recycle() }
+            if random.nextInt(3) == 0 { feed.arena.recycle() }
         }
         let whole = expected.prefix(feed.frames.count)
         #expect(feed.frames.map(\.array) == Array(whole))

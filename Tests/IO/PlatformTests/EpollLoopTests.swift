@@ -82,7 +82,7 @@ struct EpollLoopTests {
             let source = Source {
                 loop.post { received.put(1) }
                 loop.postCoalesced { received.put(2) }
-                loop.atEndOfTurn { loop.post { received.put(3) } }
+                loop.atEndOfIteration { loop.post { received.put(3) } }
             }
             do { _ = try loop.watch(raw, source) } catch { received.put(-1) }
         }
@@ -169,9 +169,9 @@ struct EpollLoopTests {
         try running.run {
             // Both tasks are queued before the next iteration starts.
             loop.post {
-                loop.atEndOfTurn {
+                loop.atEndOfIteration {
                     order.put("end")
-                    loop.atEndOfTurn { order.put("end of the end") }
+                    loop.atEndOfIteration { order.put("end of the end") }
                 }
                 order.put("first")
             }
@@ -188,9 +188,9 @@ struct EpollLoopTests {
         let rounds = AtomicCounter()
         @Sendable func again() {
             rounds.add()
-            loop.atEndOfTurn { again() }
+            loop.atEndOfIteration { again() }
         }
-        loop.post { loop.atEndOfTurn { again() } }
+        loop.post { loop.atEndOfIteration { again() } }
         for _ in 0..<10 { _ = try running.run { 0 } }
         #expect(rounds.value > 10)
     }

@@ -28,7 +28,7 @@ final class FlushQueueTests {
         #expect(begin() == nil)
         requestSync(17..<18)
         queue.end(first)
-        #expect(begin()?.requests.count == 2 && !queue.isWaiting)
+        #expect(begin()?.requests.count == 2 && !queue.hasQueuedWork)
     }
 
     @Test func `a large sync group runs exclusively and later requests do not overtake it`() throws

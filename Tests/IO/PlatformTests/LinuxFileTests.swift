@@ -22,7 +22,7 @@ struct LinuxFileTests {
         var expected: [UInt8] = []
         var parts: [SharedBytes] = []
         for _ in 0..<3000 {
-            let part = (0..<random.below(40)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            let part = (0..<random.nextInt(40)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
             expected += part
             parts.append(SharedBytes(part))
         }
@@ -178,8 +178,8 @@ struct LinuxFileTests {
             for _ in 0..<4 {
                 try SystemThread(name: "user") {
                     for _ in 0..<50 {
-                        _ = uses.count.begin()
-                        if uses.count.end() { count.add() }
+                        _ = uses.count.tryAcquire()
+                        if uses.count.release() { count.add() }
                     }
                     if uses.count.close() { count.add() }
                     done.put(())

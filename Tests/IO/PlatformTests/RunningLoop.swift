@@ -5,7 +5,7 @@ final class RunningLoop: Sendable {
     let loop: EpollLoop
 
     init(isInTeam: Bool = false) throws {
-        loop = try EpollLoop(name: "test", isInTeam: isInTeam)
+        loop = try EpollLoop(name: "test", sharesThreads: isInTeam)
         try loop.start()
     }
 

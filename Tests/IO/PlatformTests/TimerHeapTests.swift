@@ -14,24 +14,24 @@ struct TimerHeapTests {
         var ids: [Int: TimerID] = [:]
         let fired = LastFiredTimer()
         for order in 0..<600 {
-            switch random.below(4) {
+            switch random.nextInt(4) {
             case 0, 1:
-                let deadline = Int64(random.below(100))
+                let deadline = Int64(random.nextInt(100))
                 ids[order] = heap.arm(at: Instant(nanoseconds: deadline)) { fired.last = order }
                 model.append((deadline, order))
             case 2:
                 guard !model.isEmpty else { continue }
-                let index = random.below(model.count)
+                let index = random.nextInt(model.count)
                 let removed = model.remove(at: index)
                 if let id = ids[removed.order] {
                     heap.disarm(id)
                     heap.disarm(id)
                 }
             default:
-                let now = Int64(random.below(100))
+                let now = Int64(random.nextInt(100))
                 model.sort { ($0.deadline, $0.order) < ($1.deadline, $1.order) }
                 let expected = model.first.flatMap { $0.deadline <= now ? $0 : nil }
-                let work = heap.popDue(at: Instant(nanoseconds: now), before: heap.mark)
+                let work = heap.popDue(at: Instant(nanoseconds: now), before: heap.nextSequenceNumber)
                 #expect((work == nil) == (expected == nil))
                 if let work, let expected {
                     work()
@@ -56,7 +56,7 @@ struct TimerHeapTests {
     @Test func `the timer heap defers timers that were scheduled while expired timers run`() {
         var heap = TimerHeap()
         _ = heap.arm(at: .zero) {}
-        let mark = heap.mark
+        let mark = heap.nextSequenceNumber
         _ = heap.arm(at: .zero) {}
         #expect(heap.popDue(at: .zero, before: mark) != nil)
         #expect(heap.popDue(at: .zero, before: mark) == nil)

@@ -26,9 +26,9 @@ struct UnverifiedRangesTests {
         var (ranges, places) = (UnverifiedRanges(), Set<Int64>())
         var random = PRNG(seed: 7)
         for _ in 0..<2_000 {
-            let start = Int64(random.below(200))
-            let range = start..<start + Int64(random.below(20))
-            if random.below(2) == 0 {
+            let start = Int64(random.nextInt(200))
+            let range = start..<start + Int64(random.nextInt(20))
+            if random.nextInt(2) == 0 {
                 ranges.insert(range)
                 places.formUnion(range)
             } else {

@@ -74,8 +74,8 @@ struct BrokerMetricsTests {
     }
 
     @Test func `the metrics of a topic are removed when the topic is deleted`() {
-        shard.context.metrics.appended(topic: "orders", bytes: 100, records: 1)
-        shard.context.metrics.appended(topic: "events", bytes: 100, records: 1)
+        shard.context.metrics.recordAppend(topic: "orders", bytes: 100, records: 1)
+        shard.context.metrics.recordAppend(topic: "events", bytes: 100, records: 1)
         #expect(text().contains("topic=\"orders\""))
         shard.context.metrics.topicDeleted("orders")
         #expect(!text().contains("topic=\"orders\""))
@@ -125,12 +125,12 @@ struct BrokerMetricsTests {
 
     @Test func `request totals include failures, and expirations are counted by type`() {
         let metrics = ShardMetrics(registry: node.metrics, shard: 0)
-        metrics.appended(topic: "orders", bytes: 10, records: 1)
+        metrics.recordAppend(topic: "orders", bytes: 10, records: 1)
         metrics.produceFailed(topic: "orders")
         metrics.fetchFailed(topic: "orders")
         metrics.produceExpired()
         metrics.fetchExpired(isFollower: true)
-        metrics.synced(files: 3, latency: .milliseconds(1), at: loop.now)
+        metrics.recordSync(files: 3, latency: .milliseconds(1), at: loop.now)
         for line in [
             "totalproducerequests_total{topic=\"orders\"} 2", "martlet_flush_files_sum 3.0",
             "failedproducerequests_total{topic=\"orders\"} 1",

@@ -19,7 +19,7 @@ struct BrokerStorageTests {
     }
 
     private func place(_ count: Int) -> [String] {
-        (0..<count).compactMap { _ in storage.place()?.path }
+        (0..<count).compactMap { _ in storage.chooseLogDirectory()?.path }
     }
 
     @Test func `new replicas are placed round-robin across empty log directories`() {
@@ -37,12 +37,12 @@ struct BrokerStorageTests {
 
     @Test func `a preferred log directory is used only once and only if it is online`() {
         let name = TopicPartition("orders", 0)
-        storage.prefer(storage.directories[2], for: name)
-        #expect(storage.place(name)?.path == "/c")
-        #expect(storage.place(name)?.path == "/a")
-        storage.prefer(storage.directories[2], for: name)
+        storage.setPreferredLogDirectory(storage.directories[2], for: name)
+        #expect(storage.chooseLogDirectory(name)?.path == "/c")
+        #expect(storage.chooseLogDirectory(name)?.path == "/a")
+        storage.setPreferredLogDirectory(storage.directories[2], for: name)
         #expect(storage.directories[2].fail())
-        #expect(storage.place(name)?.path == "/b")
+        #expect(storage.chooseLogDirectory(name)?.path == "/b")
     }
 
     @Test func `no replica is placed in a failed log directory`() {
@@ -50,7 +50,7 @@ struct BrokerStorageTests {
         #expect(place(3) == ["/a", "/c", "/a"])
         #expect(storage.directory(storage.directories[1].id) == nil)
         for directory in storage.directories { _ = directory.fail() }
-        #expect(storage.place() == nil)
+        #expect(storage.chooseLogDirectory() == nil)
     }
 
     @Test func `a removed log's entries are cleared only by a checkpoint started after removal`()

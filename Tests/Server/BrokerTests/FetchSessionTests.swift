@@ -8,8 +8,8 @@ import Testing
 
 @Suite("Fetch sessions")
 struct FetchSessionTests {
-    private func target(_ partition: Int32, from offset: Offset = 0) -> FetchTarget {
-        FetchTarget(
+    private func target(_ partition: Int32, from offset: Offset = 0) -> FetchPartitionParams {
+        FetchPartitionParams(
             key: FetchKey(topic: .name("orders"), partition: partition), fetchOffset: offset,
             maxBytes: 1000, currentLeaderEpoch: .none, lastFetchedEpoch: .none)
     }
@@ -35,16 +35,16 @@ struct FetchSessionTests {
         let it = session(0..<2)
         it.remove(target(0).key)
         it.remove(target(1).key)
-        #expect(it.targets.isEmpty && it.order().isEmpty)
+        #expect(it.targets.isEmpty && it.readOrder().isEmpty)
     }
 
     @Test func `a fetch session rotates its order to start after the last served partition`() {
         let it = session(0..<3)
-        #expect(it.order() == [0, 1, 2])
+        #expect(it.readOrder() == [0, 1, 2])
         it.recordLastServed(0)
-        #expect(it.order() == [1, 2, 0])
+        #expect(it.readOrder() == [1, 2, 0])
         it.recordLastServed(2)
-        #expect(it.order() == [0, 1, 2])
+        #expect(it.readOrder() == [0, 1, 2])
     }
 
     @Test func `a fetch session tracks the last sent high watermark if the fetcher reports one`() {

@@ -28,7 +28,7 @@ struct FileDescriptorLimiterTests {
     }
 
     private func fetch(from offset: Offset) -> FetchPartitionResult {
-        let target = FetchTarget(
+        let target = FetchPartitionParams(
             key: FetchKey(topic: .name("orders"), partition: 0), fetchOffset: offset,
             maxBytes: 1000, currentLeaderEpoch: .none, lastFetchedEpoch: .none)
         return replica.partition.read(

@@ -173,14 +173,14 @@ struct FollowerDiskFullTests {
         let replica = try VirtualReplica(0)
         replica.lead(by: 2, in: 1)
         let batch = try VirtualReplica.batch(of: 10, from: 0)
-        try replica.partition.restart(at: 5)
+        try replica.partition.truncateFullyAndStart(at: 5)
         replica.disk.writesUntilFull = 0
         #expect(throws: LogError.self) { try replica.partition.appendFetched(batch) }
         #expect(replica.partition.follower?.logEnd == replica.partition.log.logEndOffset)
         // The leader can change before space becomes available.
         replica.lead(by: 3, in: 2)
         replica.disk.writesUntilFull = .max
-        try replica.partition.restart(at: 5)
+        try replica.partition.truncateFullyAndStart(at: 5)
         try replica.partition.appendFetched(batch)
         #expect(replica.partition.log.logStartOffset == 5)
         #expect(replica.partition.follower?.logEnd == 10)

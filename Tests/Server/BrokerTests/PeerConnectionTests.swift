@@ -66,7 +66,7 @@ struct PeerConnectionTests {
         network.servers[9092] = { frame, reply in server.handle(frame, reply) }
         connection = PeerConnection(
             host: "localhost", port: 9092, clientID: "test", loop: loop, transport: network,
-            security: PeerSecurity(clusterID: "ours").expecting(BrokerID(2)))
+            security: PeerSecurity(clusterID: "ours").withExpectedNodeID(BrokerID(2)))
     }
 
     private func send<Request: RequestMessage>(

@@ -150,7 +150,7 @@ struct ResponseLimitTests {
         let response = DescribeGroupsResponse(
             groups: Array(repeating: .init(members: [member]), count: 200))
         let size = try encodeResponse(response, version: 5, correlationID: 1).count
-        func encode(sizeMax: Int) throws -> BoundedEncoding {
+        func encode(sizeMax: Int) throws -> BoundedEncodingResult {
             try encodeOrMeasureResponse(
                 response, version: 5, correlationID: 1, retainedMax: 1_024, sizeMax: sizeMax)
         }
@@ -218,7 +218,7 @@ struct TurnSchedulerTests {
         private var posted: [@Sendable () -> Void] = []
 
         func post(_ work: @escaping @Sendable () -> Void) { posted.append(work) }
-        func atEndOfTurn(_ work: @escaping () -> Void) { work() }
+        func atEndOfIteration(_ work: @escaping () -> Void) { work() }
         func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
             TimerID(rawValue: 0)
         }

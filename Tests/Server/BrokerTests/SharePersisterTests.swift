@@ -52,7 +52,7 @@ struct SharePersisterTests {
     }
 
     @Test func `the share coordinator's batch limit covers a share partition's in-flight state`() {
-        #expect(SharePartition.runsMax <= ShareCoordinatorShard.batchesMax)
+        #expect(SharePartition.inFlightRecordsMax <= ShareCoordinatorShard.batchesMax)
     }
 
     @Test func `a share state request completes immediately if it is empty or the queue is full`()

@@ -142,7 +142,7 @@ struct LogLoadingTests {
     /// The power failed before the log's first sync, and its directory was offline when the topic was recreated.
     @Test func `a never-synced duplicate log without a topic ID is renamed as stray`() throws {
         let key = try makeDuplicateLogs()
-        #expect(try start().fault == nil)
+        #expect(try start().errorMessage == nil)
         #expect(shard.replicaManager.partitions[key]?.directory === directories[0].handle)
         let names = try disk.list("/other").filter(\.isDirectory).map(\.name)
         #expect(names.count == 1)
@@ -163,7 +163,7 @@ struct LogLoadingTests {
         if wasSynced {
             try directories[0].directory.write(.recoveryPoint, [TopicPartition("events", 0): 1])
         }
-        #expect(try start().fault == nil)
+        #expect(try start().errorMessage == nil)
         #expect(shard.replicaManager.partitions.isEmpty)
         let names = try disk.list("/data").filter(\.isDirectory).map(\.name)
         #expect(names.contains("events-0") == wasSynced)
@@ -175,7 +175,7 @@ struct LogLoadingTests {
     {
         _ = try makeDuplicateLogs()
         try directories[1].directory.write(.recoveryPoint, [TopicPartition("events", 0): 7])
-        #expect(try start().fault?.contains("/other/events-0") == true)
+        #expect(try start().errorMessage?.contains("/other/events-0") == true)
         #expect(disk.exists("/other/events-0"))
     }
 
@@ -187,7 +187,7 @@ struct LogLoadingTests {
         disk.write(
             Array("version: 0\ntopic_id: \(key.topicID)".utf8),
             to: "/other/events-0/partition.metadata")
-        #expect(try start().fault == nil)
+        #expect(try start().errorMessage == nil)
         #expect(
             shard.replicaManager.maintenance.offsets(.logStart).count == 2,
             "Both logs keep their checkpoint entries.")

@@ -40,15 +40,15 @@ struct DiskTests {
         let file = try write("")
         var expected: [UInt8] = []
         for round in 0..<500 {
-            if random.below(20) == 0 {
-                let size = random.below(expected.count + 100)
+            if random.nextInt(20) == 0 {
+                let size = random.nextInt(expected.count + 100)
                 expected = Array(expected.prefix(size))
                 expected += Array(repeating: 0, count: size - expected.count)
                 try file.truncate(to: Int64(size))
             }
-            let isAppended = random.below(4) > 0
-            let start = isAppended ? expected.count : random.below(expected.count + 50)
-            let bytes = Array(repeating: UInt8(truncatingIfNeeded: round), count: random.below(64))
+            let isAppended = random.nextInt(4) > 0
+            let start = isAppended ? expected.count : random.nextInt(expected.count + 50)
+            let bytes = Array(repeating: UInt8(truncatingIfNeeded: round), count: random.nextInt(64))
             let end = start + bytes.count
             if !bytes.isEmpty, end > expected.count {
                 expected += Array(repeating: 0, count: end - expected.count)

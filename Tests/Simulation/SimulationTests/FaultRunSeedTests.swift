@@ -6,7 +6,7 @@ import Testing
 struct FaultRunSeedTests {
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `a fault injection simulation violates no invariant`(seed: UInt64) {
-        let run = FaultRun(seed: seed)
+        let run = FaultInjectionScenario(seed: seed)
         run.execute()
         #expect(run.workloads[0].history.acknowledgedCount > 100)
         run.cluster.expectNoViolation()
@@ -14,12 +14,12 @@ struct FaultRunSeedTests {
 
     @Test
     func `a fault injection simulation produces identical traces only for identical seeds`() {
-        let first = FaultRun(seed: 21)
+        let first = FaultInjectionScenario(seed: 21)
         first.execute()
-        let again = FaultRun(seed: 21)
+        let again = FaultInjectionScenario(seed: 21)
         again.execute()
         #expect(first.cluster.time.trace == again.cluster.time.trace)
-        let other = FaultRun(seed: 22)
+        let other = FaultInjectionScenario(seed: 22)
         other.execute()
         #expect(first.cluster.time.trace != other.cluster.time.trace)
     }

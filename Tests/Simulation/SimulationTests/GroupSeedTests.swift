@@ -7,11 +7,11 @@ import Testing
 
 @Suite("Consumer group seeds")
 struct GroupSeedTests {
-    @Test(arguments: ConsumerGroupRun.Kind.allCases)
+    @Test(arguments: ConsumerGroupScenario.Kind.allCases)
     func `a consumer group simulation violates no invariant with any rebalance protocol`(
-        kind: ConsumerGroupRun.Kind
+        kind: ConsumerGroupScenario.Kind
     ) {
-        let run = ConsumerGroupRun(seed: 1, kind)
+        let run = ConsumerGroupScenario(seed: 1, kind)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.history.commitCount > 20 || kind == .streams)
@@ -19,16 +19,16 @@ struct GroupSeedTests {
     }
 
     @Test(arguments: 2..<6) func `a streams group simulation violates no invariant`(seed: UInt64) {
-        let run = ConsumerGroupRun(seed: seed, .streams)
+        let run = ConsumerGroupScenario(seed: seed, .streams)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.history.assignmentCount > 12)
     }
 
     @Test func `a consumer group simulation produces the same trace for the same seed`() {
-        let first = ConsumerGroupRun(seed: 3)
+        let first = ConsumerGroupScenario(seed: 3)
         first.execute()
-        let again = ConsumerGroupRun(seed: 3, recordsTimeline: false)
+        let again = ConsumerGroupScenario(seed: 3, recordsTimeline: false)
         again.execute()
         #expect(first.cluster.time.trace == again.cluster.time.trace)
     }

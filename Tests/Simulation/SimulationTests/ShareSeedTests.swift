@@ -9,26 +9,26 @@ import Testing
 struct ShareSeedTests {
     @Test(arguments: 1...2 as ClosedRange<UInt64>)
     func `a share group simulation violates no invariant`(seed: UInt64) {
-        let run = ShareGroupRun(seed: seed)
+        let run = ShareGroupScenario(seed: seed)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.history.doneCount > 100)
     }
 
     @Test func `a share group simulation produces the same trace for the same seed`() {
-        let first = ShareGroupRun(seed: 5)
+        let first = ShareGroupScenario(seed: 5)
         first.execute()
-        let again = ShareGroupRun(seed: 5, recordsTimeline: false)
+        let again = ShareGroupScenario(seed: 5, recordsTimeline: false)
         again.execute()
         #expect(first.cluster.time.trace == again.cluster.time.trace)
     }
 
     /// The state may be persisted, wholly or partly, without the leader receiving a response.
-    @Test(arguments: ShareGroupRun.FaultTarget.allCases)
+    @Test(arguments: ShareGroupScenario.FaultTarget.allCases)
     func `a share group simulation violates no invariant when a broker fails during a state write`(
-        victim: ShareGroupRun.FaultTarget
+        victim: ShareGroupScenario.FaultTarget
     ) {
-        let run = ShareGroupRun(seed: 11, victim)
+        let run = ShareGroupScenario(seed: 11, victim)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.stateWriteFaultCount > 1)

@@ -26,7 +26,7 @@ struct SimulatorOptionsTests {
             order?.configs == [
                 SimulationConfig(5, .faults, .init(nodeCount: 7, faultTime: .seconds(60)))
             ])
-        #expect(SimulatorOptions(["5"])?.configs.first?.size == FaultRun.Size())
+        #expect(SimulatorOptions(["5"])?.configs.first?.size == FaultInjectionScenario.Size())
     }
 
     @Test(arguments: [["--nodes"], ["--nodes", "2"], ["--nodes", "x"], ["--seconds", "0"]])

@@ -16,7 +16,7 @@ struct SlownessTests {
     func `the cluster stays available and fails over while all nodes are slow`(
         slowness: SlowdownCondition
     ) {
-        let run = SlowClusterRun(seed: 1, slowness)
+        let run = SlowClusterScenario(seed: 1, slowness)
         run.execute()
         run.cluster.expectNoViolation()
     }

@@ -6,7 +6,7 @@ import Testing
 struct TransactionSeedTests {
     @Test(arguments: [1, 2] as [UInt64])
     func `a transaction simulation violates no invariant`(seed: UInt64) {
-        let run = TransactionRun(seed: seed)
+        let run = TransactionScenario(seed: seed)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.history.commitCount > 20)

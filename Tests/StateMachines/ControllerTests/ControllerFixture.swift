@@ -42,7 +42,7 @@ struct ControllerFixture {
         let position = MetadataPosition(
             lastOffset: nextOffset - 1, term: 1, timestamp: 0)
         do {
-            controller.accept(try controller.check(records), endingAt: position, now: now)
+            controller.applyAppendedRecords(try controller.check(records), endingAt: position, now: now)
         } catch {
             preconditionFailure("generated records must pass validation: \(error)")
         }
@@ -55,7 +55,7 @@ struct ControllerFixture {
         while let (records, position) = uncommitted.first, position.lastOffset <= end {
             uncommitted.removeFirst()
             do {
-                try controller.committed(records, endingAt: position)
+                try controller.replayCommitted(records, endingAt: position)
             } catch {
                 preconditionFailure("accepted records must be replayable: \(error)")
             }

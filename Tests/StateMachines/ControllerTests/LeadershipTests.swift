@@ -45,7 +45,7 @@ struct LeadershipTests {
         let settings = ControllerSettings(nodeID: 101, clusterID: "cluster", broker: .init())
         var standby = Controller(settings, seed: 9)
         let position = MetadataPosition(lastOffset: cluster.nextOffset - 1, term: 1, timestamp: 0)
-        try standby.committed(cluster.log, endingAt: position)
+        try standby.replayCommitted(cluster.log, endingAt: position)
         #expect(standby.image == cluster.image)
         let bootstrap = BootstrapRecords.standard
         #expect(standby.becomeActive(term: 2, now: .zero, bootstrap: bootstrap).isEmpty)
@@ -62,7 +62,7 @@ struct LeadershipTests {
         topic.name = "half"
         topic.topicID = UUID(high: 1, low: 1)
         let position = MetadataPosition(lastOffset: 3, term: 1, timestamp: 0)
-        try controller.committed(
+        try controller.replayCommitted(
             BootstrapRecords.standard + [.beginTransaction(.init()), .topic(topic)],
             endingAt: position)
         let first = controller.becomeActive(term: 2, now: .zero, bootstrap: [])
@@ -143,8 +143,8 @@ struct RandomFailureTests {
             cluster.applyResult(cluster.controller.createTopics([topic], validateOnly: false))
         }
         for _ in 0..<250 {
-            let broker = brokers[random.below(brokers.count)]
-            switch random.below(15) {
+            let broker = brokers[random.nextInt(brokers.count)]
+            switch random.nextInt(15) {
             case 0: try cluster.heartbeat(broker, fence: true)
             case 1, 2, 3: try cluster.heartbeat(broker)
             case 4: try cluster.heartbeat(broker, shutdown: true)
@@ -154,15 +154,15 @@ struct RandomFailureTests {
                 try cluster.register(
                     cluster.request(
                         broker, incarnation: incarnation, directories: 2,
-                        previousEpoch: random.below(2) == 0 ? epoch : .none))
+                        previousEpoch: random.nextInt(2) == 0 ? epoch : .none))
                 incarnation += 1
             case 6, 7, 8: try alterRandomISR(&cluster, &random)
             case 9:
                 _ = try cluster.advanceTime(
-                    .milliseconds(100 + Int(random.below(3)) * 1_000), alive: [broker])
+                    .milliseconds(100 + Int(random.nextInt(3)) * 1_000), alive: [broker])
             case 10:
                 cluster.applyResult(
-                    cluster.controller.electLeaders(of: nil, isUnclean: random.below(4) == 0))
+                    cluster.controller.electLeaders(of: nil, isUnclean: random.nextInt(4) == 0))
             case 11, 12: reassignRandomPartition(among: brokers, &cluster, &random)
             case 13:
                 cluster.applyResult(try cluster.controller.unregisterBroker(broker))
@@ -171,7 +171,7 @@ struct RandomFailureTests {
                 incarnation += 1
             default:
                 try cluster.heartbeat(
-                    broker, offline: [ControllerFixture.directory(broker, UInt64(random.below(2)))])
+                    broker, offline: [ControllerFixture.directory(broker, UInt64(random.nextInt(2)))])
             }
             #expect(cluster.violations == [])
         }
@@ -185,22 +185,22 @@ struct RandomFailureTests {
     private func reassignRandomPartition(
         among brokers: [BrokerID], _ cluster: inout ControllerFixture, _ random: inout PRNG
     ) {
-        let place = TopicPartition("t\(random.below(4))", Int32(random.below(5)))
-        let first = random.below(brokers.count)
-        let target = (0...random.below(3)).map { brokers[(first + $0) % brokers.count] }
-        let requested = ReassignmentRequest(place, to: random.below(3) == 0 ? nil : target)
+        let place = TopicPartition("t\(random.nextInt(4))", Int32(random.nextInt(5)))
+        let first = random.nextInt(brokers.count)
+        let target = (0...random.nextInt(3)).map { brokers[(first + $0) % brokers.count] }
+        let requested = ReassignmentRequest(place, to: random.nextInt(3) == 0 ? nil : target)
         cluster.applyResult(cluster.controller.reassign([requested], mayChangeFactor: true))
     }
 
     /// Sends an AlterPartition request with current epochs and a random ISR for a random partition.
     private func alterRandomISR(_ cluster: inout ControllerFixture, _ random: inout PRNG) throws {
-        let topic: Identifier = "t\(random.below(4))"
-        let number = Int32(random.below(5))
+        let topic: Identifier = "t\(random.nextInt(4))"
+        let number = Int32(random.nextInt(5))
         guard let partition = cluster.partition(topic, number), let leader = partition.leader else {
             return
         }
-        let others = partition.replicas.filter { $0 != leader && random.below(2) == 0 }
-        let isRecovering = partition.recoveryState == .recovering && random.below(2) == 0
+        let others = partition.replicas.filter { $0 != leader && random.nextInt(2) == 0 }
+        let isRecovering = partition.recoveryState == .recovering && random.nextInt(2) == 0
         try cluster.alter(
             topic, number, isr: [leader] + (isRecovering ? [] : others),
             recovery: isRecovering ? 1 : 0)

@@ -222,7 +222,7 @@ struct TopicTests {
         var next = Controller(settings, seed: 9)
         let position = MetadataPosition(
             lastOffset: cluster.nextOffset - 2, term: 1, timestamp: 0)
-        try next.committed(cluster.log.dropLast(), endingAt: position)
+        try next.replayCommitted(cluster.log.dropLast(), endingAt: position)
         #expect(next.committedImage.topic(named: "large") == nil)
     }
 

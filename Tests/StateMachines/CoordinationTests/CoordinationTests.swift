@@ -21,7 +21,7 @@ struct DeadlineQueueTests {
         var queue = DeadlineQueue<Int>()
         var list: [(due: Int64, number: Int)] = []
         for number in 0..<500 {
-            let due = Int64(random.below(100))
+            let due = Int64(random.nextInt(100))
             queue.add(number, at: Instant(nanoseconds: due))
             list.append((due, number))
         }

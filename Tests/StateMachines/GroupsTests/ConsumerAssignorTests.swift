@@ -94,10 +94,10 @@ struct ConsumerAssignorTests {
         var random = PRNG(seed: seed)
         let names: [Identifier] = ["x", "y", "z"]
         let topics = (1...3).map { place in
-            let count = 1 + random.below(12)
+            let count = 1 + random.nextInt(12)
             return topic(
                 UInt64(place), Int32(count),
-                racks: (0..<count).map { _ in Set((0..<2).map { _ in names[random.below(3)] }) })
+                racks: (0..<count).map { _ in Set((0..<2).map { _ in names[random.nextInt(3)] }) })
         }
         func assign(_ current: [Identifier: PartitionSet]) -> [Identifier: PartitionSet] {
             let members = (0..<4).map { number in
@@ -144,11 +144,11 @@ struct ConsumerAssignorTests {
     func `both assignors assign every subscribed partition to exactly one subscriber`(seed: UInt64)
     {
         var random = PRNG(seed: seed)
-        let topics = (1...4).map { topic(UInt64($0), Int32(1 + random.below(20))) }
+        let topics = (1...4).map { topic(UInt64($0), Int32(1 + random.nextInt(20))) }
         var before: [Identifier: PartitionSet] = [:]
         for _ in 0..<10 {
-            let members = (0..<1 + random.below(6)).map { number in
-                let some = topics.filter { _ in random.below(3) > 0 }
+            let members = (0..<1 + random.nextInt(6)).map { number in
+                let some = topics.filter { _ in random.nextInt(3) > 0 }
                 return member("m\(number)", some, current: before["m\(number)"] ?? PartitionSet())
             }
             let taken = topics.filter { one in members.contains { $0.topics.contains(one.id) } }

@@ -236,7 +236,7 @@ struct ConsumerGroupTests {
             $0.pattern = "t.*"
         }
         fixture.perform(
-            fixture.shard.resolved(
+            fixture.shard.applyResolvedRegexes(
                 "g", [("t.*", ["t"])], version: 1, now: fixture.now, time: fixture.time))
         for _ in 0..<2 {
             fixture.sendHeartbeat(&one)
@@ -259,7 +259,7 @@ struct ConsumerGroupTests {
         fixture.sendHeartbeat(&one) { $0.pattern = "t.*" }
         func found() {
             fixture.perform(
-                fixture.shard.resolved(
+                fixture.shard.applyResolvedRegexes(
                     "g", [("t.*", ["t"])], version: 1, now: fixture.now, time: fixture.time))
         }
         found()
@@ -286,7 +286,7 @@ struct ConsumerGroupTests {
         #expect(fixture.shard.patterns(of: "g").map(\.pattern) == ["t.*"])
         func found(_ topics: [Identifier]) {
             fixture.perform(
-                fixture.shard.resolved(
+                fixture.shard.applyResolvedRegexes(
                     "g", [("t.*", topics), ("old", ["u"])], version: 1, now: fixture.now,
                     time: fixture.time))
         }
@@ -429,19 +429,19 @@ struct ConsumerGroupTests {
         var consumers: [FakeConsumer] = []
         for step in 0..<150 {
             fixture.advanceTime(.milliseconds(100))
-            switch random.below(12) {
+            switch random.nextInt(12) {
             case 0 where consumers.count < 5:
                 consumers.append(FakeConsumer(id: "m\(step)"))
             case 1 where !consumers.isEmpty:
-                var removed = consumers.remove(at: random.below(consumers.count))
+                var removed = consumers.remove(at: random.nextInt(consumers.count))
                 if removed.epoch > 0 { fixture.sendHeartbeat(&removed) { $0.epoch = -1 } }
-            case 2 where random.below(4) == 0:
+            case 2 where random.nextInt(4) == 0:
                 fixture = fixture.failOver()
             default:
                 guard !consumers.isEmpty else { continue }
-                let index = random.below(consumers.count)
+                let index = random.nextInt(consumers.count)
                 let topics: [Identifier]? =
-                    random.below(8) == 0 ? [["t"], ["t", "u"], ["u"]][random.below(3)] : nil
+                    random.nextInt(8) == 0 ? [["t"], ["t", "u"], ["u"]][random.nextInt(3)] : nil
                 fixture.sendHeartbeat(&consumers[index], topics: topics)
                 #expect(consumers[index].error == .none, "step \(step)")
                 let targetEpoch = fixture.shard.describeConsumer("g")?.targetEpoch ?? 0
@@ -463,8 +463,8 @@ struct ConsumerGroupTests {
         _ member: FakeConsumer, _ fixture: GroupCoordinatorFixture, _ random: inout PRNG
     ) {
         let key = PartitionKey(
-            TopicID(UUID(high: 9, low: 1)), Int32(truncatingIfNeeded: random.below(13)))
-        let old = Int32(truncatingIfNeeded: random.below(Int(member.epoch)))
+            TopicID(UUID(high: 9, low: 1)), Int32(truncatingIfNeeded: random.nextInt(13)))
+        let old = Int32(truncatingIfNeeded: random.nextInt(Int(member.epoch)))
         let response = fixture.commit("g", MemberIdentity(member.id, generation: old), key: key)
         if response == .offsets([.none]) {
             #expect(fixture.shard.consumers.groups["g"]?.owner(of: key) == member.id)

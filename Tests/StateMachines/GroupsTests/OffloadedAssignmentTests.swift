@@ -239,14 +239,14 @@ struct OffloadedAssignmentTests {
     {
         let count = GroupCoordinatorShard.batchMax + 1
         var log: [GroupCoordinatorFixture.LogEntry] = [
-            .record(ConsumerGroupRecordFactory.group("g", epoch: 1, hash: 0), in: nil)
+            .record(ConsumerGroupRecordFactory.groupEpochRecord("g", epoch: 1, hash: 0), in: nil)
         ]
         for number in 0..<count {
             var member = ConsumerMember(id: "m\(number)")
             member.topics = ["t"]
             for record in [
-                ConsumerGroupRecordFactory.member("g", member),
-                ConsumerGroupRecordFactory.current("g", member),
+                ConsumerGroupRecordFactory.memberRecord("g", member),
+                ConsumerGroupRecordFactory.currentAssignmentRecord("g", member),
             ] {
                 log.append(.record(record, in: nil))
             }

@@ -238,7 +238,7 @@ struct ShareGroupTests {
         #expect(fixture.shareConsumer("one").epoch < 5)
         var deleted = DeletedShareGroups()
         deleted.add("other", lastEpoch: 40)
-        #expect(deleted.epochBeforeFirst(of: "s", at: fixture.time) == 0)
+        #expect(deleted.initialEpoch(of: "s", at: fixture.time) == 0)
     }
 
     @Test func `a recreated share group's epoch stays below 2^24, as librdkafka requires`() {
@@ -246,10 +246,10 @@ struct ShareGroupTests {
         var deleted = DeletedShareGroups()
         deleted.add("compacted", lastEpoch: 0)
         deleted.add("large", lastEpoch: 62_000_000)
-        let first = deleted.epochBeforeFirst(of: "compacted", at: time)
+        let first = deleted.initialEpoch(of: "compacted", at: time)
         #expect((1 << 20..<1 << 24).contains(first))
-        #expect(deleted.epochBeforeFirst(of: "compacted", at: time + .seconds(9)) != first)
-        #expect(deleted.epochBeforeFirst(of: "large", at: time) == 0)
+        #expect(deleted.initialEpoch(of: "compacted", at: time + .seconds(9)) != first)
+        #expect(deleted.initialEpoch(of: "large", at: time) == 0)
     }
 
     @Test func `the coordinator retains the epochs of only a limited number of deleted share groups`() {
@@ -257,9 +257,9 @@ struct ShareGroupTests {
         for number in 0...2 * DeletedShareGroups.rememberedMin {
             deleted.add("\(number)", lastEpoch: 7)
         }
-        #expect(deleted.epochBeforeFirst(of: "0", at: Timestamp(0)) == 0)
+        #expect(deleted.initialEpoch(of: "0", at: Timestamp(0)) == 0)
         #expect(
-            deleted.epochBeforeFirst(of: "\(DeletedShareGroups.rememberedMin)", at: Timestamp(0))
+            deleted.initialEpoch(of: "\(DeletedShareGroups.rememberedMin)", at: Timestamp(0))
                 == 7)
     }
 

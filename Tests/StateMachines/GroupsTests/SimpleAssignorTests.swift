@@ -67,12 +67,12 @@ struct SimpleAssignorTests {
         var random = PRNG(seed: seed)
         var members: [AssignableMember] = []
         for round in 0..<12 {
-            let count = Int32(1 + random.below(12))
+            let count = Int32(1 + random.nextInt(12))
             let all = topics(count)
-            if members.count < 2 || random.below(3) > 0 {
+            if members.count < 2 || random.nextInt(3) > 0 {
                 members.append(member("m\(round)", 0))
             } else {
-                members.remove(at: random.below(members.count))
+                members.remove(at: random.nextInt(members.count))
             }
             let shares = SimpleAssignor(members, all).result
             let holders = Dictionary(grouping: shares.flatMap(\.keys)) { $0 }.mapValues(\.count)

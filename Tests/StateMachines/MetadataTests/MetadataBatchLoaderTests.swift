@@ -13,7 +13,7 @@ struct MetadataReplayTests {
         var random = PRNG(seed: seed)
         for step in 1...30 {
             let before = replay.published
-            let batch = try generator.log(1 + random.below(40))
+            let batch = try generator.log(1 + random.nextInt(40))
             try replay.replay(batch, endingAt: at(Int64(step)))
             let (after, delta) = replay.takeUpdate()
             #expect(delta.before == before)

@@ -14,7 +14,7 @@ struct MetadataImageTests {
         let log = try generator.log(600)
         var cuts = PRNG(seed: seed ^ 1)
         for _ in 0..<4 {
-            let cut = cuts.below(log.count)
+            let cut = cuts.nextInt(log.count)
             let head = try replayed(log[..<cut])
             var rebuilt = try replayed(head.snapshot()[...])
             #expect(rebuilt == head)

@@ -12,9 +12,9 @@ struct PersistentMapTests {
             var model: [Int32: Int] = [:]
             let range = [10, 100, 3_000][Int(seed % 3)]
             for step in 0..<6_000 {
-                let key = Int32(random.below(range))
+                let key = Int32(random.nextInt(range))
                 // The second half removes more than it adds, so the tree also shrinks.
-                if random.below(10) < (step < 3_000 ? 7 : 2) {
+                if random.nextInt(10) < (step < 3_000 ? 7 : 2) {
                     #expect(map.set(step, for: key) == model.updateValue(step, forKey: key))
                 } else {
                     #expect(map.remove(key) == model.removeValue(forKey: key))
@@ -44,8 +44,8 @@ struct PersistentMapTests {
         var model: [String: Int] = [:]
         var retained: [(PersistentMap<String, Int>, [String: Int])] = []
         for step in 0..<2_000 {
-            let key = "key-\(random.below(400))"
-            if random.below(3) == 0 {
+            let key = "key-\(random.nextInt(400))"
+            if random.nextInt(3) == 0 {
                 map.remove(key)
                 model[key] = nil
             } else {

@@ -90,12 +90,12 @@ struct ProducerSnapshotTests {
         var random = PRNG(seed: 98)
         for _ in 0..<5_000 {
             var bytes = Self.golden.array
-            for _ in 0..<(1 + random.below(6)) {
-                bytes[6 + random.below(bytes.count - 6)] = UInt8(random.below(256))
+            for _ in 0..<(1 + random.nextInt(6)) {
+                bytes[6 + random.nextInt(bytes.count - 6)] = UInt8(random.nextInt(256))
             }
             let forged = SharedBytes(bytes)
             forged.overwrite(forged.crc32c(6..<forged.count), at: 2)
-            guard var table = try? load(forged, at: Offset(Int64(random.below(300)))) else {
+            guard var table = try? load(forged, at: Offset(Int64(random.nextInt(300)))) else {
                 continue
             }
             table.removeExpired(now: 1_900_000_000_000)

@@ -83,12 +83,12 @@ struct ProducerStateTableModelTests {
         var end: Offset = 0
         var highWatermark: Offset = 0
         for _ in 0..<150 {
-            let id = ids[random.below(3)]
-            let epoch = max(0, (log.epoch(id) ?? 0) + [0, 0, 0, 0, 0, 0, 1, -1][random.below(8)])
-            if random.below(6) == 0 {
+            let id = ids[random.nextInt(3)]
+            let epoch = max(0, (log.epoch(id) ?? 0) + [0, 0, 0, 0, 0, 0, 1, -1][random.nextInt(8)])
+            if random.nextInt(6) == 0 {
                 let view = markerBatch(
                     id, epoch: max(epoch, log.epoch(id) ?? 0), at: end,
-                    isCommit: random.below(2) == 0)
+                    isCommit: random.nextInt(2) == 0)
                 let since = log.openSince(id)
                 let ended = try table.apply(view)
                 #expect(ended?.firstOffset == since)
@@ -108,8 +108,8 @@ struct ProducerStateTableModelTests {
                     end = header.nextOffset
                 }
             }
-            if random.below(5) == 0 {
-                highWatermark = highWatermark + Int64(random.below(Int(end - highWatermark) + 1))
+            if random.nextInt(5) == 0 {
+                highWatermark = highWatermark + Int64(random.nextInt(Int(end - highWatermark) + 1))
                 table.highWatermarkAdvanced(to: highWatermark)
             }
             #expect(
@@ -125,18 +125,18 @@ struct ProducerStateTableModelTests {
     ) -> RecordBatchHeader {
         let known = log.current(id)
         var sequence = known.last.map { ($0.lastSequence &+ 1) & .max } ?? (.max - 5)
-        var count = Int32(1 + random.below(4))
-        switch random.below(6) {
+        var count = Int32(1 + random.nextInt(4))
+        switch random.nextInt(6) {
         case 0 where !known.isEmpty:
-            let old = known[random.below(known.count)]
+            let old = known[random.nextInt(known.count)]
             (sequence, count) = (old.baseSequence, old.recordCount)
-        case 1: sequence = Int32(random.below(20))
+        case 1: sequence = Int32(random.nextInt(20))
         case 2: sequence = 0
         default: break
         }
         return dataBatch(
             id, epoch: epoch, at: end, sequence: sequence, count: count,
-            isTransactional: random.below(2) == 0 || log.openSince(id) != nil && random.below(4) > 0
+            isTransactional: random.nextInt(2) == 0 || log.openSince(id) != nil && random.nextInt(4) > 0
         )
     }
 

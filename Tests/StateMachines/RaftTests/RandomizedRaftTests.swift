@@ -30,7 +30,7 @@ struct RandomizedRaftTests {
         }
 
         mutating func step(faults: Bool) {
-            let roll = random.below(1000)
+            let roll = random.nextInt(1000)
             switch roll {
             case 0..<500: moveMessage(faults: faults)
             case 500..<700: syncSome()
@@ -42,54 +42,54 @@ struct RandomizedRaftTests {
 
         private mutating func moveMessage(faults: Bool) {
             guard !cluster.network.isEmpty else { return }
-            let at = random.below(min(cluster.network.count, 8))
-            if faults, random.below(20) == 0 {
+            let at = random.nextInt(min(cluster.network.count, 8))
+            if faults, random.nextInt(20) == 0 {
                 cluster.network.append(cluster.network[at])
-            } else if faults, random.below(30) == 0 {
-                if random.below(2) == 0 { cluster.network.remove(at: at) } else { cluster.fail(at) }
+            } else if faults, random.nextInt(30) == 0 {
+                if random.nextInt(2) == 0 { cluster.network.remove(at: at) } else { cluster.fail(at) }
                 return
             }
             cluster.deliver(at)
         }
 
         private mutating func syncSome() {
-            let index = random.below(size)
+            let index = random.nextInt(size)
             cluster.finishSync(index)
         }
 
         private mutating func appendSome() {
             value += 1
-            cluster.append(value, at: random.below(size))
+            cluster.append(value, at: random.nextInt(size))
         }
 
         private mutating func passTime() {
             let next = cluster.nextDeadline
             guard next != .distantFuture else { return }
-            let step = Duration.milliseconds(1 + random.below(stride))
+            let step = Duration.milliseconds(1 + random.nextInt(stride))
             cluster.advance(to: min(next, cluster.now + step))
         }
 
         private mutating func injectFault() {
-            let index = random.below(size)
-            switch random.below(8) {
+            let index = random.nextInt(size)
+            switch random.nextInt(8) {
             case 0, 1:
                 if cluster.nodes[index].raft != nil {
-                    cluster.crash(index, keeping: random.below(4))
+                    cluster.crash(index, keeping: random.nextInt(4))
                 }
             case 2, 3, 4:
                 for down in 0..<size where cluster.nodes[down].raft == nil {
                     cluster.start(down)
                 }
             case 5:
-                cluster.droppedLinks.insert([index, random.below(size)])
+                cluster.droppedLinks.insert([index, random.nextInt(size)])
             case 6: cluster.droppedLinks = []
             default:
-                if random.below(3) == 0 {
+                if random.nextInt(3) == 0 {
                     cluster.snapshot(index)
-                } else if random.below(4) == 0 {
+                } else if random.nextInt(4) == 0 {
                     cluster.apply(index) { $0.resign(now: $1, &$2) }
                 } else {
-                    cluster.loseConnection(of: index, to: random.below(size))
+                    cluster.loseConnection(of: index, to: random.nextInt(size))
                 }
             }
         }
@@ -98,22 +98,22 @@ struct RandomizedRaftTests {
         /// and may be invalid in the current state.
         mutating func changeVoters() {
             let leader = (0..<size).first { cluster.nodes[$0].raft?.isLeader == true }
-            let target = random.below(8) == 0 ? random.below(size) : leader ?? 0
-            let index = random.below(size)
+            let target = random.nextInt(8) == 0 ? random.nextInt(size) : leader ?? 0
+            let index = random.nextInt(size)
             if let wiped {
                 let former = ReplicaKey(
                     cluster.nodes[wiped].id, TestQuorum.directory(wiped + 1))
-                if random.below(2) == 0 {
+                if random.nextInt(2) == 0 {
                     cluster.remove(former, at: target)
                 } else {
                     cluster.add(wiped, at: target)
                 }
-            } else if random.below(4) == 0, isSettled {
+            } else if random.nextInt(4) == 0, isSettled {
                 if cluster.nodes[index].raft != nil { cluster.crash(index) }
                 cluster.wipe(index)
                 wiped = index
-            } else if random.below(2) == 0 {
-                cluster.add(index, at: target, waitsForCommit: random.below(4) > 0)
+            } else if random.nextInt(2) == 0 {
+                cluster.add(index, at: target, waitsForCommit: random.nextInt(4) > 0)
             } else {
                 cluster.remove(cluster.key(index), at: target)
             }
@@ -184,7 +184,7 @@ struct RandomizedRaftTests {
             var run = Run(voters: 3, observers: 2, joiners: 2, isDynamic: true, seed: seed)
             for _ in 0..<2500 {
                 run.step(faults: true)
-                if run.random.below(20) == 0 { run.changeVoters() }
+                if run.random.nextInt(20) == 0 { run.changeVoters() }
             }
             let hasHealed = run.heal()
             #expect(hasHealed, "Q15: seed \(seed) does not recover")

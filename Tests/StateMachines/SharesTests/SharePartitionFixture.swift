@@ -159,7 +159,7 @@ final class SharePartitionFixture {
 
     /// The in-flight batches, formatted as `first-last:state×deliveries`.
     var runs: [String] {
-        partition.runs.all.map { run in
+        partition.inFlightBatches.all.map { run in
             let state =
                 switch run.state {
                 case .available: "free"

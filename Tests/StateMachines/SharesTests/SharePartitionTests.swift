@@ -170,12 +170,12 @@ struct SharePartitionTests {
         var accepted: Set<Int64> = []
         var held: [Identifier: [AcquiredRecords]] = [:]
         for _ in 0..<3000 {
-            let member: Identifier = ["a", "b", "c"][random.below(3)]
-            if fixture.log.count < 60 { fixture.append(Int64(1 + random.below(9))) }
-            switch random.below(12) {
+            let member: Identifier = ["a", "b", "c"][random.nextInt(3)]
+            if fixture.log.count < 60 { fixture.append(Int64(1 + random.nextInt(9))) }
+            switch random.nextInt(12) {
             case 0, 1, 2, 3:
                 held[member, default: []] += fixture.fetchRecords(
-                    member, 1 + random.below(20), strict: random.below(2) == 0, batchSize: 5)
+                    member, 1 + random.nextInt(20), strict: random.nextInt(2) == 0, batchSize: 5)
             case 4, 5, 6, 7:
                 guard let records = held[member]?.popLast() else { continue }
                 let last = records.end.rawValue - 1
@@ -196,7 +196,7 @@ struct SharePartitionTests {
                 guard let records = held[member]?.popLast() else { continue }
                 fixture.acknowledge(
                     member, records.first.rawValue, records.first.rawValue, .release)
-            default: if random.below(20) == 0 { fixture = fixture.failOver() }
+            default: if random.nextInt(20) == 0 { fixture = fixture.failOver() }
             }
         }
         fixture.advanceTime(.seconds(30))

@@ -69,7 +69,7 @@ final class TransactionCoordinatorFixture {
         timeout: Duration = .seconds(60)
     ) -> TransactionReply? {
         submit { shard, fresh, ticket, time in
-            shard.initialize(
+            shard.initProducerID(
                 InitProducerIDParams(id, timeout: timeout, currentProducer: former),
                 newProducerID: fresh, ticket,
                 time: time)
@@ -89,7 +89,7 @@ final class TransactionCoordinatorFixture {
         _ partitions: [Int32], _ producer: Int64 = 100, _ epoch: Int16 = 0
     ) -> TransactionReply? {
         submit { shard, _, ticket, _ in
-            shard.verify(request(partitions, producer, epoch, 0), ticket)
+            shard.verifyPartitions(request(partitions, producer, epoch, 0), ticket)
         }
     }
 
@@ -106,7 +106,7 @@ final class TransactionCoordinatorFixture {
         commit: Bool, _ producer: Int64 = 100, _ epoch: Int16 = 0, bumpsEpoch: Bool = false
     ) -> TransactionReply? {
         submit { shard, fresh, ticket, time in
-            shard.end(
+            shard.endTransaction(
                 EndTransactionParams(
                     "t", TransactionalProducerIdentity(ProducerID(producer), epoch: epoch),
                     isCommit: commit,

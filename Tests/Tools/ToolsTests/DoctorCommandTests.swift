@@ -78,14 +78,14 @@ struct DoctorTests {
     }
 
     @Test func `doctor reports advertised addresses that do not reach their brokers`() {
-        let found = ClusterChecks.listeners(
+        let found = ClusterChecks.checkListeners(
             Self.snapshot {
                 $0.reachability = [
                     1: .advertisedAddressUnreachable(reason: "refused"), 2: .otherCluster("x"),
                     3: .otherNode,
                 ]
             })
-        let hanging = ClusterChecks.listeners(
+        let hanging = ClusterChecks.checkListeners(
             Self.snapshot { $0.reachability = [2: .unresponsive(reason: "mute")] })
         #expect(hanging.map(\.check) == ["silent-broker"])
         #expect(hanging[0].remedy.contains("process of broker 2"))
@@ -126,17 +126,17 @@ struct DoctorTests {
                 clusterID: "c", controllerID: 1, nodes: [Self.node(1), Self.node(2)])
             snapshot.topics = [Self.topic(leader: .none, isr: [], eligible: [3], offline: [3])]
         }
-        let found = ClusterChecks.leaderless(snapshot)
+        let found = ClusterChecks.checkOfflinePartitions(snapshot)
         #expect(found.map(\.evidence) == ["t-0 wait for broker 3"])
         #expect(
-            ClusterChecks.leaderless(
+            ClusterChecks.checkOfflinePartitions(
                 Self.snapshot { $0.topics = [Self.topic(leader: .none, isr: [], eligible: [])] }
             ).map(\.check) == ["leaderless"])
     }
 
     @Test func `doctor reports why a replica is out of sync`() {
         func causes(_ change: (inout ClusterSnapshot) -> Void) -> [String] {
-            ClusterChecks.underReplicated(
+            ClusterChecks.checkUnderReplicatedPartitions(
                 Self.snapshot {
                     $0.topics = [Self.topic(isr: [1, 2], offline: [3])]
                     change(&$0)

@@ -98,7 +98,7 @@ struct ProbeRoundTests {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.timeout)
         }
-        let evidence = ClusterChecks.listeners(snapshot).map(\.evidence)
+        let evidence = ClusterChecks.checkListeners(snapshot).map(\.evidence)
         #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
     }
 
@@ -138,7 +138,7 @@ struct ProbeRoundTests {
         let snapshot = DoctorTests.snapshot {
             $0.topics = [DoctorTests.topic(isr: [1, 2], minInSync: 3)]
         }
-        let report = DoctorReport(findings: ClusterChecks.underReplicated(snapshot), examined: [])
+        let report = DoctorReport(findings: ClusterChecks.checkUnderReplicatedPartitions(snapshot), examined: [])
         #expect(report.lines[0].hasSuffix("[under-replicated]"))
         #expect(report.lines[3].hasSuffix("[below-min-isr]"))
     }

@@ -12,7 +12,7 @@ import Testing
 @Suite("Client quotas in the configs tool")
 struct QuotaConfigsTests {
     private func subject(_ words: String...) throws -> [String]? {
-        try QuotaConfigs.subject(Arguments(words, flags: ConfigCommand.flags)).map { subject in
+        try QuotaConfigs.parseEntity(Arguments(words, flags: ConfigCommand.flags)).map { subject in
             subject.map { "\($0.row.plural) \($0.name ?? "*")" }
         }
     }
@@ -43,7 +43,7 @@ struct QuotaConfigsTests {
 
     @Test func `quotas are described in Kafka's format`() {
         let line = QuotaConfigs.line(
-            [QuotaEntityPart(.clientID, nil), QuotaEntityPart(.user, "ann")],
+            [QuotaEntityComponent(.clientID, nil), QuotaEntityComponent(.user, "ann")],
             [("consumer_byte_rate", 10_485_760), ("producer_byte_rate", 1024)])
         #expect(
             line
@@ -63,7 +63,7 @@ struct QuotaConfigsTests {
             (10_000_000, "1.0E7"), (-12_345_678, "-1.2345678E7"), (1e20, "1.0E20"),
             (0.001, "0.001"), (0.00025, "2.5E-4"), (1.5e-7, "1.5E-7"),
         ]
-        for (value, text) in cases { #expect(TextFormatting.java(value) == text) }
+        for (value, text) in cases { #expect(TextFormatting.javaDoubleString(value) == text) }
     }
 }
 

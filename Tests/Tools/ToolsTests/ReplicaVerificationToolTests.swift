@@ -94,9 +94,9 @@ struct ReplicaComparisonTests {
 @Suite("Output of martlet verify")
 struct ReplicaVerificationOutputTests {
     @Test func `verify compares the offset range that all replicas have in common`() {
-        #expect(ReplicaVerification.common([2..<9, 0..<7, 4..<8]) == 4..<7)
-        #expect(ReplicaVerification.common([5..<9, 0..<3]) == 5..<5)
-        #expect(ReplicaVerification.common([]).isEmpty)
+        #expect(ReplicaVerification.intersection([2..<9, 0..<7, 4..<8]) == 4..<7)
+        #expect(ReplicaVerification.intersection([5..<9, 0..<3]) == 5..<5)
+        #expect(ReplicaVerification.intersection([]).isEmpty)
     }
 
     @Test func `verify prints the matching offset range or each difference`() {

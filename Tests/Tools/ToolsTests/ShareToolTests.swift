@@ -157,7 +157,7 @@ struct ShareToolTests {
                 """)
         let arguments = try Arguments(
             [], flags: ConsoleShareConsumer.flags.filter { !$0.isRequired })
-        let settings = try ShareConfiguration.named("group", else: "x", arguments, properties)
+        let settings = try ShareConfiguration.fromArguments("group", else: "x", arguments, properties)
         #expect(settings.groupID == "mail")
         #expect(settings.maxPollRecords == 7)
         #expect(settings.acquireMode == .recordLimit)
@@ -165,7 +165,7 @@ struct ShareToolTests {
         let other = try Arguments(
             ["--group", "post"], flags: ConsoleShareConsumer.flags.filter { !$0.isRequired })
         #expect(throws: ToolFailure.self) {
-            try ShareConfiguration.named("group", else: "x", other, properties)
+            try ShareConfiguration.fromArguments("group", else: "x", other, properties)
         }
     }
 }

@@ -60,9 +60,9 @@ struct StorageFormatTests {
     }
 
     @Test func `each directory is classified as a data, metadata or dynamic quorum directory`() {
-        #expect(Self.format([]).purpose(of: "/d") == .metadata)
-        #expect(Self.format([]).purpose(of: "/e") == .data)
-        #expect(Self.format([1, 2]).purpose(of: "/d") == .dynamicVoter)
-        #expect(Self.format([2]).purpose(of: "/d") == .dynamicMetadata)
+        #expect(Self.format([]).directoryRole(of: "/d") == .metadata)
+        #expect(Self.format([]).directoryRole(of: "/e") == .data)
+        #expect(Self.format([1, 2]).directoryRole(of: "/d") == .dynamicVoter)
+        #expect(Self.format([2]).directoryRole(of: "/d") == .dynamicMetadata)
     }
 }

@@ -17,7 +17,7 @@ struct FormatTests {
 
     @Test func `table columns are padded to the widest cell and end with a tab`() {
         #expect(
-            TextFormatting.tabbed([["a", "bb"], ["ccc", "d"]]) == ["a  \tbb\t", "ccc\td \t"])
+            TextFormatting.tabSeparatedTable([["a", "bb"], ["ccc", "d"]]) == ["a  \tbb\t", "ccc\td \t"])
     }
 
     @Test func `timestamps are formatted as in Kafka's performance tools`() {
@@ -40,7 +40,7 @@ struct FormatTests {
         var latency = LatencyHistogram()
         latency.add(2, times: 1_000)
         #expect(
-            ProducerPerfRun.total(latency, 1_048_576, .seconds(2), "records sent")
+            ProducerPerfRun.summaryLine(latency, 1_048_576, .seconds(2), "records sent")
                 == "1000 records sent, 500.000000 records/sec (0.50 MB/sec), 2.00 ms avg latency, "
                 + "2.00 ms max latency, 2 ms 50th, 2 ms 95th, 2 ms 99th, 2 ms 99.9th.")
     }

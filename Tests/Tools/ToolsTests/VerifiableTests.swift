@@ -79,8 +79,8 @@ struct VerifiableTests {
 
     @Test func `the verifiable producer honors the throughput and create time options`() throws {
         let plan = try plan("--throughput", "10", "--message-create-time", "1000")
-        #expect(plan.allowed(after: .zero) == 1)
-        #expect(plan.allowed(after: .milliseconds(950)) == 10)
+        #expect(plan.allowedRecordCount(after: .zero) == 1)
+        #expect(plan.allowedRecordCount(after: .milliseconds(950)) == 10)
         #expect(plan.record(3, after: .milliseconds(40)).timestamp == 1_040)
         #expect(plan.limit == nil)
     }

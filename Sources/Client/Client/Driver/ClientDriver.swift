@@ -219,7 +219,7 @@ extension ClientDriver {
     }
 
     /// Sets whether partition revocation waits for `rebalanceListenerFinished`.
-    public func setListening(_ isListening: Bool) { core.setListening(isListening) }
+    public func setHasRebalanceListener(_ isListening: Bool) { core.setHasRebalanceListener(isListening) }
 
     /// Records that the rebalance listener has handled the last event.
     public func rebalanceListenerFinished() {
@@ -240,7 +240,7 @@ extension ClientDriver {
     func scheduleAdvance() {
         guard !isAdvanceDue else { return }
         isAdvanceDue = true
-        runtime.loop.atEndOfTurn { [self] in
+        runtime.loop.atEndOfIteration { [self] in
             isAdvanceDue = false
             core.wallTime = runtime.loop.wallTime
             core.advance(to: now)

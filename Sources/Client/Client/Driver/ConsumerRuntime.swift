@@ -76,14 +76,14 @@ final class ConsumerRuntime {
     func nextEvent(_ completion: @escaping RebalanceEventQueue.Completion) {
         // Check `hasEnded` rather than `isClosed`, because a closing member still waits for the listener.
         guard !hasEnded else { return completion(nil) }
-        driver.setListening(true)
+        driver.setHasRebalanceListener(true)
         if listener.isHandlingEvent { driver.rebalanceListenerFinished() }
         listener.wait(completion)
     }
 
     /// Unregisters the rebalance listener, so that rebalances no longer wait for it.
     func stopListening() {
-        driver.setListening(false)
+        driver.setHasRebalanceListener(false)
         driver.rebalanceListenerFinished()
     }
 

@@ -25,13 +25,13 @@ final class ProducerRuntime {
         driver = ClientDriver(configuration, producer: producer, runtime: runtime)
         driver.onDelivery = { [unowned self] in delivered($0) }
         driver.onBufferAvailable = { [unowned self] in admitBlocked() }
-        driver.onFlushed = { [unowned self] in flushed() }
+        driver.onFlushed = { [unowned self] in completeFlushes() }
     }
 
-    func take(_ given: [PendingSend]) {
+    func enqueueSends(_ given: [PendingSend]) {
         for item in given {
             // To preserve order, queue behind any record that is already blocked.
-            guard blocked.isEmpty, admit(item) else {
+            guard blocked.isEmpty, tryAppend(item) else {
                 blocked.append((item, runtime.loop.now + blockMax))
                 continue
             }
@@ -40,7 +40,7 @@ final class ProducerRuntime {
     }
 
     /// Appends the record to the buffer or fails it. Returns false if the buffer is full.
-    private func admit(_ item: PendingSend) -> Bool {
+    private func tryAppend(_ item: PendingSend) -> Bool {
         let token = nextToken
         do {
             guard try driver.send(item.record, token: token) == .appended else { return false }
@@ -56,11 +56,11 @@ final class ProducerRuntime {
     private func admitBlocked() {
         var admitted = 0
         for item in blocked {
-            guard admit(item.given) else { break }
+            guard tryAppend(item.given) else { break }
             admitted += 1
         }
         blocked.removeFirst(admitted)
-        flushed(onlyIfIdle: true)
+        completeFlushes(onlyIfIdle: true)
     }
 
     // MARK: Timeouts
@@ -82,7 +82,7 @@ final class ProducerRuntime {
             item.given.onAppended?()
         }
         armBlockTimer()
-        flushed(onlyIfIdle: true)
+        completeFlushes(onlyIfIdle: true)
     }
 
     // MARK: Completion, flush and close
@@ -111,7 +111,7 @@ final class ProducerRuntime {
 
     /// Completes the pending flushes, unless records are still blocked on buffer space. A flush covers those records
     /// too.
-    private func flushed(onlyIfIdle: Bool = false) {
+    private func completeFlushes(onlyIfIdle: Bool = false) {
         guard !flushes.isEmpty else { return }
         guard blocked.isEmpty, completions.isEmpty || !onlyIfIdle else {
             if !onlyIfIdle { driver.flush() }
@@ -131,6 +131,6 @@ final class ProducerRuntime {
         blocked = []
         if let blockTimer { runtime.loop.cancelTimer(blockTimer) }
         blockTimer = nil
-        flushed(onlyIfIdle: true)
+        completeFlushes(onlyIfIdle: true)
     }
 }

@@ -18,11 +18,11 @@ extension ConsumerStateMachine {
         var isChanged = false
         for index in cursors.indices {
             let isHeld = held.contains(cursors[index].partition)
-            if isHeld, !cursors[index].isHeld {
+            if isHeld, !cursors[index].isPendingRevocation {
                 cursors[index].dropFetched()
                 isChanged = true
             }
-            cursors[index].isHeld = isHeld
+            cursors[index].isPendingRevocation = isHeld
         }
         guard isChanged else { return }
         chunks.removeAll { held.contains($0.chunk.partition) }
@@ -84,7 +84,7 @@ extension ConsumerStateMachine {
     }
 
     /// Returns the offsets up to which the application has processed these partitions.
-    func consumed(_ partitions: [TopicPartition]) -> [TopicPartition: CommittedOffset] {
+    func consumedOffsets(_ partitions: [TopicPartition]) -> [TopicPartition: CommittedOffset] {
         offsets(partitions) { ($0.consumed, $0.consumedEpoch) }
     }
 

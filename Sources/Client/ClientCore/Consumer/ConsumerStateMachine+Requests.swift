@@ -32,7 +32,7 @@ extension ConsumerStateMachine {
 
     /// Returns the partition's metadata if it has a leader and is not backing off. Requests a metadata refresh if the
     /// partition or its leader is unknown.
-    private func target(
+    private func fetchableMetadata(
         of cursor: PartitionPosition, network: inout NetworkClient, metadata: inout MetadataCache,
         now: Instant
     ) -> CachedPartitionMetadata? {
@@ -72,7 +72,7 @@ extension ConsumerStateMachine {
                 continue
             }
             guard
-                let view = target(
+                let view = fetchableMetadata(
                     of: cursors[index], network: &network, metadata: &metadata, now: now),
                 listOffsetsRequests[view.leader] == nil
             else { continue }
@@ -141,11 +141,11 @@ extension ConsumerStateMachine {
         let limit = configuration.partitionMaxBytes
         for index in cursors.indices where cursors[index].isFetchable(below: limit) {
             guard
-                let view = target(
+                let view = fetchableMetadata(
                     of: cursors[index], network: &network, metadata: &metadata, now: now)
             else { continue }
             guard
-                let node = source(of: index, leader: view.leader, metadata: &metadata, now: now),
+                let node = selectReadReplica(of: index, leader: view.leader, metadata: &metadata, now: now),
                 fetches[node] == nil
             else { continue }
             if byNode[node] == nil { nodes.append(node) }
@@ -161,7 +161,7 @@ extension ConsumerStateMachine {
 
     /// Returns the broker to fetch a partition from: the preferred read replica or the leader. Returns nil if the
     /// preferred read replica is missing from the metadata.
-    private mutating func source(
+    private mutating func selectReadReplica(
         of index: Int, leader: BrokerID, metadata: inout MetadataCache, now: Instant
     ) -> BrokerID? {
         guard let preferred = cursors[index].preferredReplica else { return leader }
@@ -238,11 +238,11 @@ extension ConsumerStateMachine {
             topic.partitions = [partition]
             request.topics.append(topic)
         }
-        request.forgottenTopicsData = forgotten(plan.forgotten)
+        request.forgottenTopicsData = forgottenTopics(plan.forgotten)
         return request
     }
 
-    private func forgotten(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest.ForgottenTopic]
+    private func forgottenTopics(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest.ForgottenTopic]
     {
         var topics: [FetchRequest.ForgottenTopic] = []
         for entry in entries {

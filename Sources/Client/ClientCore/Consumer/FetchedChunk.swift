@@ -43,7 +43,7 @@ public struct FetchedChunk: Sendable {
     }
 
     /// Returns the number of records and the total size of their keys and values in bytes.
-    public func measure() throws(ClientError) -> (records: Int64, bytes: Int64) {
+    public func recordCountAndSize() throws(ClientError) -> (records: Int64, bytes: Int64) {
         var found = (records: Int64(0), bytes: Int64(0))
         try forEachRecord { record in
             found.records += 1

@@ -32,7 +32,7 @@ struct PartitionPosition: Sendable {
     var position: Offset
     var isPaused = false
     /// True while the partition is being revoked. Its records are neither fetched nor returned.
-    var isHeld = false
+    var isPendingRevocation = false
     /// True until the rebalance listener has handled this partition's `assigned` event.
     var isAwaitingListener = false
     /// True if records have been returned to the application since the last seek or reset.
@@ -112,7 +112,7 @@ struct PartitionPosition: Sendable {
 
     /// Returns true if the partition is fetchable and has fewer than `limit` bytes buffered.
     func isFetchable(below limit: Int) -> Bool {
-        guard case .fetching = state, !isPaused, !isHeld, !isAwaitingListener else { return false }
+        guard case .fetching = state, !isPaused, !isPendingRevocation, !isAwaitingListener else { return false }
         return bufferedBytes < limit
     }
 

@@ -16,7 +16,7 @@ extension MembershipStateMachine {
         /// All topics that any member subscribes to. The group leader watches their metadata.
         var leaderTopics: [Identifier] = []
         /// The partition counts and replica racks on which the group leader based its assignment.
-        var counts: [Identifier: Int32] = [:]
+        var partitionCounts: [Identifier: Int32] = [:]
         var racks: [Identifier: [Set<Identifier>]] = [:]
         /// The topics that the subscription matched when this member joined.
         var matched: [Identifier] = []
@@ -59,7 +59,7 @@ extension MembershipStateMachine {
             let wanted = Set(names)
             target = owned.filter { wanted.contains($0.topic) }
         }
-        if target != owned { begin(Reconciliation(target: target)) }
+        if target != owned { beginReconciliation(Reconciliation(target: target)) }
     }
 
     // MARK: Joining
@@ -151,19 +151,19 @@ extension MembershipStateMachine {
             metadata.topics[$0] != nil || metadata.topicErrors[$0] != nil
         }
         guard isKnown else { return }
-        rebalance.counts = counts(metadata)
+        rebalance.partitionCounts = partitionCounts(metadata)
         rebalance.racks = racks(metadata)
         let assignments = rebalance.assignor.assign(
-            rebalance.members, counts: rebalance.counts, racks: rebalance.racks)
+            rebalance.members, counts: rebalance.partitionCounts, racks: rebalance.racks)
         sync(assignments, &network, now: now)
     }
 
-    private func counts(_ metadata: MetadataCache) -> [Identifier: Int32] {
-        var counts: [Identifier: Int32] = [:]
+    private func partitionCounts(_ metadata: MetadataCache) -> [Identifier: Int32] {
+        var partitionCounts: [Identifier: Int32] = [:]
         for topic in rebalance.leaderTopics {
-            counts[topic] = Int32(clamping: metadata.topics[topic]?.partitions.count ?? 0)
+            partitionCounts[topic] = Int32(clamping: metadata.topics[topic]?.partitions.count ?? 0)
         }
-        return counts
+        return partitionCounts
     }
 
     /// Returns the replica racks of each partition, or an empty dictionary if no member reports a rack.
@@ -219,7 +219,7 @@ extension MembershipStateMachine {
         // A member that revokes partitions rejoins immediately, so that they can be assigned to new owners (KIP-429).
         let revokesPartitions = owned.contains { !target.contains($0) }
         if rebalance.isStale || (revokesPartitions && isCooperative) { rebalance.isStale = true }
-        begin(Reconciliation(target: target))
+        beginReconciliation(Reconciliation(target: target))
     }
 
     // MARK: Heartbeats and errors
@@ -285,7 +285,7 @@ extension MembershipStateMachine {
             isChanged = topics.names(metadata) != rebalance.matched
         }
         if !rebalance.members.isEmpty, !isChanged {
-            isChanged = counts(metadata) != rebalance.counts || racks(metadata) != rebalance.racks
+            isChanged = partitionCounts(metadata) != rebalance.partitionCounts || racks(metadata) != rebalance.racks
         }
         if isChanged { rebalance.isStale = true }
     }

@@ -95,7 +95,7 @@ extension MembershipStateMachine {
         guard phase == .stable || phase == .preparing, !owned.isEmpty else { return }
         nextAutoCommit = now + configuration.autoCommitInterval
         guard !commits.contains(where: { $0.owner == .background }) else { return }
-        let offsets = changedOffsets(consumer.consumed(owned))
+        let offsets = changedOffsets(consumer.consumedOffsets(owned))
         guard !offsets.isEmpty else { return }
         add(offsets, .background, within: configuration.autoCommitInterval, now: now)
     }
@@ -107,7 +107,7 @@ extension MembershipStateMachine {
     ) {
         guard configuration.commitsAutomatically else { return }
         let offsets = changedOffsets(
-            isFinal ? consumer.currentPositions(partitions) : consumer.consumed(partitions))
+            isFinal ? consumer.currentPositions(partitions) : consumer.consumedOffsets(partitions))
         guard !offsets.isEmpty else { return }
         let limit = min(configuration.maxPollInterval, configuration.closeTimeout)
         add(offsets, .leaving, within: limit, now: now)

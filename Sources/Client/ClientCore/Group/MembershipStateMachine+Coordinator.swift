@@ -46,7 +46,7 @@ extension MembershipStateMachine {
         guard needsCoordinator else { return }
         guard
             let (request, peer) = discovery.nextRequest(
-                overdue: overdue, network: &network, now: now)
+                overdue: responseOverdueAt, network: &network, now: now)
         else { return }
         inFlight[.coordinator] = now
         network.submit(
@@ -56,7 +56,7 @@ extension MembershipStateMachine {
 
     /// The earliest time at which a coordinator response becomes overdue. JoinGroup gets more time, because the
     /// coordinator holds it until the other members have joined.
-    private var overdue: Instant {
+    private var responseOverdueAt: Instant {
         guard inFlight[.coordinator] == nil else { return .distantFuture }
         var first = Instant.distantFuture
         for (kind, since) in inFlight {
@@ -74,7 +74,7 @@ extension MembershipStateMachine {
 
     func coordinatorDeadline(_ network: NetworkClient, now: Instant) -> Instant {
         guard needsCoordinator else { return .distantFuture }
-        return discovery.deadline(overdue: overdue, network: network, now: now)
+        return discovery.deadline(overdue: responseOverdueAt, network: network, now: now)
     }
 
     mutating func handleFindCoordinatorResponse(

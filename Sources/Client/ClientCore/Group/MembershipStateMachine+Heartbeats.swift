@@ -39,7 +39,7 @@ extension MembershipStateMachine {
             .failed:
             return
         }
-        resolve(&metadata, now: now)
+        resolveAssignment(&metadata, now: now)
         if hasUnreportedChange {
             nextHeartbeat = min(nextHeartbeat, max(now, heartbeatState.notBefore))
         }
@@ -130,12 +130,12 @@ extension MembershipStateMachine {
         }
         // Enable reporting of the owned partitions. That report acknowledges the assignment.
         heartbeatState.owned = heartbeatState.owned ?? []
-        resolve(&metadata, now: now)
+        resolveAssignment(&metadata, now: now)
     }
 
     /// Resolves the assignment's topic IDs to names and starts reconciling. Refreshes the metadata while a name is
     /// missing.
-    private mutating func resolve(_ metadata: inout MetadataCache, now: Instant) {
+    private mutating func resolveAssignment(_ metadata: inout MetadataCache, now: Instant) {
         guard let assignment = heartbeatState.unresolved else { return }
         var target: [TopicPartition] = []
         for entry in assignment {
@@ -148,7 +148,7 @@ extension MembershipStateMachine {
             target += entry.partitions.map { TopicPartition(name, $0) }
         }
         heartbeatState.unresolved = nil
-        begin(Reconciliation(target: target.sorted()))
+        beginReconciliation(Reconciliation(target: target.sorted()))
     }
 
     mutating func handleHeartbeatError(

@@ -33,19 +33,19 @@ extension MembershipStateMachine {
     }
 
     /// Starts reconciling with a new target assignment, superseding any reconciliation in progress.
-    mutating func begin(_ next: Reconciliation) {
+    mutating func beginReconciliation(_ next: Reconciliation) {
         var next = next
         if let previous = reconciliation {
             next.alreadyRevoked = previous.alreadyRevoked
             if previous.stage == .notifyingListener || previous.stage == .settling {
-                next.alreadyRevoked += leaving(previous)
+                next.alreadyRevoked += partitionsToRevoke(previous)
             }
         }
         reconciliation = next
     }
 
     /// Returns the owned partitions that are not in the target assignment.
-    private func leaving(_ reconciliation: Reconciliation) -> [TopicPartition] {
+    private func partitionsToRevoke(_ reconciliation: Reconciliation) -> [TopicPartition] {
         let target = Set(reconciliation.target)
         return owned.filter { !target.contains($0) }
     }
@@ -56,29 +56,29 @@ extension MembershipStateMachine {
     ) {
         guard var current = reconciliation else { return }
         if !current.alreadyRevoked.isEmpty {
-            drop(current.alreadyRevoked, &consumer, &metadata)
+            dropPartitions(current.alreadyRevoked, &consumer, &metadata)
             owned.removeAll { current.alreadyRevoked.contains($0) }
             current.alreadyRevoked = []
         }
-        let leaving = leaving(current)
-        consumer.suspendForRevocation(leaving)
-        if leaving.isEmpty { current.stage = .settling }
-        if current.stage == .finishing, current.isFinal || consumer.hasProcessedRecords(of: leaving)
+        let partitionsToRevoke = partitionsToRevoke(current)
+        consumer.suspendForRevocation(partitionsToRevoke)
+        if partitionsToRevoke.isEmpty { current.stage = .settling }
+        if current.stage == .finishing, current.isFinal || consumer.hasProcessedRecords(of: partitionsToRevoke)
         {
-            commitBeforeRevocation(leaving, consumer, isFinal: current.isFinal, now: now)
+            commitBeforeRevocation(partitionsToRevoke, consumer, isFinal: current.isFinal, now: now)
             current.stage = .committing
         }
-        if current.stage == .committing, !isCommitting(leaving) {
+        if current.stage == .committing, !isCommitting(partitionsToRevoke) {
             current.stage = .notifyingListener
             current.notifiedAt = now
-            events.append(.rebalanced(.revoked(leaving)))
+            events.append(.rebalanced(.revoked(partitionsToRevoke)))
         }
         if current.stage == .notifyingListener, !isListening || now >= listenerDeadline(current) {
             current.stage = .settling
         }
         reconciliation = current
-        if current.stage == .settling, !isCommitting(leaving) {
-            finishReconciliation(leaving, current, &consumer, &metadata)
+        if current.stage == .settling, !isCommitting(partitionsToRevoke) {
+            finishReconciliation(partitionsToRevoke, current, &consumer, &metadata)
         }
     }
 
@@ -108,14 +108,14 @@ extension MembershipStateMachine {
     }
 
     private mutating func finishReconciliation(
-        _ leaving: [TopicPartition], _ current: Reconciliation,
+        _ partitionsToRevoke: [TopicPartition], _ current: Reconciliation,
         _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache
     ) {
         reconciliation = nil
         let before = Set(owned)
         let added = current.target.filter { !before.contains($0) }
-        drop(leaving, &consumer, &metadata)
+        dropPartitions(partitionsToRevoke, &consumer, &metadata)
         owned = current.target
         guard !added.isEmpty else { return }
         uninitializedPartitions.formUnion(added)
@@ -124,7 +124,7 @@ extension MembershipStateMachine {
         events.append(.rebalanced(.assigned(added)))
     }
 
-    private mutating func drop(
+    private mutating func dropPartitions(
         _ partitions: [TopicPartition], _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache
     ) {
@@ -144,7 +144,7 @@ extension MembershipStateMachine {
         reconciliation = nil
         let lost = owned
         owned = []
-        drop(lost, &consumer, &metadata)
+        dropPartitions(lost, &consumer, &metadata)
         offsetFetches.removeAll { $0.operationID == nil }
         // Fail the pending commits, because their partitions may have new owners.
         for commit in commits {

@@ -156,7 +156,7 @@ extension MembershipStateMachine {
             abandonRequests()
             phase = .leaving
             rebalance.isStale = false
-            begin(Reconciliation(target: [], isFinal: true))
+            beginReconciliation(Reconciliation(target: [], isFinal: true))
         }
     }
 

@@ -95,7 +95,7 @@ struct MetadataCache: Sendable {
 
     func partition(_ partition: TopicPartition) -> CachedPartitionMetadata? {
         guard let topic = topics[partition.topic] else { return nil }
-        return topic.view(of: partition.partition)
+        return topic.partitionMetadata(of: partition.partition)
     }
 
     // MARK: Refresh scheduling
@@ -350,7 +350,7 @@ extension MetadataCache {
 
 extension CachedTopicMetadata {
     /// Returns the metadata of partition `number`, or nil if the topic has no such partition.
-    func view(of number: Int32) -> CachedPartitionMetadata? {
+    func partitionMetadata(of number: Int32) -> CachedPartitionMetadata? {
         guard number >= 0, Int(number) < partitions.count else { return nil }
         return partitions[Int(number)]
     }

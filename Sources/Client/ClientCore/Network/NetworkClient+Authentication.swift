@@ -9,15 +9,15 @@ extension NetworkClient {
         guard let credentials = configuration.credentials else {
             preconditionFailure("SASL authentication requires credentials")
         }
-        links[index].state = .authenticating(id)
-        links[index].slowAfter = now + configuration.slowResponseThreshold
-        links[index].hasFailedQueuedRequests = false
+        connections[index].state = .authenticating(id)
+        connections[index].slowAfter = now + configuration.slowResponseThreshold
+        connections[index].hasFailedQueuedRequests = false
         let nonce = SASLNonce.make { random.next() }
         do throws(ClientAuthenticationError) {
             var authenticator = try SASLClientAuthenticator(
                 credentials, clientID: configuration.clientID,
-                offered: links[index].versions[.saslAuthenticate], nonce: nonce, now: wallTime)
-            let frame = try authenticator.begin(correlationID: links[index].takeCorrelationID())
+                offered: connections[index].versions[.saslAuthenticate], nonce: nonce, now: wallTime)
+            let frame = try authenticator.begin(correlationID: connections[index].takeCorrelationID())
             send(frame, of: authenticator, .saslHandshake, index, on: id, now: now)
         } catch {
             handleAuthenticationFailure(index, error, now: now)
@@ -30,8 +30,8 @@ extension NetworkClient {
         on id: ConnectionID, now: Instant
     ) {
         effects.append(.send(id, frame))
-        links[index].authenticator = authenticator
-        links[index].inFlight.append(
+        connections[index].authenticator = authenticator
+        connections[index].inFlight.append(
             NodeConnection.InFlightRequest(
                 purpose: nil, apiKey: key, version: 0, correlationID: authenticator.correlationID,
                 sentAt: now, deadline: now + configuration.requestTimeout))
@@ -40,17 +40,17 @@ extension NetworkClient {
     mutating func handleAuthenticationResponse(
         _ index: Int, _ frame: SharedBytes, on id: ConnectionID, now: Instant
     ) {
-        guard var authenticator = links[index].authenticator else {
+        guard var authenticator = connections[index].authenticator else {
             preconditionFailure("a SASL response arrived without an authentication in progress")
         }
         do throws(ClientAuthenticationError) {
-            let step = try authenticator.received(frame, next: links[index].takeCorrelationID())
+            let step = try authenticator.received(frame, next: connections[index].takeCorrelationID())
             switch step {
             case .send(let next):
                 send(next, of: authenticator, .saslAuthenticate, index, on: id, now: now)
             case .authenticated(let renewal):
-                links[index].authenticator = nil
-                links[index].reauthenticationTime = renewal.map { now + $0 } ?? .distantFuture
+                connections[index].authenticator = nil
+                connections[index].reauthenticationTime = renewal.map { now + $0 } ?? .distantFuture
                 markReady(index, on: id, now: now)
             }
         } catch {
@@ -61,7 +61,7 @@ extension NetworkClient {
     private mutating func handleAuthenticationFailure(
         _ index: Int, _ failure: ClientAuthenticationError, now: Instant
     ) {
-        let address = links[index].address.description
+        let address = connections[index].address.description
         closeWithError(
             index, .authenticationFailed(peer: address, reason: failure.description), now: now)
     }

@@ -5,9 +5,9 @@ internal import WireMessages
 
 extension NetworkClient {
     /// Adds the connection state for a new peer.
-    mutating func add(_ link: NodeConnection) {
-        indexByPeer[link.peer] = links.count
-        links.append(link)
+    mutating func add(_ nodeConnection: NodeConnection) {
+        indexByPeer[nodeConnection.peer] = connections.count
+        connections.append(nodeConnection)
     }
 
     /// Updates the connections from the node list in the metadata. A bootstrap connection whose address matches a node
@@ -15,15 +15,15 @@ extension NetworkClient {
     mutating func update(nodes: [(id: BrokerID, address: ServerAddress)], now: Instant) {
         for node in nodes {
             if let index = indexByPeer[.node(node.id)] {
-                links[index].isRemovedFromMetadata = false
-                guard links[index].address != node.address else { continue }
+                connections[index].isRemovedFromMetadata = false
+                guard connections[index].address != node.address else { continue }
                 disconnect(index, because: "the node moved to \(node.address)", now: now)
-                links[index].address = node.address
-                links[index].state = .idle(notBefore: now)
+                connections[index].address = node.address
+                connections[index].state = .idle(notBefore: now)
             } else if let index = reusableBootstrapConnection(node.address, as: node.id) {
-                indexByPeer[links[index].peer] = nil
-                let replacement = NodeConnection(peer: links[index].peer, address: node.address)
-                links[index].peer = .node(node.id)
+                indexByPeer[connections[index].peer] = nil
+                let replacement = NodeConnection(peer: connections[index].peer, address: node.address)
+                connections[index].peer = .node(node.id)
                 indexByPeer[.node(node.id)] = index
                 add(replacement)
             } else {
@@ -31,9 +31,9 @@ extension NetworkClient {
             }
         }
         let known = Set(nodes.map(\.id))
-        for index in links.indices {
-            guard case .node(let id) = links[index].peer, !known.contains(id) else { continue }
-            links[index].isRemovedFromMetadata = true
+        for index in connections.indices {
+            guard case .node(let id) = connections[index].peer, !known.contains(id) else { continue }
+            connections[index].isRemovedFromMetadata = true
         }
     }
 
@@ -43,23 +43,23 @@ extension NetworkClient {
         guard let index = indexByPeer[.coordinator] else {
             return add(NodeConnection(peer: .coordinator, address: address))
         }
-        if isSame, links[index].address == address { return }
+        if isSame, connections[index].address == address { return }
         disconnect(index, because: "the coordinator is now at \(address)", now: now)
-        links[index].address = address
-        links[index].state = .idle(notBefore: now)
-        links[index].failures = 0
-        links[index].lastFailure = nil
+        connections[index].address = address
+        connections[index].state = .idle(notBefore: now)
+        connections[index].failures = 0
+        connections[index].lastFailure = nil
     }
 
     /// Closes the connection to the coordinator. The next request opens a new one.
     mutating func reconnectToCoordinator(now: Instant) {
         guard let index = indexByPeer[.coordinator] else { return }
-        setCoordinator(links[index].address, isSame: false, now: now)
+        setCoordinator(connections[index].address, isSame: false, now: now)
     }
 
     /// Whether the connection to the coordinator has failed since it was last set or ready.
     var hasLostCoordinator: Bool {
-        indexByPeer[.coordinator].map { links[$0].failures > 0 } ?? false
+        indexByPeer[.coordinator].map { connections[$0].failures > 0 } ?? false
     }
 
     /// Returns an error message if the connection to `peer` reached the wrong node or cluster, and nil otherwise.
@@ -75,32 +75,32 @@ extension NetworkClient {
     }
 
     private func reusableBootstrapConnection(_ address: ServerAddress, as id: BrokerID) -> Int? {
-        links.firstIndex { link in
-            guard case .bootstrap = link.peer else { return false }
-            return link.isReady && link.address == address
-                && mismatch(of: link.versions, with: .node(id)) == nil
+        connections.firstIndex { nodeConnection in
+            guard case .bootstrap = nodeConnection.peer else { return false }
+            return nodeConnection.isReady && nodeConnection.address == address
+                && mismatch(of: nodeConnection.versions, with: .node(id)) == nil
         }
     }
 
     /// Disconnects from and forgets all nodes, so that the next request goes to the bootstrap servers (KIP-1102).
     mutating func rebootstrap(now: Instant) {
-        for index in links.indices {
-            guard case .node = links[index].peer else { continue }
+        for index in connections.indices {
+            guard case .node = connections[index].peer else { continue }
             disconnect(index, because: "the server returned REBOOTSTRAP_REQUIRED", now: now)
-            links[index].isRemovedFromMetadata = true
+            connections[index].isRemovedFromMetadata = true
         }
     }
 
     /// Returns a peer's address, for error messages.
-    func address(of peer: Peer) -> ServerAddress? { indexByPeer[peer].map { links[$0].address } }
+    func address(of peer: Peer) -> ServerAddress? { indexByPeer[peer].map { connections[$0].address } }
 
     /// Returns the number of queued and in-flight requests to `node`.
-    func load(of node: BrokerID) -> Int { indexByPeer[.node(node)].map { links[$0].load } ?? 0 }
+    func load(of node: BrokerID) -> Int { indexByPeer[.node(node)].map { connections[$0].load } ?? 0 }
 
     /// Returns the connection to `node` if it is ready and not throttled.
     func readyConnection(of node: BrokerID) -> ConnectionID? {
-        guard let index = indexByPeer[.node(node)], links[index].isReady else { return nil }
-        return links[index].throttledUntil == nil ? links[index].connection : nil
+        guard let index = indexByPeer[.node(node)], connections[index].isReady else { return nil }
+        return connections[index].throttledUntil == nil ? connections[index].connection : nil
     }
 
     /// Applies the throttle time that a broker returned because the client exceeded its quota (KIP-219). The client
@@ -109,74 +109,74 @@ extension NetworkClient {
     mutating func throttle(_ node: BrokerID, for milliseconds: Int32, now: Instant) {
         guard milliseconds > 0, let index = indexByPeer[.node(node)] else { return }
         let until = now + .milliseconds(Int64(milliseconds))
-        let before = max(links[index].throttledUntil ?? now, now)
+        let before = max(connections[index].throttledUntil ?? now, now)
         guard until > before else { return }
-        links[index].throttledUntil = until
-        for request in links[index].inFlight.indices {
-            links[index].inFlight[request].deadline =
-                links[index].inFlight[request].deadline + (until - before)
+        connections[index].throttledUntil = until
+        for request in connections[index].inFlight.indices {
+            connections[index].inFlight[request].deadline =
+                connections[index].inFlight[request].deadline + (until - before)
         }
     }
 
     /// Returns the API versions that `node` supports, or nil if its connection is not ready.
     func versions(of node: BrokerID) -> NodeVersions? {
-        guard let index = indexByPeer[.node(node)], links[index].isReady else { return nil }
-        return links[index].versions
+        guard let index = indexByPeer[.node(node)], connections[index].isReady else { return nil }
+        return connections[index].versions
     }
 
     /// True if all servers accept connections but send no response.
-    var isUnresponsive: Bool { links.allSatisfy(\.isUnresponsive) }
+    var isUnresponsive: Bool { connections.allSatisfy(\.isUnresponsive) }
 
     /// The reason for a recent connection failure, from the first peer that has one, or nil if no peer has.
-    var lastFailure: String? { links.lazy.compactMap(\.lastFailure).first }
+    var lastFailure: String? { connections.lazy.compactMap(\.lastFailure).first }
 
     /// Chooses a peer for a request that any server can handle, like `leastLoadedNode` in Kafka's Java client. The
     /// order of preference is the least loaded ready peer, a connecting peer, an idle peer past its backoff, and a slow
     /// peer. Returns nil if no peer is available. Bootstrap servers are candidates only while no node is known or every
     /// known node has failed.
-    mutating func leastLoadedPeer(now: Instant) -> Peer? { best(of: candidates, now: now) }
+    mutating func leastLoadedPeer(now: Instant) -> Peer? { selectNode(of: candidates, now: now) }
 
     /// Like `leastLoadedPeer(now:)`, but chooses the peer at `avoidedServer` only if no other peer is available.
     mutating func leastLoadedPeer(now: Instant, besides avoidedServer: ServerAddress?) -> Peer? {
         let all = candidates
-        guard let avoidedServer else { return best(of: all, now: now) }
-        return best(of: all.filter { links[$0].address != avoidedServer }, now: now)
-            ?? best(of: all, now: now)
+        guard let avoidedServer else { return selectNode(of: all, now: now) }
+        return selectNode(of: all.filter { connections[$0].address != avoidedServer }, now: now)
+            ?? selectNode(of: all, now: now)
     }
 
-    private mutating func best(of candidates: [Int], now: Instant) -> Peer? {
+    private mutating func selectNode(of candidates: [Int], now: Instant) -> Peer? {
         let slowResponseThreshold = configuration.slowResponseThreshold
-        let ready = candidates.filter { links[$0].isReady }
+        let ready = candidates.filter { connections[$0].isReady }
         let responsive = ready.filter {
-            !links[$0].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
+            !connections[$0].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
         }
-        if let least = responsive.min(by: { links[$0].load < links[$1].load }) {
-            return links[least].peer
+        if let least = responsive.min(by: { connections[$0].load < connections[$1].load }) {
+            return connections[least].peer
         }
         let connecting = candidates.first { index in
-            links[index].connection != nil && !links[index].isReady
-                && !links[index].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
+            connections[index].connection != nil && !connections[index].isReady
+                && !connections[index].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
         }
-        if let connecting { return links[connecting].peer }
+        if let connecting { return connections[connecting].peer }
         let startable = candidates.filter { index in
-            guard case .idle(let notBefore) = links[index].state else { return false }
+            guard case .idle(let notBefore) = connections[index].state else { return false }
             return now >= notBefore
         }
-        if let fewest = startable.map({ links[$0].failures }).min() {
-            let best = startable.filter { links[$0].failures == fewest }
-            return links[best[random.below(best.count)]].peer
+        if let fewest = startable.map({ connections[$0].failures }).min() {
+            let selectNode = startable.filter { connections[$0].failures == fewest }
+            return connections[selectNode[random.nextInt(selectNode.count)]].peer
         }
-        return ready.first { links[$0].throttledUntil == nil }.map { links[$0].peer }
+        return ready.first { connections[$0].throttledUntil == nil }.map { connections[$0].peer }
     }
 
     private var candidates: [Int] {
-        let nodes = links.indices.filter { index in
-            guard case .node = links[index].peer else { return false }
-            return !links[index].isRemovedFromMetadata
+        let nodes = connections.indices.filter { index in
+            guard case .node = connections[index].peer else { return false }
+            return !connections[index].isRemovedFromMetadata
         }
-        guard nodes.allSatisfy({ links[$0].failures > 0 }) else { return nodes }
-        let bootstrap = links.indices.filter { index in
-            guard case .bootstrap = links[index].peer else { return false }
+        guard nodes.allSatisfy({ connections[$0].failures > 0 }) else { return nodes }
+        let bootstrap = connections.indices.filter { index in
+            guard case .bootstrap = connections[index].peer else { return false }
             return true
         }
         return nodes + bootstrap
@@ -187,7 +187,7 @@ extension NetworkClient {
     /// the other nodes.
     var nextAttempt: Instant {
         candidates.reduce(.distantFuture) { next, index in
-            guard case .idle(let notBefore) = links[index].state else { return next }
+            guard case .idle(let notBefore) = connections[index].state else { return next }
             return min(next, notBefore)
         }
     }

@@ -10,7 +10,7 @@ internal import Wire
 /// iteration order.
 struct NetworkClient: Sendable {
     let configuration: ClientConfiguration
-    var links: [NodeConnection] = [] { didSet { knownDeadline = nil } }
+    var connections: [NodeConnection] = [] { didSet { knownDeadline = nil } }
     /// The cached result of `nextDeadline`. Any change to a connection invalidates it.
     private var knownDeadline: Instant?
     var indexByPeer: [Peer: Int] = [:]
@@ -54,7 +54,7 @@ extension NetworkClient {
             events.append(.failed(purpose, unknownNode, wasSent: false))
             return
         }
-        guard links[index].load < configuration.requestsPerServerMax else {
+        guard connections[index].load < configuration.requestsPerServerMax else {
             let full = ClientError.limitExceeded(
                 limit: configuration.requestsPerServerMax, of: "requests to one server")
             events.append(.failed(purpose, full, wasSent: false))
@@ -62,26 +62,26 @@ extension NetworkClient {
         }
         let waiting = NodeConnection.QueuedRequest(
             purpose: purpose, request: request, deadline: deadline)
-        links[index].waiting.append(waiting)
+        connections[index].waiting.append(waiting)
         advanceConnection(index, now: now)
     }
 
     /// Connects to `peer` if there is no connection, after the reconnect backoff if one is in effect.
     mutating func ensureConnection(to peer: Peer, now: Instant) {
-        guard let index = indexByPeer[peer], links[index].connection == nil else { return }
-        links[index].isWanted = true
+        guard let index = indexByPeer[peer], connections[index].connection == nil else { return }
+        connections[index].isWanted = true
         advanceConnection(index, now: now)
     }
 
     /// Advances the connection at `index`: connects, re-authenticates or sends the queued requests.
     private mutating func advanceConnection(_ index: Int, now: Instant) {
-        switch links[index].state {
+        switch connections[index].state {
         case .idle(let notBefore):
-            if now >= notBefore, links[index].wantsConnection { open(index, now: now) }
+            if now >= notBefore, connections[index].wantsConnection { open(index, now: now) }
         case .connecting, .negotiating, .authenticating:
             break
         case .ready(let connection):
-            if now >= links[index].reauthenticationTime, !links[index].waiting.isEmpty {
+            if now >= connections[index].reauthenticationTime, !connections[index].waiting.isEmpty {
                 authenticate(index, on: connection, now: now)
             } else {
                 sendWaiting(index, on: connection, now: now)
@@ -92,34 +92,34 @@ extension NetworkClient {
     private mutating func open(_ index: Int, now: Instant) {
         connectionCount += 1
         let id = ConnectionID(rawValue: connectionCount)
-        links[index].state = .connecting(id)
-        links[index].isWanted = false
-        links[index].slowAfter = now + configuration.slowResponseThreshold
-        links[index].hasFailedQueuedRequests = false
+        connections[index].state = .connecting(id)
+        connections[index].isWanted = false
+        connections[index].slowAfter = now + configuration.slowResponseThreshold
+        connections[index].hasFailedQueuedRequests = false
         indexByConnection[id] = index
-        effects.append(.connect(id, links[index].address))
+        effects.append(.connect(id, connections[index].address))
     }
 
     private mutating func sendWaiting(_ index: Int, on connection: ConnectionID, now: Instant) {
-        guard links[index].throttledUntil == nil else { return }
-        let waiting = links[index].waiting
-        links[index].waiting.removeAll(keepingCapacity: true)
-        for item in waiting { send(item, on: connection, link: index, now: now) }
+        guard connections[index].throttledUntil == nil else { return }
+        let waiting = connections[index].waiting
+        connections[index].waiting.removeAll(keepingCapacity: true)
+        for item in waiting { send(item, on: connection, nodeConnection: index, now: now) }
     }
 
     private mutating func send(
-        _ item: NodeConnection.QueuedRequest, on connection: ConnectionID, link index: Int,
+        _ item: NodeConnection.QueuedRequest, on connection: ConnectionID, nodeConnection index: Int,
         now: Instant
     ) {
         let key = item.request.apiKey
-        guard let version = links[index].versions.best(for: item.request) else {
+        guard let version = connections[index].versions.latestUsableVersion(for: item.request) else {
             let error = ClientError.unsupportedVersion(
-                api: key.description, peer: links[index].address.description)
+                api: key.description, peer: connections[index].address.description)
             events.append(.failed(item.purpose, error, wasSent: false))
             return
         }
         do {
-            let correlation = links[index].takeCorrelationID()
+            let correlation = connections[index].takeCorrelationID()
             let frame = try item.request.frame(
                 version: version, correlationID: correlation, clientID: configuration.clientID)
             effects.append(.send(connection, frame))
@@ -127,7 +127,7 @@ extension NetworkClient {
                 events.append(.sent(item.purpose))
                 return
             }
-            links[index].inFlight.append(
+            connections[index].inFlight.append(
                 NodeConnection.InFlightRequest(
                     purpose: item.purpose, apiKey: key, version: version,
                     correlationID: correlation, sentAt: now,
@@ -144,18 +144,18 @@ extension NetworkClient {
 extension NetworkClient {
     mutating func connected(_ id: ConnectionID, now: Instant) {
         guard let index = indexByConnection[id] else { return }
-        links[index].state = .negotiating(id)
+        connections[index].state = .negotiating(id)
         sendApiVersionsRequest(index, version: ApiVersionsExchange.newest, on: id, now: now)
     }
 
     private mutating func sendApiVersionsRequest(
         _ index: Int, version: Int16, on id: ConnectionID, now: Instant
     ) {
-        let correlation = links[index].takeCorrelationID()
+        let correlation = connections[index].takeCorrelationID()
         let frame = ApiVersionsExchange.frame(
             version: version, correlationID: correlation, clientID: configuration.clientID)
         effects.append(.send(id, frame))
-        links[index].inFlight.append(
+        connections[index].inFlight.append(
             NodeConnection.InFlightRequest(
                 purpose: nil, apiKey: .apiVersions, version: version, correlationID: correlation,
                 sentAt: now,
@@ -166,7 +166,7 @@ extension NetworkClient {
     /// Handles a received response frame, which has no length prefix.
     mutating func received(_ frame: SharedBytes, on id: ConnectionID, now: Instant) {
         guard let index = indexByConnection[id] else { return }
-        guard let request = links[index].inFlight.first else {
+        guard let request = connections[index].inFlight.first else {
             disconnect(index, because: "received a response with no request in flight", now: now)
             return
         }
@@ -183,7 +183,7 @@ extension NetworkClient {
             disconnect(index, because: "malformed response: \(error)", now: now)
             return
         }
-        links[index].inFlight.removeFirst()
+        connections[index].inFlight.removeFirst()
         guard let purpose = request.purpose else {
             guard request.apiKey == .apiVersions else {
                 return handleAuthenticationResponse(index, frame, on: id, now: now)
@@ -203,12 +203,12 @@ extension NetworkClient {
     ) {
         switch ApiVersionsExchange.read(body, version: version) {
         case .versions(let versions):
-            if let cause = mismatch(of: versions, with: links[index].peer) {
+            if let cause = mismatch(of: versions, with: connections[index].peer) {
                 return disconnect(index, because: cause, now: now)
             }
-            links[index].versions = versions
+            connections[index].versions = versions
             guard versions[.metadata] != nil || configuration.endpointType == .controllers else {
-                let address = links[index].address.description
+                let address = connections[index].address.description
                 let error = ClientError.rejected(
                     .mismatchedEndpointType,
                     message: "\(address) is a controller listener. Use a broker's address instead.")
@@ -227,11 +227,11 @@ extension NetworkClient {
 
     /// Marks the connection as ready and sends its queued requests.
     mutating func markReady(_ index: Int, on id: ConnectionID, now: Instant) {
-        links[index].state = .ready(id)
-        links[index].failures = 0
-        links[index].lastFailure = nil
-        links[index].isUnresponsive = false
-        events.append(.ready(links[index].peer))
+        connections[index].state = .ready(id)
+        connections[index].failures = 0
+        connections[index].lastFailure = nil
+        connections[index].isUnresponsive = false
+        events.append(.ready(connections[index].peer))
         sendWaiting(index, on: id, now: now)
     }
 
@@ -239,7 +239,7 @@ extension NetworkClient {
     mutating func closed(_ id: ConnectionID, because reason: String, now: Instant) {
         guard let index = indexByConnection.removeValue(forKey: id) else { return }
         var reason = reason
-        if configuration.tls == nil, case .negotiating = links[index].state {
+        if configuration.tls == nil, case .negotiating = connections[index].state {
             // A TLS listener closes a plaintext connection at this point. So does a broker that is still starting.
             reason +=
                 " before the first response. If the listener uses TLS, set security.protocol to "
@@ -250,7 +250,7 @@ extension NetworkClient {
 
     /// Closes a connection and fails its requests. A later `closed` event from the transport for it is ignored.
     mutating func disconnect(_ index: Int, because reason: String, now: Instant) {
-        guard let id = links[index].connection else { return }
+        guard let id = connections[index].connection else { return }
         indexByConnection[id] = nil
         effects.append(.close(id))
         fail(index, because: reason, now: now)
@@ -258,13 +258,13 @@ extension NetworkClient {
 
     private mutating func fail(_ index: Int, because reason: String, now: Instant) {
         fail(
-            index, .disconnected(peer: links[index].address.description, cause: reason),
+            index, .disconnected(peer: connections[index].address.description, cause: reason),
             because: reason, now: now)
     }
 
     /// Closes an unusable connection and fails all its queued and in-flight requests with `error`.
     mutating func closeWithError(_ index: Int, _ error: ClientError, now: Instant) {
-        guard let id = links[index].connection else { return }
+        guard let id = connections[index].connection else { return }
         indexByConnection[id] = nil
         effects.append(.close(id))
         fail(index, error, because: error.description, now: now)
@@ -273,45 +273,45 @@ extension NetworkClient {
     private mutating func fail(
         _ index: Int, _ error: ClientError, because reason: String, now: Instant
     ) {
-        links[index].authenticator = nil
-        links[index].reauthenticationTime = .distantFuture
-        links[index].failures += 1
-        links[index].lastFailure = reason
-        links[index].isUnresponsive = false
-        let delay = reconnect.delay(after: links[index].failures, using: &random)
-        links[index].state = .idle(notBefore: now + delay)
-        let lost = links[index].inFlight
-        let unsent = links[index].waiting
-        links[index].inFlight.removeAll()
-        links[index].waiting.removeAll()
+        connections[index].authenticator = nil
+        connections[index].reauthenticationTime = .distantFuture
+        connections[index].failures += 1
+        connections[index].lastFailure = reason
+        connections[index].isUnresponsive = false
+        let delay = reconnect.delay(after: connections[index].failures, using: &random)
+        connections[index].state = .idle(notBefore: now + delay)
+        let lost = connections[index].inFlight
+        let unsent = connections[index].waiting
+        connections[index].inFlight.removeAll()
+        connections[index].waiting.removeAll()
         for request in lost {
             guard let purpose = request.purpose else { continue }
             events.append(.failed(purpose, error, wasSent: true))
         }
         for request in unsent { events.append(.failed(request.purpose, error, wasSent: false)) }
-        events.append(.lost(links[index].peer))
+        events.append(.lost(connections[index].peer))
     }
 
     /// Handles expired deadlines: throttle times, request timeouts, slow connection attempts and reconnect backoffs.
     mutating func advance(to now: Instant) {
         guard now >= nextDeadline() else { return }
-        for index in links.indices where now >= links[index].nextDeadline {
-            if let until = links[index].throttledUntil, now >= until {
-                links[index].throttledUntil = nil
+        for index in connections.indices where now >= connections[index].nextDeadline {
+            if let until = connections[index].throttledUntil, now >= until {
+                connections[index].throttledUntil = nil
                 advanceConnection(index, now: now)
             }
-            if let oldest = links[index].inFlight.first, now >= oldest.deadline {
+            if let oldest = connections[index].inFlight.first, now >= oldest.deadline {
                 disconnect(index, because: "the \(oldest.apiKey) request timed out", now: now)
-                links[index].isUnresponsive = true
+                connections[index].isUnresponsive = true
                 continue
             }
-            let isSlow = links[index].shouldFailQueuedRequests(now)
-            let overdue = links[index].waiting.filter { isSlow || now >= $0.deadline }
-            links[index].waiting.removeAll { isSlow || now >= $0.deadline }
-            if isSlow { links[index].hasFailedQueuedRequests = true }
+            let isSlow = connections[index].shouldFailQueuedRequests(now)
+            let overdue = connections[index].waiting.filter { isSlow || now >= $0.deadline }
+            connections[index].waiting.removeAll { isSlow || now >= $0.deadline }
+            if isSlow { connections[index].hasFailedQueuedRequests = true }
             for request in overdue {
-                let address = links[index].address.description
-                let cause = links[index].lastFailure ?? "the connection attempt timed out"
+                let address = connections[index].address.description
+                let cause = connections[index].lastFailure ?? "the connection attempt timed out"
                 events.append(
                     .failed(
                         request.purpose, .disconnected(peer: address, cause: cause),
@@ -324,13 +324,13 @@ extension NetworkClient {
     /// Returns the next time at which `advance` must run.
     mutating func nextDeadline() -> Instant {
         if let knownDeadline { return knownDeadline }
-        let next = links.reduce(.distantFuture) { min($0, $1.nextDeadline) }
+        let next = connections.reduce(.distantFuture) { min($0, $1.nextDeadline) }
         knownDeadline = next
         return next
     }
 
     /// Closes all connections and fails their requests.
     mutating func close(now: Instant) {
-        for index in links.indices { disconnect(index, because: "the client is closed", now: now) }
+        for index in connections.indices { disconnect(index, because: "the client is closed", now: now) }
     }
 }

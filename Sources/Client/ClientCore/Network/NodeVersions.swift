@@ -22,7 +22,7 @@ public struct NodeVersions: Hashable, Sendable {
     public subscript(_ key: ApiKey) -> ClosedRange<Int16>? { ranges[key] }
 
     /// Returns the highest version that both the request and the node support, or nil if there is none.
-    func best(for request: OutgoingRequest) -> Int16? {
+    func latestUsableVersion(for request: OutgoingRequest) -> Int16? {
         guard let offered = ranges[request.apiKey], offered.overlaps(request.versions) else {
             return nil
         }

@@ -196,7 +196,7 @@ final class PartitionBatchQueue {
     /// Splits a batch that was rejected as too large and requeues both halves.
     func split(_ batch: ProducerBatch) {
         complete(batch)
-        for half in batch.halved() { reenqueue(half) }
+        for half in batch.splitInHalf() { reenqueue(half) }
     }
 
     /// Requests a producer epoch bump because the broker has no state for the preceding sequence numbers. The bump

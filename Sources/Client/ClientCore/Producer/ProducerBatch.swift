@@ -55,28 +55,28 @@ final class ProducerBatch {
 
     /// Splits the batch in two after a broker rejected it as too large. The records keep their sequence numbers, so the
     /// broker sees no gap.
-    func halved() -> [ProducerBatch] {
+    func splitInHalf() -> [ProducerBatch] {
         precondition(recordCount > 1, "a batch with one record cannot be split")
         let middle = tokens.count / 2
-        return [part(0..<middle), part(middle..<tokens.count)]
+        return [subBatch(0..<middle), subBatch(middle..<tokens.count)]
     }
 
-    private func part(_ range: Range<Int>) -> ProducerBatch {
+    private func subBatch(_ range: Range<Int>) -> ProducerBatch {
         let half = bufferBytes / 2
-        let part = ProducerBatch(
+        let subBatch = ProducerBatch(
             bytes: encodeRecords(range), tokens: Array(tokens[range]),
             recordCount: Int32(range.count),
             bufferBytes: range.lowerBound == 0 ? half : bufferBytes - half, createdAt: createdAt,
             // Each preceding record in the batch advanced the record index by one.
             firstAppend: firstAppend + UInt64(range.lowerBound))
-        part.attempts = attempts
-        part.mayBeWritten = mayBeWritten
+        subBatch.attempts = attempts
+        subBatch.mayBeWritten = mayBeWritten
         if let sequence {
             let first = RecordBatchHeader.sequence(
                 sequence.base, advancedBy: Int32(range.lowerBound))
-            part.assignSequence(from: first, identity: sequence.identity)
+            subBatch.assignSequence(from: first, identity: sequence.identity)
         }
-        return part
+        return subBatch
     }
 
     /// Encodes a range of the records as a new batch.

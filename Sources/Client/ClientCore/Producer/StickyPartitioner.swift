@@ -31,14 +31,14 @@ struct StickyPartitioner: Sendable {
 
     private func choose(available: [Int32], count: Int, using random: inout PRNG) -> Int32 {
         switch available.count {
-        case 0: return Int32(random.below(count))
+        case 0: return Int32(random.nextInt(count))
         case 1: return available[0]
         default:
             // Avoid the current partition, because a second batch on it would have to wait for the first.
-            let chosen = available[random.below(available.count)]
+            let chosen = available[random.nextInt(available.count)]
             guard chosen == current else { return chosen }
             let others = available.filter { $0 != current }
-            return others[random.below(others.count)]
+            return others[random.nextInt(others.count)]
         }
     }
 }

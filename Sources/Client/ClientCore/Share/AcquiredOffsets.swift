@@ -93,28 +93,28 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
     var hasRenewals: Bool { items.contains { $0.mark == .acknowledged(.renew) } }
 
     /// Merges acquired offset ranges into acknowledgement batches, in ascending order and without overlaps.
-    static func runs(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch] {
-        var runs: [AcknowledgementBatch] = []
+    static func mergeIntoBatches(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch] {
+        var mergeIntoBatches: [AcknowledgementBatch] = []
         for item in items.sorted(by: { $0.first < $1.first }) {
             guard let type = item.mark.wireType else { continue }
-            if let last = runs.last {
+            if let last = mergeIntoBatches.last {
                 // An offset can be acquired again after its lock expired. The leader keeps one state for it, so send it
                 // once.
                 guard item.first > last.last else { continue }
                 if last.type == type, last.last.next == item.first {
-                    runs[runs.count - 1].last = item.last
+                    mergeIntoBatches[mergeIntoBatches.count - 1].last = item.last
                     continue
                 }
             }
-            runs.append(AcknowledgementBatch(first: item.first, last: item.last, type: type))
+            mergeIntoBatches.append(AcknowledgementBatch(first: item.first, last: item.last, type: type))
         }
-        return runs
+        return mergeIntoBatches
     }
 
     /// Returns the acknowledgement result for the delivered records, or nil if there are none. Gaps and corrupt ranges
     /// are omitted.
     func outcome(_ failure: ClientError?) -> AcknowledgementOutcome? {
-        let ranges = Self.runs(items.lazy.filter { $0.record != nil }).compactMap { run in
+        let ranges = Self.mergeIntoBatches(items.lazy.filter { $0.record != nil }).compactMap { run in
             AcknowledgeType(rawValue: run.type).map {
                 AcknowledgedRange(offsets: run.first...run.last, type: $0)
             }

@@ -92,14 +92,14 @@ extension ShareConsumerStateMachine {
                 }
                 end += 1
             }
-            hold(acquired.items[..<end], of: acquired.source)
+            trackDelivered(acquired.items[..<end], of: acquired.source)
             acquired.items.removeFirst(end)
             if !acquired.items.isEmpty { ready.insert(acquired, at: 0) }
         }
         return taken
     }
 
-    private mutating func hold(_ items: ArraySlice<AcquiredOffsets>, of source: AcquisitionSource) {
+    private mutating func trackDelivered(_ items: ArraySlice<AcquiredOffsets>, of source: AcquisitionSource) {
         if let index = delivered.firstIndex(where: { $0.source == source }) {
             delivered[index].add(items)
         } else {

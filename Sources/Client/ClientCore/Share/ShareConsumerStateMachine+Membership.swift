@@ -84,7 +84,7 @@ extension ShareConsumerStateMachine {
             nextHeartbeat = now
         }
         guard phase == .member else { return }
-        resolve(&metadata, now: now)
+        resolveAssignment(&metadata, now: now)
         guard now >= nextHeartbeat, canSend(.heartbeat) else { return }
         var request = ShareGroupHeartbeatRequest()
         request.groupID = configuration.groupID
@@ -113,7 +113,7 @@ extension ShareConsumerStateMachine {
         nextHeartbeat = confirmedTopics == topics ? now + heartbeatInterval : now
         guard let assignment = response.assignment else { return }
         unresolved = assignment.topicPartitions.map { (TopicID($0.topicID), $0.partitions) }
-        resolve(&metadata, now: now)
+        resolveAssignment(&metadata, now: now)
     }
 
     private mutating func handleHeartbeatError(_ code: ErrorCode, _ message: String?, now: Instant)
@@ -136,7 +136,7 @@ extension ShareConsumerStateMachine {
     }
 
     /// Resolves the assignment's topic IDs to names and applies it. Refreshes the metadata while a name is missing.
-    private mutating func resolve(_ metadata: inout MetadataCache, now: Instant) {
+    private mutating func resolveAssignment(_ metadata: inout MetadataCache, now: Instant) {
         guard let assignment = unresolved else { return }
         var target: [AssignedPartition] = []
         for entry in assignment {
@@ -222,7 +222,7 @@ extension ShareConsumerStateMachine {
     }
 
     /// The earliest time at which a coordinator response becomes overdue.
-    private var overdue: Instant {
+    private var responseOverdueAt: Instant {
         guard inFlight[.coordinator] == nil else { return .distantFuture }
         return inFlight.values.min().map { $0 + slowResponseThreshold } ?? .distantFuture
     }
@@ -231,7 +231,7 @@ extension ShareConsumerStateMachine {
         guard needsCoordinator else { return }
         guard
             let (request, peer) = discovery.nextRequest(
-                overdue: overdue, network: &network, now: now)
+                overdue: responseOverdueAt, network: &network, now: now)
         else { return }
         inFlight[.coordinator] = now
         network.submit(
@@ -241,7 +241,7 @@ extension ShareConsumerStateMachine {
 
     func coordinatorDeadline(_ network: NetworkClient, now: Instant) -> Instant {
         guard needsCoordinator else { return .distantFuture }
-        return discovery.deadline(overdue: overdue, network: network, now: now)
+        return discovery.deadline(overdue: responseOverdueAt, network: network, now: now)
     }
 
     /// Marks the coordinator as unknown and schedules rediscovery.

@@ -23,7 +23,7 @@ extension ShareConsumerStateMachine {
         // Fetch only during a poll, because the acquisition lock starts when the records are fetched.
         if phase == .member, isPolling, ready.isEmpty {
             for index in assigned.indices {
-                guard let leader = target(of: index, &metadata, now: now) else { continue }
+                guard let leader = fetchableLeader(of: index, &metadata, now: now) else { continue }
                 if wanted[leader] == nil, !leaders.contains(where: { $0.node == leader }) {
                     leaders.append(LeaderState(node: leader))
                 }
@@ -38,7 +38,7 @@ extension ShareConsumerStateMachine {
     }
 
     /// Returns the partition's leader, or nil if it is unknown or the partition is backing off.
-    private mutating func target(
+    private mutating func fetchableLeader(
         of index: Int, _ metadata: inout MetadataCache, now: Instant
     ) -> BrokerID? {
         let item = assigned[index]
@@ -131,7 +131,7 @@ extension ShareConsumerStateMachine {
         request.batchSize = Int32(clamping: configuration.maxPollRecords)
         request.shareAcquireMode = configuration.acquireMode.rawValue
         request.topics = Self.topics(plan.added, acknowledgements)
-        request.forgottenTopicsData = Self.forgotten(plan.forgotten)
+        request.forgottenTopicsData = Self.forgottenTopics(plan.forgotten)
         let lowest: Int16 = configuration.acquireMode == .recordLimit ? 2 : 1
         send(
             OutgoingRequest(request, versions: lowest...2), .fetch, acknowledgements, at: index,
@@ -177,9 +177,9 @@ extension ShareConsumerStateMachine {
     private typealias Runs = [OutgoingAcknowledgements.AcknowledgementBatch]
 
     /// Groups acknowledgements by partition, sorted in the order in which requests list the partitions.
-    private static func runs(
+    private static func groupByPartition(
         _ acknowledgements: [OutgoingAcknowledgements]
-    ) -> [(partition: TopicIDPartition, runs: Runs)] {
+    ) -> [(partition: TopicIDPartition, groupByPartition: Runs)] {
         var items: [TopicIDPartition: [AcquiredOffsets]] = [:]
         for item in acknowledgements {
             let source = item.source
@@ -188,7 +188,7 @@ extension ShareConsumerStateMachine {
             items[partition, default: []] += item.items
         }
         return items.sorted { $0.key < $1.key }.map {
-            ($0.key, OutgoingAcknowledgements.runs($0.value))
+            ($0.key, OutgoingAcknowledgements.mergeIntoBatches($0.value))
         }
     }
 
@@ -197,12 +197,12 @@ extension ShareConsumerStateMachine {
     ) -> [ShareFetchRequest.FetchTopic] {
         var entries: [TopicIDPartition: Runs] = [:]
         for partition in added { entries[partition] = [] }
-        for entry in runs(acknowledgements) { entries[entry.partition] = entry.runs }
+        for entry in groupByPartition(acknowledgements) { entries[entry.partition] = entry.groupByPartition }
         var topics: [ShareFetchRequest.FetchTopic] = []
-        for (key, runs) in entries.sorted(by: { $0.key < $1.key }) {
+        for (key, groupByPartition) in entries.sorted(by: { $0.key < $1.key }) {
             var partition = ShareFetchRequest.FetchPartition()
             partition.partitionIndex = key.partition
-            partition.acknowledgementBatches = runs.map { run in
+            partition.acknowledgementBatches = groupByPartition.map { run in
                 var batch = ShareFetchRequest.AcknowledgementBatch()
                 batch.firstOffset = run.first.rawValue
                 batch.lastOffset = run.last.rawValue
@@ -223,10 +223,10 @@ extension ShareConsumerStateMachine {
         _ acknowledgements: [OutgoingAcknowledgements]
     ) -> [ShareAcknowledgeRequest.AcknowledgeTopic] {
         var topics: [ShareAcknowledgeRequest.AcknowledgeTopic] = []
-        for (key, runs) in runs(acknowledgements) {
+        for (key, groupByPartition) in groupByPartition(acknowledgements) {
             var partition = ShareAcknowledgeRequest.AcknowledgePartition()
             partition.partitionIndex = key.partition
-            partition.acknowledgementBatches = runs.map { run in
+            partition.acknowledgementBatches = groupByPartition.map { run in
                 var batch = ShareAcknowledgeRequest.AcknowledgementBatch()
                 batch.firstOffset = run.first.rawValue
                 batch.lastOffset = run.last.rawValue
@@ -243,7 +243,7 @@ extension ShareConsumerStateMachine {
         return topics
     }
 
-    private static func forgotten(
+    private static func forgottenTopics(
         _ partitions: [TopicIDPartition]
     ) -> [ShareFetchRequest.ForgottenTopic] {
         var topics: [ShareFetchRequest.ForgottenTopic] = []

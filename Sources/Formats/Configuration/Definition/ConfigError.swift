@@ -77,7 +77,7 @@ public struct InvalidConfiguration: Error, Hashable, Sendable, CustomStringConve
 
 extension InvalidConfiguration {
     /// Validates each override in name order and, if all are valid, their combination. Returns the canonical values.
-    static func accept(
+    static func validateOverrides(
         _ overrides: [String: String],
         each: (_ name: String, _ value: String) throws(ConfigError) -> String,
         together: ([String: String]) -> [ConfigError]

@@ -66,9 +66,9 @@ public struct Setting: Sendable {
 }
 
 extension Setting {
-    private static func row(
+    private static func define(
         _ name: String, _ kind: SettingKind, _ defaultText: String?, _ rule: SettingValidator,
-        _ traits: Traits, _ documentation: String
+        _ traits: OptionalAttributes, _ documentation: String
     ) -> Setting {
         Setting(
             name: name, kind: kind, defaultText: defaultText.flatMap(kind.canonical), rule: rule,
@@ -78,7 +78,7 @@ extension Setting {
     }
 
     /// The optional attributes of a definition.
-    private struct Traits {
+    private struct OptionalAttributes {
         var synonyms: [String] = []
         var update: UpdateMode = .readOnly
         var broker: String?
@@ -92,9 +92,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .boolean, defaultValue.map { String($0) }, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -106,9 +106,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .int, defaultValue.map { String($0) }, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -120,9 +120,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .short, defaultValue.map { String($0) }, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -134,9 +134,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .long, defaultValue.map { String($0) }, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -148,9 +148,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .double, defaultValue.map { String($0) }, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -162,9 +162,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .string, defaultValue, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -176,9 +176,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .list, defaultValue, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -190,9 +190,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .className, defaultValue, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)
@@ -204,9 +204,9 @@ extension Setting {
         update: UpdateMode = .readOnly, broker: String? = nil, isInternal: Bool = false,
         isRequired: Bool = false, _ documentation: String
     ) -> Setting {
-        row(
+        define(
             name, .password, defaultValue, rule,
-            Traits(
+            OptionalAttributes(
                 synonyms: synonyms, update: update, broker: broker, isInternal: isInternal,
                 isRequired: isRequired),
             documentation)

@@ -1,9 +1,9 @@
 internal import Model
 
-extension NodeConfiguration.ParseState {
+extension NodeConfiguration.NodeConfigurationParser {
     /// Validates the constraints between settings that are each valid individually.
-    mutating func checkRelations() {
-        checkSession()
+    mutating func checkCrossSettingConstraints() {
+        checkBrokerSessionTimeout()
         for (lesser, greater) in Self.ordered {
             guard !wasRejected(lesser), !wasRejected(greater) else { continue }
             let most = settings.int(greater)
@@ -63,7 +63,7 @@ extension NodeConfiguration.ParseState {
     ]
 
     /// Checks that the broker session timeout covers at least three heartbeat intervals.
-    private mutating func checkSession() {
+    private mutating func checkBrokerSessionTimeout() {
         let name = "broker.session.timeout.ms"
         guard settings.fromFile[name] != nil, !wasRejected(name),
             !wasRejected("broker.heartbeat.interval.ms")

@@ -1,6 +1,6 @@
 internal import Model
 
-extension NodeConfiguration.ParseState {
+extension NodeConfiguration.NodeConfigurationParser {
     /// Reads and validates the listeners, their security protocols, the advertised listeners, and the inter-broker and
     /// controller listener names.
     mutating func readListeners() {

@@ -11,20 +11,20 @@ extension NodeConfiguration {
         _ properties: Properties, hostName: @autoclosure @escaping () -> String,
         isComplete: Bool = true
     ) throws(InvalidConfiguration) -> NodeConfiguration {
-        var draft = ParseState(hostName: hostName)
+        var draft = NodeConfigurationParser(hostName: hostName)
         draft.readSettings(properties)
         draft.readRoles()
         draft.readListeners()
         draft.readQuorum()
         draft.readDirectories()
-        draft.checkRelations()
+        draft.checkCrossSettingConstraints()
         if isComplete { draft.checkAuthentication() }
         draft.checkUnsupportedFeatures()
         guard draft.problems.isEmpty else { throw InvalidConfiguration(draft.problems) }
         return NodeConfiguration(draft)
     }
 
-    private init(_ draft: ParseState) {
+    private init(_ draft: NodeConfigurationParser) {
         nodeID = draft.nodeID
         isBroker = draft.isBroker
         isController = draft.isController
@@ -46,7 +46,7 @@ extension NodeConfiguration {
     }
 
     /// The intermediate state of parsing. Each step reads one group of settings and records its errors.
-    struct ParseState {
+    struct NodeConfigurationParser {
         private let resolveHostName: () -> String
         lazy var hostName = resolveHostName()
         var settings = BrokerSettings()

@@ -1,6 +1,6 @@
 internal import Model
 
-extension NodeConfiguration.ParseState {
+extension NodeConfiguration.NodeConfigurationParser {
     /// Reads the static voters or the quorum bootstrap servers, and checks them against this node's roles (KR-24).
     mutating func readQuorum() {
         let votersName = "controller.quorum.voters"

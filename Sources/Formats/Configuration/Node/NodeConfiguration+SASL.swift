@@ -20,7 +20,7 @@ extension NodeConfiguration {
     }
 }
 
-extension NodeConfiguration.ParseState {
+extension NodeConfiguration.NodeConfigurationParser {
     private static let mechanisms = SASLMechanism.all.map(\.name).joined(separator: ", ")
 
     /// The listeners used between nodes: the inter-broker listener (on brokers) and the first controller listener.

@@ -7,8 +7,8 @@ extension TLSSettings {
     public init(reading text: @escaping (String) -> String?) throws(ConfigError) {
         self.init()
         let reader = TLSSettingsReader(text: text)
-        keyStore = try reader.keys()
-        trustStore = try reader.trusted()
+        keyStore = try reader.readKeyStore()
+        trustStore = try reader.readTrustStore()
         let wanted = reader.value("ssl.client.auth") ?? "none"
         guard let clientCertificate = ClientCertificate(rawValue: wanted) else {
             throw ConfigError(
@@ -61,7 +61,7 @@ private struct TLSSettingsReader {
         ConfigError(name, value: value(name).map { _ in "[hidden]" }, allowed: allowed)
     }
 
-    func keys() throws(ConfigError) -> TLSSettings.Store? {
+    func readKeyStore() throws(ConfigError) -> TLSSettings.Store? {
         let isPEM = try format("ssl.keystore.type") == "PEM"
         let (path, password) = (value("ssl.keystore.location"), value("ssl.keystore.password"))
         let keyPassword = value("ssl.key.password")
@@ -103,7 +103,7 @@ private struct TLSSettingsReader {
         return .pkcs12File(path, password: password)
     }
 
-    func trusted() throws(ConfigError) -> TLSSettings.Store? {
+    func readTrustStore() throws(ConfigError) -> TLSSettings.Store? {
         let isPEM = try format("ssl.truststore.type") == "PEM"
         let (path, password) = (value("ssl.truststore.location"), value("ssl.truststore.password"))
         let certificates = value("ssl.truststore.certificates")

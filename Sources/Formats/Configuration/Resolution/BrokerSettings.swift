@@ -22,12 +22,12 @@ public struct BrokerSettings: Sendable {
         clusterDefault: [String: String], perBroker: [String: String]
     ) -> [ConfigError] {
         var problems: [ConfigError] = []
-        dynamicDefault = Self.accepted(clusterDefault, scope: .clusterDefault, &problems)
-        dynamicPerBroker = Self.accepted(perBroker, scope: .broker, &problems)
+        dynamicDefault = Self.validatedOverrides(clusterDefault, scope: .clusterDefault, &problems)
+        dynamicPerBroker = Self.validatedOverrides(perBroker, scope: .broker, &problems)
         return problems
     }
 
-    private static func accepted(
+    private static func validatedOverrides(
         _ values: [String: String], scope: DynamicConfigScope, _ problems: inout [ConfigError]
     ) -> [String: String] {
         var layer: [String: String] = [:]

@@ -39,7 +39,7 @@ extension Settings {
         if let advice = removedSettings[name] {
             return .unknown(hint: "removed in Kafka 4, \(advice)")
         }
-        return .unknown(hint: nearest(to: name, in: broker).map { "did you mean \($0)?" })
+        return .unknown(hint: closestName(to: name, in: broker).map { "did you mean \($0)?" })
     }
 
     /// The broker setting that `name` refers to, with or without a listener prefix; nil if there is none.
@@ -62,7 +62,7 @@ extension Settings {
     }
 
     /// Returns the known name closest to a misspelled one, if the edit distance is at most a third of its length.
-    public static func nearest(to name: String, in rows: [Setting]) -> String? {
+    public static func closestName(to name: String, in rows: [Setting]) -> String? {
         var best: (distance: Int, name: String)?
         for row in rows where !row.isInternal {
             let limit = (best?.distance ?? (name.utf8.count / 3 + 1)) - 1

@@ -5,7 +5,7 @@ extension TopicConfiguration {
     /// invalid.
     public static func check(_ name: String, _ value: String) throws(ConfigError) -> String {
         guard let setting = Settings.topic(name) else {
-            let hint = Settings.nearest(to: name, in: Settings.topic)
+            let hint = Settings.closestName(to: name, in: Settings.topic)
             throw ConfigError(unknownToTopics: name, nearest: hint)
         }
         return try setting.check(value)
@@ -16,7 +16,7 @@ extension TopicConfiguration {
     public static func check(
         all overrides: [String: String], broker: BrokerSettings
     ) throws(InvalidConfiguration) -> [String: String] {
-        try InvalidConfiguration.accept(overrides) { (name, value) throws(ConfigError) in
+        try InvalidConfiguration.validateOverrides(overrides) { (name, value) throws(ConfigError) in
             try check(name, value)
         } together: {
             TopicConfiguration(overrides: $0, broker: broker).conflicts

@@ -2,10 +2,10 @@ extension TopicConfiguration {
     /// Creates a topic's effective configuration. Unknown or invalid overrides, which another version may have stored,
     /// are ignored.
     public init(overrides: [String: String], broker: BrokerSettings) {
-        let values = Values(overrides: overrides, broker: broker)
+        let values = TopicSettingReader(overrides: overrides, broker: broker)
         let policy = SettingKind.entries(values.text("cleanup.policy"))
         isCompacted = policy.contains("compact")
-        isDeleted = policy.contains("delete")
+        hasDeletePolicy = policy.contains("delete")
         compression = Compression(rawValue: values.text("compression.type")) ?? .producer
         gzipLevel = values.int("compression.gzip.level")
         lz4Level = values.int("compression.lz4.level")
@@ -43,7 +43,7 @@ extension TopicConfiguration {
     }
 
     /// Values of a topic's settings, read by name.
-    private struct Values {
+    private struct TopicSettingReader {
         let overrides: [String: String]
         let broker: BrokerSettings
 

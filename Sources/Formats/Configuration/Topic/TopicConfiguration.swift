@@ -20,7 +20,7 @@ public struct TopicConfiguration: Hashable, Sendable {
     /// Whether `cleanup.policy` includes `compact`.
     public var isCompacted: Bool
     /// Whether `cleanup.policy` includes `delete`. With neither policy, records are retained forever (KIP-1161).
-    public var isDeleted: Bool
+    public var hasDeletePolicy: Bool
     public var compression: Compression
     public var gzipLevel: Int
     public var lz4Level: Int

@@ -13,22 +13,22 @@ public struct JSONNumber: Hashable, Sendable {
 
     /// Creates a number of any size and precision. Returns nil if `text` is not a JSON number.
     public init?(text: String) {
-        guard Parts(text) != nil else { return nil }
+        guard DecimalComponents(text) != nil else { return nil }
         self.text = text
     }
 
     /// The exact value, or nil if it is fractional or out of range. `1.0` and `1e3` count as integers.
-    public var int64: Int64? { Parts(text)?.integerText.flatMap { Int64($0) } }
+    public var int64: Int64? { DecimalComponents(text)?.integerText.flatMap { Int64($0) } }
 
     /// The exact value, or nil if it is negative, fractional or out of range.
-    public var uint64: UInt64? { Parts(text)?.integerText.flatMap { UInt64($0) } }
+    public var uint64: UInt64? { DecimalComponents(text)?.integerText.flatMap { UInt64($0) } }
 
     /// The nearest `Double`, or nil if the magnitude is too large for a finite one.
     public var double: Double? { Double(text).flatMap { $0.isFinite ? $0 : nil } }
 }
 
 /// The components of a number. Its magnitude is `digits` times ten to the power of `exponent`.
-private struct Parts {
+private struct DecimalComponents {
     /// The number of digits in `UInt64.max`.
     private static let integerDigitsMax = 20
     /// The value at which exponents saturate. It exceeds the length of any input and cannot overflow.

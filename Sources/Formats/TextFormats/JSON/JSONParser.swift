@@ -9,7 +9,7 @@ struct JSONParser {
     private var index = 0
     /// The limit on the Unicode normalization cost of the parsed strings. It is needed because callers compare and hash
     /// them, and a JWT is parsed before its signature is verified.
-    private var budget = NormalizationBudget()
+    private var budget = UnicodeNormalizationBudget()
 
     init(_ text: String, options: JSONValue.ParseOptions) {
         bytes = Array(text.utf8)

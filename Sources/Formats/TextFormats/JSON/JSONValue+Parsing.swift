@@ -29,7 +29,7 @@ extension JSONValue {
     /// Parses one JSON document, which may be untrusted. The caller limits the size of `text`.
     ///
     /// The grammar is exactly that of RFC 8259. The parser also rejects unpaired surrogate escapes, and documents whose
-    /// strings together exceed a `NormalizationBudget` (about a million non-ASCII scalars).
+    /// strings together exceed a `UnicodeNormalizationBudget` (about a million non-ASCII scalars).
     public init(parsing text: String, options: ParseOptions = ParseOptions()) throws(ParseError) {
         var parser = JSONParser(text, options: options)
         self = try parser.document()

@@ -70,13 +70,13 @@ struct CompactionBatchFilter {
         let retainsAllRecords = retained.count == Int(header.recordCount)
         guard !retained.isEmpty else {
             guard mustRetainBatch else { return .discarded }
-            return retainsAllRecords ? .unchanged : .rewritten(Self.emptied(header))
+            return retainsAllRecords ? .unchanged : .rewritten(Self.emptyBatch(header))
         }
         let isFirstCleaning =
             header.deleteHorizon == nil && (hasTombstones || (isFinished && header.isControl))
         if retainsAllRecords, !isFirstCleaning { return .unchanged }
         let until = isFirstCleaning ? horizon : header.deleteHorizon
-        return .rewritten(try Self.rebuilt(header, retained, deleteHorizon: until))
+        return .rewritten(try Self.rebuildBatch(header, retained, deleteHorizon: until))
     }
 
     private func shouldRetain(_ record: Record, in batch: RecordBatchHeader) -> Bool {
@@ -96,7 +96,7 @@ struct CompactionBatchFilter {
     }
 
     /// Builds a batch that contains only `records` and keeps the original offset range and compression codec.
-    private static func rebuilt(
+    private static func rebuildBatch(
         _ header: RecordBatchHeader, _ records: [Record], deleteHorizon: Timestamp?
     ) throws(RecordBatchError) -> SharedBytes {
         var options = RecordBatchBuilder.Options()
@@ -122,7 +122,7 @@ struct CompactionBatchFilter {
     }
 
     /// Builds an empty batch whose header preserves the offsets, the producer state and the timestamp.
-    private static func emptied(_ header: RecordBatchHeader) -> SharedBytes {
-        RecordBatchBuilder.emptied(header)
+    private static func emptyBatch(_ header: RecordBatchHeader) -> SharedBytes {
+        RecordBatchBuilder.emptyBatch(header)
     }
 }

@@ -111,7 +111,7 @@ struct CompactionTask: SegmentRewriteTask {
             scanner.skip(header)
             verifiedUpTo = header.nextOffset
         }
-        if let fault = scanner.fault { throw .corruptBatch(fault) }
+        if let fault = scanner.batchError { throw .corruptBatch(fault) }
         let isAtEnd = scanner.position >= source.size
         if isAtEnd { map.advanceLatestOffset(source.nextOffset - 1) }
         phase =
@@ -154,14 +154,14 @@ struct CompactionTask: SegmentRewriteTask {
         }
         outcome.keys = map.count
         outcome.cleanedUpTo = max(plan.firstDirty, map.latestOffset.next)
-        groups = Self.grouped(plan.sources, upTo: outcome.cleanedUpTo, plan.configuration)
+        groups = Self.groupSegmentsBySize(plan.sources, upTo: outcome.cleanedUpTo, plan.configuration)
         transactions = CleanedTransactionMetadata(aborted: plan.aborted)
         phase = .filtering(group: 0, source: groups.first?.lowerBound ?? 0, position: 0)
         return .inProgress(bytes: 0)
     }
 
     /// Groups adjacent segments whose combined size, index size and offset range fit into one segment.
-    private static func grouped(
+    private static func groupSegmentsBySize(
         _ sources: [CleaningPlan.SourceSegment], upTo end: Offset, _ configuration: LogConfiguration
     ) -> [Range<Int>] {
         var groups: [Range<Int>] = []
@@ -209,7 +209,7 @@ struct CompactionTask: SegmentRewriteTask {
             scanner.skip(header)
             verifiedUpTo = header.nextOffset
         }
-        if let fault = scanner.fault { throw .corruptBatch(fault) }
+        if let fault = scanner.batchError { throw .corruptBatch(fault) }
         let read = scanner.position - position
         outcome.bytesRead += read
         phase =

@@ -35,7 +35,7 @@ public struct LogRecoveryReport: Hashable, Sendable {
     /// The number of bytes that were truncated because they were not valid batches.
     public var truncatedBytes = 0
     /// A description of the first invalid data that log recovery found, or nil if it found none.
-    public var fault: String?
+    public var firstCorruption: String?
     /// The offset of the first corrupt batch that was kept, not truncated, because it had been synced.
     public var firstRetainedCorruptOffset: Offset?
     /// The number of segments that were removed because they followed a truncation point or an offset gap.

@@ -43,7 +43,7 @@ public final class LogDirectory: Sendable {
     }
 
     /// Returns a message for the operator that explains an error from opening a directory and how to fix it.
-    public static func remedy(for error: LogError, at path: String) -> String {
+    public static func errorMessage(for error: LogError, at path: String) -> String {
         guard case .file(let error) = error else { return error.description }
         switch error.kind {
         case .locked:
@@ -93,7 +93,7 @@ public final class LogDirectory: Sendable {
         /// Logs that were moved here and have checkpoint entries only in their previous directory.
         public var movedHere: Set<TopicPartition> = []
         /// Descriptions of corrupt checkpoint files. Such files are treated as empty.
-        public var faults: [String] = []
+        public var checkpointErrors: [String] = []
 
         /// Returns the sorted partitions that had records according to the checkpoints, but whose logs are missing and
         /// were not deleted. The files of a deleted log are removed only after its checkpoint entries.
@@ -179,12 +179,12 @@ public final class LogDirectory: Sendable {
         contents.futures.sort { $0.partition < $1.partition }
         contents.logs.sort { $0.partition < $1.partition }
         (contents.recoveryPoints, contents.wasWrittenByKafka) = try read(
-            .recoveryPoint, &contents.faults)
-        contents.areRecoveryPointsLost = !contents.faults.isEmpty
-        contents.logStarts = try read(.logStart, &contents.faults).offsets
+            .recoveryPoint, &contents.checkpointErrors)
+        contents.areRecoveryPointsLost = !contents.checkpointErrors.isEmpty
+        contents.logStarts = try read(.logStart, &contents.checkpointErrors).offsets
         (contents.highWatermarks, contents.areHighWatermarksFromKafka) = try read(
-            .highWatermark, &contents.faults)
-        contents.cleanerOffsets = try read(.cleaner, &contents.faults).offsets
+            .highWatermark, &contents.checkpointErrors)
+        contents.cleanerOffsets = try read(.cleaner, &contents.checkpointErrors).offsets
         contents.cleanShutdown = try CleanShutdownFile(in: path, on: fileSystem).take()
         return contents
     }

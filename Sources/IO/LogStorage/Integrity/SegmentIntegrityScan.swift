@@ -97,16 +97,16 @@ public struct SegmentIntegrityScan: Sendable {
         (digest, hasAllRecords) = (BatchDigest(), true)
         while scanner.position - begin < Self.stepSize, let header = try scanner.header() {
             if header.baseOffset > expected || !header.hasAllRecords { hasAllRecords = false }
-            if let fault = try fault(of: header, &scanner) { return fault }
+            if let verifyBatch = try verifyBatch(of: header, &scanner) { return verifyBatch }
             scanner.skip(header)
             position = scanner.position
             digest.add(header)
         }
         rangeDigests.append(
             RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
-        if let fault = scanner.fault { return corrupt("\(fault)") }
+        if let verifyBatch = scanner.batchError { return corrupt("\(verifyBatch)") }
         guard position >= size else { return .inProgress(bytes: position - begin) }
-        if let corruption = offsets.leftover(at: nextOffset) ?? times.leftover(at: nextOffset) {
+        if let corruption = offsets.checkNoEntriesRemain(at: nextOffset) ?? times.checkNoEntriesRemain(at: nextOffset) {
             return .corrupt(corruption)
         }
         if isSealed, transactions.hasMismatch {
@@ -143,7 +143,7 @@ public struct SegmentIntegrityScan: Sendable {
     }
 
     /// Verifies a batch and the index entries that refer to it. Returns the corruption, or nil if there is none.
-    private mutating func fault(
+    private mutating func verifyBatch(
         of header: RecordBatchHeader, _ scanner: inout BatchScanner
     ) throws(LogError) -> Progress? {
         guard header.baseOffset >= expected else {
@@ -164,8 +164,8 @@ public struct SegmentIntegrityScan: Sendable {
                     "a batch failed its CRC check", until: header.nextOffset)
             }
             transactions.process(header, try batch.marker())
-        } catch .corruptBatch(let fault) {
-            return corrupt("\(fault)")
+        } catch .corruptBatch(let verifyBatch) {
+            return corrupt("\(verifyBatch)")
         } catch {
             throw error
         }
@@ -221,7 +221,7 @@ private struct IndexEntryCursor<Entry: Sendable>: Sendable {
     }
 
     /// Reports corruption if index entries remain after the last batch.
-    func leftover(at end: Offset) -> SegmentIntegrityScan.Corruption? {
+    func checkNoEntriesRemain(at end: Offset) -> SegmentIntegrityScan.Corruption? {
         entries.isEmpty ? nil : corruption(at: end)
     }
 

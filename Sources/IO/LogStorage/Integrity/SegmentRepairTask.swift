@@ -132,11 +132,11 @@ struct SegmentRepairTask: SegmentRewriteTask {
             held = batch
             scanner.skip(header)
         }
-        if scanner.fault == nil, scanner.position >= source.size, let held {
+        if scanner.batchError == nil, scanner.position >= source.size, let held {
             try write(held)
         }
-        if scanner.fault != nil { _ = try writeHeld() }
-        if scanner.fault != nil || (scanner.position >= end && end < source.size) {
+        if scanner.batchError != nil { _ = try writeHeld() }
+        if scanner.batchError != nil || (scanner.position >= end && end < source.size) {
             phase = .awaitingBatches(corruptRange(upTo: source.nextOffset, nil, nil))
         } else {
             phase = scanner.position >= end ? .written : .copying(position: scanner.position)
@@ -169,7 +169,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
                 return corruptRange(upTo: next.baseOffset, scanner.position, lost)
             }
         }
-        let isAll = scanner.fault == nil && scanner.position >= source.size
+        let isAll = scanner.batchError == nil && scanner.position >= source.size
         return corruptRange(upTo: source.nextOffset, nil, isAll ? lost : nil)
     }
 

@@ -53,7 +53,7 @@ struct TransactionIndexVerifier: Sendable {
         }
         var entry: AbortedTransaction?
         if isAborted {
-            entry = aborted(by: batch, from: first, isKnown: isKnown, stored)
+            entry = makeIndexEntry(by: batch, from: first, isKnown: isKnown, stored)
         }
         if entry != stored { hasWrongEntry = true }
         if let entry { expectedEntries.append(entry) }
@@ -64,7 +64,7 @@ struct TransactionIndexVerifier: Sendable {
     /// - Parameters:
     ///   - first: the offset of the transaction's first batch in this segment.
     ///   - isKnown: true if the transaction cannot have started in an earlier segment.
-    private func aborted(
+    private func makeIndexEntry(
         by batch: RecordBatchHeader, from first: Offset?, isKnown: Bool,
         _ stored: AbortedTransaction?
     ) -> AbortedTransaction? {

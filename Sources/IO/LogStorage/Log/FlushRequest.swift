@@ -68,16 +68,16 @@ struct FlushState {
     }
 
     /// Removes the files that a completed flush request has made durable.
-    mutating func removeSynced(_ ticket: FlushRequest) {
+    mutating func removeSynced(_ request: FlushRequest) {
         waiting.removeAll { waits in
-            waits.end <= ticket.endOffset && ticket.files.contains { $0 === waits.file }
+            waits.end <= request.endOffset && request.files.contains { $0 === waits.file }
         }
-        guard ticket.isCheckpoint else { return }
-        waitingForCheckpoint.removeAll { file in ticket.files.contains { $0 === file } }
+        guard request.isCheckpoint else { return }
+        waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
     /// Caps the end offsets of the unsynced files after a truncation to `end`.
-    mutating func clip(to end: Offset) {
+    mutating func capEndOffsets(to end: Offset) {
         waiting = waiting.map { (min($0.end, end), $0.file) }
     }
 

@@ -6,7 +6,7 @@ extension LogSlice {
     public var batches: SliceBatchIterator { SliceBatchIterator(self) }
 
     /// Returns the sub-slice at byte `range`, which must contain the complete batches from `offset` up to `end`.
-    public func part(_ range: Range<Int>, from offset: Offset, upTo end: Offset) -> LogSlice {
+    public func subslice(_ range: Range<Int>, from offset: Offset, upTo end: Offset) -> LogSlice {
         precondition(
             range.lowerBound >= 0 && range.upperBound <= count,
             "the range must lie within the slice")
@@ -36,7 +36,7 @@ public struct SliceBatchIterator {
     public mutating func next() throws(LogError) -> (header: RecordBatchHeader, bytes: Range<Int>)?
     {
         guard let header = try scanner?.header(), let position = scanner?.position else {
-            if let fault = scanner?.fault { throw .corruptBatch(fault) }
+            if let fault = scanner?.batchError { throw .corruptBatch(fault) }
             return nil
         }
         scanner?.skip(header)

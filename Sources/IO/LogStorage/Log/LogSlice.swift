@@ -29,7 +29,7 @@ public struct LogSlice: Sendable {
 
     /// Returns the slice as a chunk to send in a response, or nil if it is empty. `check` verifies data that is read
     /// from disk.
-    public func piece(_ check: FileRegionVerifier?) -> OutgoingChunk? {
+    public func outgoingChunk(_ check: FileRegionVerifier?) -> OutgoingChunk? {
         guard let file, count > 0 else { return nil }
         return .file(file, offset: Int64(start.position), count: count, check: check)
     }

@@ -117,7 +117,7 @@ extension PartitionLog {
     private func write(
         _ bytes: SharedBytes, _ headers: [RecordBatchHeader], now: Timestamp
     ) throws(LogError) -> AppendResult {
-        try materialize()
+        try ensureFilesExist()
         var rolls = 0
         var run = 0..<0
         var runBytes = 0
@@ -153,7 +153,7 @@ extension PartitionLog {
             try active.create()
             flushState.directoryChanges += 1
         }
-        let markers = try markers(in: bytes, batches)
+        let markers = try parseTransactionMarkers(in: bytes, batches)
         try active.append([bytes], batches, settings: configuration)
         for batch in batches {
             updateEpochCache(of: batch)

@@ -19,15 +19,15 @@ extension PartitionLog {
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)
         var (clean, dirty) = (Int64(0), Int64(0))
         var end = segments[0].baseOffset
-        var overdue = Duration.zero
+        var compactionDelay = Duration.zero
         for segment in segments.dropLast() {
             guard segment.nextOffset <= lastStableOffset,
                 segment.nextOffset < minCheckpointedRecoveryPoint
             else { break }
             if segment.nextOffset > first {
-                guard try !isTooYoung(segment, rules.minCompactionLag, now) else { break }
+                guard try !isWithinMinCompactionLag(segment, rules.minCompactionLag, now) else { break }
                 dirty += Int64(segment.size)
-                overdue = max(overdue, try self.overdue(segment, rules.maxCompactionLag, now))
+                compactionDelay = max(compactionDelay, try self.compactionDelay(segment, rules.maxCompactionLag, now))
             } else {
                 clean += Int64(segment.size)
             }
@@ -36,10 +36,10 @@ extension PartitionLog {
         guard dirty > 0, end > first else { return nil }
         return LogToClean(
             firstDirty: first, end: end, bytes: dirty, ratio: Double(dirty) / Double(clean + dirty),
-            overdue: overdue)
+            overdue: compactionDelay)
     }
 
-    private func isTooYoung(
+    private func isWithinMinCompactionLag(
         _ segment: Segment, _ lag: Duration, _ now: Timestamp
     ) throws(LogError) -> Bool {
         guard lag > .zero else { return false }
@@ -48,10 +48,10 @@ extension PartitionLog {
         return !overflow && age < lag.inMilliseconds
     }
 
-    private func overdue(
+    private func compactionDelay(
         _ segment: Segment, _ lag: Duration?, _ now: Timestamp
     ) throws(LogError) -> Duration {
-        guard let lag, let first = try segment.visit(segment.rollingTimestamp) else { return .zero }
+        guard let lag, let first = try segment.withTemporarilyOpenFiles(segment.rollingTimestamp) else { return .zero }
         let (age, overflow) = now.rawValue.subtractingReportingOverflow(first.rawValue)
         guard !overflow, age > lag.inMilliseconds else { return .zero }
         return .milliseconds(age) - lag

@@ -4,7 +4,7 @@ public import Ports
 /// Creation, renaming and deletion of the log's directory.
 extension PartitionLog {
     /// Creates the directory and `partition.metadata` if they are missing. Runs before the first append.
-    func materialize() throws(LogError) {
+    func ensureFilesExist() throws(LogError) {
         switch state {
         case .closed: throw .closed
         case .present(hasMetadata: true): return
@@ -30,7 +30,7 @@ extension PartitionLog {
     public func createFiles() throws(LogError) { try createSegmentFile(active) }
 
     func createSegmentFile(_ segment: Segment) throws(LogError) {
-        try materialize()
+        try ensureFilesExist()
         guard !segment.isOnDisk else { return }
         try segment.create()
         flushState.directoryChanges += 1

@@ -13,7 +13,7 @@ extension PartitionLog {
     /// Returns the files to sync to make all appends so far durable, or nil if they already are.
     public func prepareFlush() -> FlushRequest? {
         guard isOnDisk, hasUnsynced else { return nil }
-        return ticket(isCheckpoint: false, files: unsyncedFiles(beside: []))
+        return makeFlushRequest(isCheckpoint: false, files: unsyncedFiles(beside: []))
     }
 
     /// Returns the files to sync to advance the recovery point to the log end offset. First writes index entries, the
@@ -38,7 +38,7 @@ extension PartitionLog {
         if flushState.bytesSinceSnapshot >= LogLimits.snapshotInterval {
             try takeProducerSnapshot(at: logEndOffset)
         }
-        return ticket(
+        return makeFlushRequest(
             isCheckpoint: true, files: unsyncedFiles(beside: flushState.waitingForCheckpoint),
             paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
     }
@@ -46,19 +46,19 @@ extension PartitionLog {
     /// Records that the flush request's files and directories were synced. Returns true if the durable offset advanced.
     /// A flush request created before a truncation is ignored.
     @discardableResult
-    public func flushCompleted(_ ticket: FlushRequest) -> Bool {
-        guard ticket.generation == flushState.generation else { return false }
-        flushState.directorySynced = max(flushState.directorySynced, ticket.directoryChanges)
-        flushState.parentSynced = max(flushState.parentSynced, ticket.parentChanges)
-        flushState.removeSynced(ticket)
+    public func flushCompleted(_ makeFlushRequest: FlushRequest) -> Bool {
+        guard makeFlushRequest.generation == flushState.generation else { return false }
+        flushState.directorySynced = max(flushState.directorySynced, makeFlushRequest.directoryChanges)
+        flushState.parentSynced = max(flushState.parentSynced, makeFlushRequest.parentChanges)
+        flushState.removeSynced(makeFlushRequest)
         flushState.isTruncationUnsynced = false
-        if ticket.hasTopicID { flushState.isTopicIDUnsynced = false }
-        if ticket.isCheckpoint {
-            flushState.epochsSaved = max(flushState.epochsSaved, ticket.epochsChanged)
-            recoveryPoint = max(recoveryPoint, ticket.endOffset)
+        if makeFlushRequest.hasTopicID { flushState.isTopicIDUnsynced = false }
+        if makeFlushRequest.isCheckpoint {
+            flushState.epochsSaved = max(flushState.epochsSaved, makeFlushRequest.epochsChanged)
+            recoveryPoint = max(recoveryPoint, makeFlushRequest.endOffset)
         }
-        guard ticket.endOffset > durableOffset else { return false }
-        durableOffset = ticket.endOffset
+        guard makeFlushRequest.endOffset > durableOffset else { return false }
+        durableOffset = makeFlushRequest.endOffset
         return true
     }
 
@@ -72,7 +72,7 @@ extension PartitionLog {
             try createFiles()
             paths.append(try writeEpochs(isDurable: false))
         }
-        return ticket(isCheckpoint: false, files: files, paths: paths)
+        return makeFlushRequest(isCheckpoint: false, files: files, paths: paths)
     }
 
     /// Syncs the log and advances its recovery point on the calling thread. Blocks on disk I/O.
@@ -82,15 +82,15 @@ extension PartitionLog {
     }
 
     /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
-    func complete(_ ticket: FlushRequest?) throws(LogError) {
-        guard let ticket else { return }
-        try syncing { () throws(FileError) in try ticket.sync(on: fileSystem) }
-        flushCompleted(ticket)
+    func complete(_ makeFlushRequest: FlushRequest?) throws(LogError) {
+        guard let makeFlushRequest else { return }
+        try syncing { () throws(FileError) in try makeFlushRequest.sync(on: fileSystem) }
+        flushCompleted(makeFlushRequest)
     }
 
     /// Adds unsynced files found at startup to the next flush, or syncs them immediately if file descriptors are
     /// scarce.
-    func keepForCommit(_ files: [any File], of sealed: Segment) throws(LogError) {
+    func addToNextFlush(_ files: [any File], of sealed: Segment) throws(LogError) {
         guard fileSystem.descriptorPressure > .ample else {
             return flushState.addUnsynced(files, upTo: sealed.nextOffset)
         }
@@ -151,7 +151,7 @@ extension PartitionLog {
         return files
     }
 
-    private func ticket(isCheckpoint: Bool, files: [any File], paths: [SyncPath] = [])
+    private func makeFlushRequest(isCheckpoint: Bool, files: [any File], paths: [SyncPath] = [])
         -> FlushRequest
     {
         var paths = paths

@@ -22,17 +22,17 @@ extension PartitionLog {
     func rejectMidLogCorruption(behind segment: Segment, upTo fileSize: Int) throws(LogError) {
         guard configuration.isOnlyCopy else { return }
         let file = try segment.file()
-        let rest = try Self.batches(in: file, from: segment.size, to: fileSize)
+        let rest = try Self.findValidBatches(in: file, from: segment.size, to: fileSize)
         var times = rest.map { [$0.first, $0.last] } ?? []
         let newer = segments.drop { $0 !== segment }.dropFirst()
         for segment in newer {
             let file = try segment.file()
-            let found = try Self.batches(in: file, from: 0, to: Int(try file.sizeOnDisk()))
+            let found = try Self.findValidBatches(in: file, from: 0, to: Int(try file.sizeOnDisk()))
             if let found { times += [found.first, found.last] }
         }
         guard let first = times.first, let last = times.last else { return }
         let isTorn = try rest.map { rest throws(LogError) in
-            try Self.lacksSector(file, segment.size..<rest.start)
+            try Self.hasZeroedSector(file, segment.size..<rest.start)
         }
         if isTorn ?? true, last - first < Self.unsyncedMax { return }
         throw .midLogCorruption(
@@ -41,7 +41,7 @@ extension PartitionLog {
 
     /// Searches byte by byte for the first valid batch. Returns its position, its timestamp, and the timestamp of the
     /// last batch that follows it.
-    private static func batches(
+    private static func findValidBatches(
         in file: any File, from position: Int, to end: Int
     ) throws(LogError) -> (start: Int, first: Timestamp, last: Timestamp)? {
         guard let start = try firstBatch(in: file, from: position, to: end) else { return nil }
@@ -88,7 +88,7 @@ extension PartitionLog {
 
     /// Returns true if `range` contains only zeros within some disk sector, which indicates that the sector was never
     /// written.
-    private static func lacksSector(
+    private static func hasZeroedSector(
         _ file: any File, _ range: Range<Int>
     ) throws(LogError) -> Bool {
         var start = range.lowerBound

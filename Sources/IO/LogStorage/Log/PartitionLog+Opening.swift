@@ -40,7 +40,7 @@ extension PartitionLog {
         try log.rejectLegacyFormat(names)
         try log.load(names, history, now)
         // Write the topic id now. Otherwise a recreated topic with the same name would adopt this directory.
-        if topicID != nil { try log.materialize() }
+        if topicID != nil { try log.ensureFilesExist() }
         // The next startup may not accept the offset gaps, so advance the recovery point past them.
         if log.recoveryReport.hasGaps { try log.flush() }
         // Startup opens thousands of logs, and after a crash each holds a file descriptor until it is synced.
@@ -146,7 +146,7 @@ extension PartitionLog {
             flushState.parentChanges += 1
             // A killed process may have written these segments without syncing them.
             for segment in segments.dropLast() where segment.nextOffset > durableOffset {
-                try keepForCommit([try segment.file()], of: segment)
+                try addToNextFlush([try segment.file()], of: segment)
             }
             // If it was killed before the first sync, `partition.metadata` may be unsynced too.
             if history.recoveryPoint == .zero, case .present(hasMetadata: true) = state {

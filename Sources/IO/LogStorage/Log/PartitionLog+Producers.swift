@@ -59,24 +59,24 @@ extension PartitionLog {
     // MARK: Applying appended batches
 
     /// Parses the transaction markers in `batches` before they are written. Data batches are skipped without parsing.
-    func markers(
+    func parseTransactionMarkers(
         in bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>
     ) throws(LogError) -> [Offset: EndTransactionMarker] {
-        var markers: [Offset: EndTransactionMarker] = [:]
-        guard producers != nil else { return markers }
+        var parseTransactionMarkers: [Offset: EndTransactionMarker] = [:]
+        guard producers != nil else { return parseTransactionMarkers }
         var position = 0
         for batch in batches {
             if batch.isControl, batch.hasProducerID {
                 do throws(RecordBatchError) {
                     let view = try RecordBatchView(bytes, at: position)
-                    markers[batch.baseOffset] = try view.endTransactionMarker()
+                    parseTransactionMarkers[batch.baseOffset] = try view.endTransactionMarker()
                 } catch {
                     throw .corruptBatch(error)
                 }
             }
             position += batch.sizeInBytes
         }
-        return markers
+        return parseTransactionMarkers
     }
 
     /// Applies an appended batch to the producer state. An abort marker also adds a transaction index entry.
@@ -155,7 +155,7 @@ extension PartitionLog {
                 snapshot: bytes, at: offset, expiration: configuration.producerExpiration,
                 now: now)
         } catch {
-            recoveryReport.fault = recoveryReport.fault ?? "\(file.path): \(error)"
+            recoveryReport.firstCorruption = recoveryReport.firstCorruption ?? "\(file.path): \(error)"
             return nil
         }
     }
@@ -190,7 +190,7 @@ extension PartitionLog {
         guard start < logEndOffset else { return }
         for index in segments[segmentIndex(for: start)...].indices where segments[index].size > 0 {
             let end = index + 1 < segments.count ? segments[index + 1].baseOffset : logEndOffset
-            try segments[index].visit { () throws(LogError) in
+            try segments[index].withTemporarilyOpenFiles { () throws(LogError) in
                 try replayProducers(of: segments[index], from: start, upTo: end)
             }
         }
@@ -212,7 +212,7 @@ extension PartitionLog {
                 do throws(RecordBatchError) {
                     marker = try batch.endTransactionMarker()
                 } catch {
-                    recoveryReport.fault = recoveryReport.fault ?? "\(error)"
+                    recoveryReport.firstCorruption = recoveryReport.firstCorruption ?? "\(error)"
                 }
             }
             if let pending, pending.header.nextOffset <= header.baseOffset {

@@ -53,7 +53,7 @@ extension PartitionLog {
         if epochs.truncateEnd(at: segment.nextOffset) { flushState.epochsChanged += 1 }
         var checked = try segment.check(upTo: fileSize, configuration) { updateEpochCache(of: $0) }
         // After a truncation, the checkpoint file may hold a recovery point above the end of the active segment.
-        while case .crcMismatch? = checked.fault, next != nil || !hasTruncationMarker,
+        while case .crcMismatch? = checked.batchError, next != nil || !hasTruncationMarker,
             let kept = try segment.skipCorruptBatch(
                 upTo: fileSize, next: next, synced: history.recoveryPoint)
         {
@@ -68,14 +68,14 @@ extension PartitionLog {
         if checked.bytesToTruncate > 0 {
             try segment.truncateFile(to: segment.size)
             recoveryReport.truncatedBytes += checked.bytesToTruncate
-            recoveryReport.fault = recoveryReport.fault ?? checked.fault.map { "\($0)" }
+            recoveryReport.firstCorruption = recoveryReport.firstCorruption ?? checked.batchError.map { "\($0)" }
         }
         guard let next else { return true }
         let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)
         let isGap = segment.nextOffset < next && next > compactedEnd && !history.allowsOffsetGaps
         guard checked.bytesToTruncate == 0, segment.nextOffset <= next, !isGap else { return false }
         if segment.nextOffset < next { recoveryReport.hasGaps = true }
-        try keepForCommit(try segment.seal(), of: segment)
+        try addToNextFlush(try segment.seal(), of: segment)
         segment.nextOffset = next
         return true
     }
@@ -114,7 +114,7 @@ extension PartitionLog {
         mustRebuildEpochs = false
         epochs.removeAll()
         for segment in segments where segment.size > 0 {
-            try segment.visit { () throws(LogError) in
+            try segment.withTemporarilyOpenFiles { () throws(LogError) in
                 var scanner = BatchScanner(
                     try segment.file(), from: 0, to: segment.size, window: LogLimits.scanWindow)
                 while let header = try scanner.header() {
@@ -151,7 +151,7 @@ extension PartitionLog {
             }
         }
         let lowestCleaned = cleaned.map(\.offset).min() ?? Offset(.max)
-        try drop(swaps.filter { $0.offset >= lowestCleaned }, cleaned)
+        try removeIncompleteSwapFiles(swaps.filter { $0.offset >= lowestCleaned }, cleaned)
         try complete(swaps.filter { $0.offset < lowestCleaned }, &files)
         let bases = Set(files.filter { $0.kind == .log }.map(\.offset))
         let orphans = files.filter { $0.kind != .producerSnapshot && !bases.contains($0.offset) }
@@ -174,7 +174,7 @@ extension PartitionLog {
 
     /// Removes the files of an incomplete compaction. The `.cleaned` files are removed last, because without them the
     /// next startup would treat the `.swap` files as complete.
-    private func drop(
+    private func removeIncompleteSwapFiles(
         _ swaps: [SegmentFileName], _ cleaned: [SegmentFileName]
     ) throws(LogError) {
         for swap in swaps { try removeLeftover(removing: "\(swap).swap") }
@@ -189,7 +189,7 @@ extension PartitionLog {
     ) throws(LogError) {
         let logs = swaps.filter { $0.kind == .log }
         for swap in logs {
-            let end = try swapEnd(swap)
+            let end = try swapSegmentEndOffset(swap)
             let replaced = files.filter {
                 $0.kind != .producerSnapshot && $0.offset >= swap.offset && $0.offset < end
             }
@@ -218,7 +218,7 @@ extension PartitionLog {
     }
 
     /// Returns the offset after the last batch of a compacted `.swap` segment.
-    private func swapEnd(_ swap: SegmentFileName) throws(LogError) -> Offset {
+    private func swapSegmentEndOffset(_ swap: SegmentFileName) throws(LogError) -> Offset {
         let path = PathName.join(directory, swap.description + ".swap")
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
         var scanner = BatchScanner(

@@ -50,7 +50,7 @@ extension PartitionLog {
     /// relative offsets would otherwise exceed 31 bits.
     func roll(before batch: RecordBatchHeader, now: Timestamp) throws(LogError) {
         let isTooFar = batch.lastOffset - logEndOffset > Int64(Int32.max)
-        try begin(at: isTooFar ? batch.baseOffset : logEndOffset, now: now)
+        try startNewSegment(at: isTooFar ? batch.baseOffset : logEndOffset, now: now)
     }
 
     /// Seals the active segment and starts a new one at the log end offset. Does nothing if the active segment is
@@ -60,10 +60,10 @@ extension PartitionLog {
     public func roll(now: Timestamp) throws(LogError) {
         try checkOpen()
         guard active.size > 0 else { return }
-        try begin(at: logEndOffset, now: now)
+        try startNewSegment(at: logEndOffset, now: now)
     }
 
-    private func begin(at base: Offset, now: Timestamp) throws(LogError) {
+    private func startNewSegment(at base: Offset, now: Timestamp) throws(LogError) {
         precondition(base >= logEndOffset, "a new segment must not start below the log end offset")
         let closed = active
         let next = Segment(

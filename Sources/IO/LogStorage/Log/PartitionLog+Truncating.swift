@@ -107,7 +107,7 @@ extension PartitionLog {
         if recoveryPoint > end { recoveryPoint = end }
         flushState.generation += 1
         flushState.isTruncationUnsynced = true
-        flushState.clip(to: end)
+        flushState.capEndOffsets(to: end)
         if epochs.truncateEnd(at: end) { flushState.epochsChanged += 1 }
     }
 
@@ -150,7 +150,7 @@ extension Segment {
         nextOffset = end
         bytesSinceIndexEntry = 0
         if position == 0 { firstTimestamp = nil }
-        try measureTail()
+        try recoverTailState()
         nextOffset = end
         recents.record(end, at: position)
     }

@@ -8,7 +8,7 @@ internal import Synchronization
 /// The log also runs the renames itself before it creates files with the same names (`completePendingRenames`). A lock
 /// ensures that each rename happens once and in order.
 public final class SegmentRemoval: Sendable {
-    private struct Names {
+    private struct RenameProgress {
         /// The files that have not been renamed yet, in rename order.
         var waiting: ArraySlice<String>
         var renamed: [String] = []
@@ -18,7 +18,7 @@ public final class SegmentRemoval: Sendable {
 
     /// The files to sync before the first rename. They have their own lock, because an event loop may wait for `names`.
     private let filesToSync: Mutex<FlushRequest?>
-    private let names: Mutex<Names>
+    private let names: Mutex<RenameProgress>
     private let isDone = Atomic<Bool>(false)
     /// The total number of files to delete. Some of the files may never have existed.
     public let count: Int
@@ -27,7 +27,7 @@ public final class SegmentRemoval: Sendable {
     init(renaming paths: [String], after filesToSync: FlushRequest? = nil) {
         count = paths.count
         self.filesToSync = Mutex(filesToSync)
-        names = Mutex(Names(waiting: paths[...]))
+        names = Mutex(RenameProgress(waiting: paths[...]))
     }
 
     /// True once all files are renamed. Reading it never blocks.

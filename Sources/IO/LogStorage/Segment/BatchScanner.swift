@@ -5,7 +5,7 @@ internal import Records
 
 /// An iterator over the batches of a segment file, which reads either headers or complete batches.
 ///
-/// The scanner buffers one window of the file at a time. Invalid bytes or a partial batch end the scan and set `fault`.
+/// The scanner buffers one window of the file at a time. Invalid bytes or a partial batch end the scan and set `batchError`.
 /// The scanner does not throw for them, because recovery and reads handle them differently.
 struct BatchScanner {
     let file: any File
@@ -14,7 +14,7 @@ struct BatchScanner {
     /// The byte position at which the scan ends, normally the segment size.
     let end: Int
     /// The error that ended the scan before `end`.
-    private(set) var fault: RecordBatchError?
+    private(set) var batchError: RecordBatchError?
 
     private let windowSize: Int
     private var window = SharedBytes.empty
@@ -29,7 +29,7 @@ struct BatchScanner {
 
     /// Returns the next batch's header without advancing. Returns nil at the end of the scan or at an invalid batch.
     mutating func header() throws(LogError) -> RecordBatchHeader? {
-        guard position < end, fault == nil else { return nil }
+        guard position < end, batchError == nil else { return nil }
         try load(atLeast: RecordBatchHeader.size)
         do throws(RecordBatchError) {
             let header = try RecordBatchHeader(window, at: position - windowStart)
@@ -38,7 +38,7 @@ struct BatchScanner {
             }
             return header
         } catch {
-            fault = error
+            batchError = error
             return nil
         }
     }

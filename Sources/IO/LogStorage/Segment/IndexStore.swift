@@ -43,13 +43,13 @@ struct IndexStore {
     }
 
     /// Sets the entry count of a newly written file without reading the file.
-    mutating func adopt(_ count: Int) {
+    mutating func setEntryCount(_ count: Int) {
         self.count = count
         block = .empty
     }
 
     /// Discards all but the first `count` entries. The file itself is truncated later, by `trim`.
-    mutating func keep(_ count: Int) {
+    mutating func truncateEntries(_ count: Int) {
         precondition(count <= self.count, "the entry count cannot grow")
         self.count = count
         block = .empty
@@ -87,7 +87,7 @@ struct IndexStore {
     ) throws(LogError) -> (point: Int, block: SharedBytes, start: Int) {
         if !isInBlock(isAfter) {
             try readBlock(min(lastFound, count)..<min(lastFound + Self.blockEntries, count))
-            if !isInBlock(isAfter) { try readBlock(try narrowed(isAfter)) }
+            if !isInBlock(isAfter) { try readBlock(try narrowSearchRange(isAfter)) }
         }
         var low = blockStart
         var high = blockStart + block.count / entrySize
@@ -118,7 +118,7 @@ struct IndexStore {
 
     /// Narrows a binary search to at most one block that contains the first entry for which `isAfter` is true, and the
     /// entry before it.
-    private mutating func narrowed(
+    private mutating func narrowSearchRange(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> Range<Int> {
         var low = 0

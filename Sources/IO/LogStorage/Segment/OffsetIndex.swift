@@ -30,7 +30,7 @@ struct OffsetIndexEntry: IndexEntry {
 
     func isPlausibleEnd(after base: Offset) -> Bool { position > 0 && offset >= base }
 
-    func ascends(from previous: Self?, base: Offset) -> Bool {
+    func isOrderedAfter(from previous: Self?, base: Offset) -> Bool {
         position > previous?.position ?? -1 && offset > previous?.offset ?? (base - 1)
     }
 }

@@ -12,10 +12,10 @@ extension Segment {
         if offset <= baseOffset { return 0 }
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let start = try offsetIndex.floor(offset: offset)?.position ?? 0
-        if start >= 0, start < size, let found = try walk(from: start, to: offset) { return found }
+        if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset) { return found }
         // The index entry is wrong (written by another program, or a write was lost). The log file is authoritative, so
         // scan it from the start.
-        guard start != 0, let found = try walk(from: 0, to: offset) else { return size }
+        guard start != 0, let found = try scanForOffset(from: 0, to: offset) else { return size }
         return found
     }
 
@@ -34,7 +34,7 @@ extension Segment {
 
     /// Scans from `start` to the first batch whose last offset is at or above `offset`. Returns nil if `start` is not a
     /// batch boundary or lies beyond that batch.
-    private func walk(from start: Int, to offset: Offset) throws(LogError) -> Int? {
+    private func scanForOffset(from start: Int, to offset: Offset) throws(LogError) -> Int? {
         var scanner = BatchScanner(
             try file(), from: start, to: size, window: LogLimits.headerWindow)
         var reached: Offset?
@@ -44,7 +44,7 @@ extension Segment {
             reached = header.nextOffset
             scanner.skip(header)
         }
-        guard let fault = scanner.fault else { return size }
+        guard let fault = scanner.batchError else { return size }
         // The corruption starts exactly at `offset`, so the batches before it remain readable.
         if reached == offset { return scanner.position }
         if start == 0 { throw .corruptBatch(fault) }
@@ -54,7 +54,7 @@ extension Segment {
     /// Returns the end position of the batches between `start` and `end` that fit into `limit` bytes. With
     /// `minOneBatch`, the first batch is included regardless of its size (KIP-74). If the limit applied, `next` is the
     /// offset of the first excluded batch.
-    func cut(
+    func readEndPosition(
         from start: Int, to end: Int, limit: Int, minOneBatch: Bool
     ) throws(LogError) -> (position: Int, next: Offset?) {
         guard end - start > limit else { return (end, nil) }
@@ -79,7 +79,7 @@ extension Segment {
             }
             scanner.skip(header)
         }
-        if let fault = scanner.fault { throw .corruptBatch(fault) }
+        if let fault = scanner.batchError { throw .corruptBatch(fault) }
         return (end, nil)
     }
 

@@ -9,7 +9,7 @@ extension Segment {
     struct VerificationResult {
         /// The number of invalid bytes to truncate at the end of the segment.
         let bytesToTruncate: Int
-        let fault: RecordBatchError?
+        let batchError: RecordBatchError?
     }
 
     /// Opens a sealed, durable segment without verifying its batches. Missing or corrupt offset and time indexes are
@@ -33,7 +33,7 @@ extension Segment {
             }
             try loadLargestTimestamp()
         } catch {
-            guard Self.isIndexFault(error) else { throw error }
+            guard Self.isIndexError(error) else { throw error }
             try rebuildIndexes(below: nextOffset, settings.indexIntervalBytes)
         }
         defer { release() }
@@ -43,7 +43,7 @@ extension Segment {
             try transactionIndex.preload(for: baseOffset..<nextOffset)
             return true
         } catch {
-            guard Self.isIndexFault(error) else { throw error }
+            guard Self.isIndexError(error) else { throw error }
             return false
         }
     }
@@ -61,7 +61,7 @@ extension Segment {
             reached = header.nextOffset
             scanner.skip(header)
         }
-        guard scanner.position < size, scanner.fault == nil, reached == end else { return }
+        guard scanner.position < size, scanner.batchError == nil, reached == end else { return }
         try truncateFile(to: scanner.position)
         size = scanner.position
     }
@@ -73,10 +73,10 @@ extension Segment {
         do throws(LogError) {
             try offsetIndex.loadChecked()
             try timeIndex.loadChecked()
-            guard offsetIndex.last?.position ?? 0 <= size, try measureTail() else { return false }
+            guard offsetIndex.last?.position ?? 0 <= size, try recoverTailState() else { return false }
             try transactionIndex.preload(for: baseOffset..<nextOffset)
         } catch {
-            guard Self.isIndexFault(error) else { throw error }
+            guard Self.isIndexError(error) else { throw error }
             return false
         }
         recents.record(nextOffset, at: size)
@@ -86,19 +86,19 @@ extension Segment {
     /// Restores the largest timestamp and the next offset from the indexes and the batch headers after the last index
     /// entry. Returns false if those headers are not valid up to `size`.
     @discardableResult
-    func measureTail() throws(LogError) -> Bool {
+    func recoverTailState() throws(LogError) -> Bool {
         try loadLargestTimestamp()
         nextOffset = baseOffset
         var scanner = BatchScanner(
             try file(), from: offsetIndex.last?.position ?? 0, to: size,
             window: LogLimits.headerWindow)
         while let header = try scanner.header() {
-            guard header.baseOffset >= nextOffset, fits(header) else { return false }
+            guard header.baseOffset >= nextOffset, canConvertToRelativeOffset(header) else { return false }
             nextOffset = header.nextOffset
             updateMaxTimestamp(of: header)
             scanner.skip(header)
         }
-        return scanner.fault == nil
+        return scanner.batchError == nil
     }
 
     /// Verifies batches from the position set by `resume` up to the first invalid one, and rebuilds their index
@@ -114,7 +114,7 @@ extension Segment {
         var epoch = LeaderEpoch.none
         while let header = try scanner.header() {
             // A batch with a lower epoch is stale data from a truncation that was lost in a power failure.
-            guard header.baseOffset >= nextOffset, fits(header),
+            guard header.baseOffset >= nextOffset, canConvertToRelativeOffset(header),
                 header.partitionLeaderEpoch >= epoch,
                 header.baseOffset == nextOffset || !settings.isOnlyCopy
             else {
@@ -128,13 +128,13 @@ extension Segment {
                 break
             }
             epoch = header.partitionLeaderEpoch
-            account(for: header, settings.indexIntervalBytes)
+            updateIndexes(for: header, settings.indexIntervalBytes)
             visit(header)
             scanner.skip(header)
         }
         let bytesToTruncate = fileSize - size
         if bytesToTruncate > 0 { try LegacyMessageDetector.rejectIfPresent(in: file, at: size) }
-        return VerificationResult(bytesToTruncate: bytesToTruncate, fault: fault ?? scanner.fault)
+        return VerificationResult(bytesToTruncate: bytesToTruncate, batchError: fault ?? scanner.batchError)
     }
 
     /// Keeps the corrupt batch at which recovery stopped, if all of it lies below `synced` and so cannot be a torn
@@ -200,7 +200,7 @@ extension Segment {
                 return fileSize
             }
         } catch {
-            guard Self.isIndexFault(error) else { throw error }
+            guard Self.isIndexError(error) else { throw error }
         }
         try offsetIndex.removeAll()
         try timeIndex.removeAll()
@@ -223,17 +223,17 @@ extension Segment {
         var scanner = BatchScanner(
             try file(), from: 0, to: end, window: LogLimits.scanWindow)
         while let header = try scanner.header() {
-            guard header.baseOffset >= nextOffset, header.baseOffset < limit, fits(header) else {
+            guard header.baseOffset >= nextOffset, header.baseOffset < limit, canConvertToRelativeOffset(header) else {
                 break
             }
-            account(for: header, interval)
+            updateIndexes(for: header, interval)
             scanner.skip(header)
         }
         size = end
         _ = try seal()
     }
 
-    private func fits(_ header: RecordBatchHeader) -> Bool {
+    private func canConvertToRelativeOffset(_ header: RecordBatchHeader) -> Bool {
         header.lastOffset - baseOffset <= Int64(Int32.max)
     }
 
@@ -248,7 +248,7 @@ extension Segment {
     }
 
     /// Returns true if the error means a corrupt or missing index, which rebuilding the index resolves.
-    static func isIndexFault(_ error: LogError) -> Bool {
+    static func isIndexError(_ error: LogError) -> Bool {
         switch error {
         case .corruptFile: true
         case .file(let error): error.kind == .notFound

@@ -140,7 +140,7 @@ final class Segment {
             undoWrite(file)
             throw .file(error)
         }
-        for batch in batches { account(for: batch, settings.indexIntervalBytes) }
+        for batch in batches { updateIndexes(for: batch, settings.indexIntervalBytes) }
     }
 
     /// Truncates the partial data of a failed write. If that fails too, the next append retries and reports the error.
@@ -164,7 +164,7 @@ final class Segment {
     }
 
     /// Updates the indexes, the largest timestamp and the size for a batch located at position `size`.
-    func account(for batch: RecordBatchHeader, _ indexIntervalBytes: Int) {
+    func updateIndexes(for batch: RecordBatchHeader, _ indexIntervalBytes: Int) {
         precondition(batch.baseOffset >= nextOffset, "batch offsets must ascend")
         precondition(
             batch.lastOffset - baseOffset <= Int64(Int32.max), "relative offsets must fit 31 bits")
@@ -259,7 +259,7 @@ final class Segment {
 
     /// Runs `body`, then releases the files if they were closed before. A pass over all segments uses this to avoid
     /// accumulating file descriptors.
-    func visit<Found>(_ body: () throws(LogError) -> Found) throws(LogError) -> Found {
+    func withTemporarilyOpenFiles<Found>(_ body: () throws(LogError) -> Found) throws(LogError) -> Found {
         let wasClosed = openFile == nil
         defer { if wasClosed { release() } }
         return try body()

@@ -17,7 +17,7 @@ protocol IndexEntry: Hashable, Sendable {
     /// Returns true if this entry is plausible as the last one of a cleanly closed index file.
     func isPlausibleEnd(after base: Offset) -> Bool
     /// Returns true if this entry may follow `previous`, or may be the first entry if `previous` is nil.
-    func ascends(from previous: Self?, base: Offset) -> Bool
+    func isOrderedAfter(from previous: Self?, base: Offset) -> Bool
 }
 
 /// A sparse segment index with ascending entries. `OffsetIndex` and `TimeIndex` are its specializations.
@@ -105,7 +105,7 @@ struct SparseIndex<Element: IndexEntry> {
                 Element($0, at: $1, base: base).offset >= offset
             }
             if kept < store.count {
-                store.keep(kept)
+                store.truncateEntries(kept)
                 try store.trim(isDurable: true)
             }
         }
@@ -121,13 +121,13 @@ struct SparseIndex<Element: IndexEntry> {
         pending = []
         last = nil
         guard store.count > 0 else { return }
-        store.keep(0)
+        store.truncateEntries(0)
         try store.trim(isDurable: true)
     }
 
     /// Sets the entry count and the last entry of a newly written file without reading the file.
     mutating func adopt(count: Int, last: Element?) {
-        store.adopt(count)
+        store.setEntryCount(count)
         self.last = last
     }
 
@@ -161,14 +161,14 @@ struct SparseIndex<Element: IndexEntry> {
         while kept < entryCount {
             let entry = Element(bytes, at: kept * Element.size, base: baseOffset)
             if entry.isPadding(after: baseOffset) { break }
-            guard entry.ascends(from: previous, base: baseOffset) else { break }
+            guard entry.isOrderedAfter(from: previous, base: baseOffset) else { break }
             previous = entry
             kept += 1
         }
         guard bytes.isZero(from: kept * Element.size) else {
             throw .corruptFile(path: store.path, reason: "index entries are not in ascending order")
         }
-        store.keep(kept)
+        store.truncateEntries(kept)
         last = previous
     }
 }

@@ -32,7 +32,7 @@ struct TimeIndexEntry: IndexEntry {
         !isPadding(after: base) && offset >= base
     }
 
-    func ascends(from previous: Self?, base: Offset) -> Bool {
+    func isOrderedAfter(from previous: Self?, base: Offset) -> Bool {
         timestamp > previous?.timestamp ?? .none && offset >= previous?.offset ?? base
     }
 }

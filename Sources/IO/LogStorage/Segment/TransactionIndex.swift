@@ -38,7 +38,7 @@ struct TransactionIndex {
     /// Sets the entries of a newly written file without reading the file.
     mutating func adopt(_ transactions: [AbortedTransaction]) {
         entries = transactions
-        store.adopt(transactions.count)
+        store.setEntryCount(transactions.count)
     }
 
     /// Adds an aborted transaction. It is ignored as a duplicate if its marker offset is not above the last entry's.
@@ -76,7 +76,7 @@ struct TransactionIndex {
         let kept = try all().prefix { $0.lastOffset < offset }.count
         entries?.removeSubrange(kept...)
         guard kept < store.count else { return }
-        store.keep(kept)
+        store.truncateEntries(kept)
         try store.trim(isDurable: true)
     }
 
@@ -84,7 +84,7 @@ struct TransactionIndex {
     mutating func removeAllOnDisk() throws(LogError) {
         let mayHaveFile = entries == nil || store.count > 0
         entries = []
-        store.keep(0)
+        store.truncateEntries(0)
         if mayHaveFile { try store.trim(isDurable: true) }
     }
 

@@ -81,7 +81,7 @@ final class DeferredEventQueue {
     func highWatermarkMoved() {
         guard !isDrainArmed, !waiting.isEmpty || overdue != nil else { return }
         isDrainArmed = true
-        loop.atEndOfTurn { [weak self] in self?.drain() }
+        loop.atEndOfIteration { [weak self] in self?.drain() }
     }
 
     private func drain() {

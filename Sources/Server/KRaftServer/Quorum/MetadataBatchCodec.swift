@@ -74,7 +74,7 @@ enum MetadataBatchCodec {
     }
 
     /// Encodes `records` as one control batch that starts at offset `base`.
-    static func control(
+    static func encodeControlBatch(
         _ records: [(ControlRecordType, SharedBytes)], from base: Offset, term: Term,
         timestamp: Timestamp
     ) -> SharedBytes {
@@ -126,7 +126,7 @@ enum MetadataBatchCodec {
 
     /// Summarizes the offsets, epochs and voter changes of `batches` for the Raft state machine. Verifies that the
     /// offsets are contiguous, because the CRC does not cover the base offset.
-    static func run(of batches: [RecordBatchView]) throws(MetadataBatchError) -> AppendedBatches? {
+    static func summarize(of batches: [RecordBatchView]) throws(MetadataBatchError) -> AppendedBatches? {
         guard let first = batches.first, let last = batches.last else { return nil }
         var epochs: [OffsetAndEpoch] = []
         var voters: [VoterHistory.Entry<VoterSet>] = []
@@ -140,12 +140,12 @@ enum MetadataBatchCodec {
                 epochs.append(OffsetAndEpoch(offset: batch.header.baseOffset, epoch: epoch))
             }
             guard batch.isControl else { continue }
-            for control in try controls(of: batch) {
-                switch control.type {
+            for encodeControlBatch in try decodeControlRecords(of: batch) {
+                switch encodeControlBatch.type {
                 case .kraftVoters:
-                    voters.append(.init(offset: control.offset, value: try voterSet(control)))
+                    voters.append(.init(offset: encodeControlBatch.offset, value: try voterSet(encodeControlBatch)))
                 case .kraftVersion:
-                    versions.append(.init(offset: control.offset, value: try version(control)))
+                    versions.append(.init(offset: encodeControlBatch.offset, value: try version(encodeControlBatch)))
                 default: break
                 }
             }
@@ -155,7 +155,7 @@ enum MetadataBatchCodec {
             voterSets: voters, kraftVersions: versions)
     }
 
-    static func controls(
+    static func decodeControlRecords(
         of batch: RecordBatchView
     ) throws(MetadataBatchError) -> [ControlRecord] {
         do throws(RecordBatchError) {
@@ -184,16 +184,16 @@ enum MetadataBatchCodec {
 // MARK: - Control records
 
 extension MetadataBatchCodec {
-    static func voterSet(_ control: ControlRecord) throws(MetadataBatchError) -> VoterSet {
-        let record: VotersRecord = try body(of: control)
+    static func voterSet(_ encodeControlBatch: ControlRecord) throws(MetadataBatchError) -> VoterSet {
+        let record: VotersRecord = try body(of: encodeControlBatch)
         var voters: [VoterSet.Voter] = []
         for voter in record.voters {
             guard !voters.contains(where: { $0.key.id.rawValue == voter.voterID }) else {
-                throw .malformed(control.offset)
+                throw .malformed(encodeControlBatch.offset)
             }
             let range = voter.kRaftVersionFeature
             guard range.minSupportedVersion <= range.maxSupportedVersion else {
-                throw .malformed(control.offset)
+                throw .malformed(encodeControlBatch.offset)
             }
             voters.append(
                 VoterSet.Voter(
@@ -208,19 +208,19 @@ extension MetadataBatchCodec {
         return VoterSet(voters)
     }
 
-    static func version(_ control: ControlRecord) throws(MetadataBatchError) -> Int16 {
-        let record: KRaftVersionRecord = try body(of: control)
+    static func version(_ encodeControlBatch: ControlRecord) throws(MetadataBatchError) -> Int16 {
+        let record: KRaftVersionRecord = try body(of: encodeControlBatch)
         return record.kRaftVersion
     }
 
     private static func body<Body: RecordMessage>(
-        of control: ControlRecord
+        of encodeControlBatch: ControlRecord
     ) throws(MetadataBatchError) -> Body {
-        var reader = ByteReader(control.value)
+        var reader = ByteReader(encodeControlBatch.value)
         do throws(DecodeError) {
             return try Body(from: &reader, version: 0)
         } catch {
-            throw .record(control.offset, error)
+            throw .record(encodeControlBatch.offset, error)
         }
     }
 

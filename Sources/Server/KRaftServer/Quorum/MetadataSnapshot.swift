@@ -53,7 +53,7 @@ extension MetadataSnapshot {
                 timestamp = max(timestamp, batch.header.maxTimestamp)
                 continue
             }
-            for control in try MetadataBatchCodec.controls(of: batch) {
+            for control in try MetadataBatchCodec.decodeControlRecords(of: batch) {
                 switch control.type {
                 case .kraftVoters: voters = try MetadataBatchCodec.voterSet(control)
                 case .kraftVersion: version = try MetadataBatchCodec.version(control)
@@ -76,7 +76,7 @@ extension MetadataSnapshot {
         guard let batch = try MetadataBatchCodec.split(bytes).first, batch.isControl else {
             return nil
         }
-        for control in try MetadataBatchCodec.controls(of: batch)
+        for control in try MetadataBatchCodec.decodeControlRecords(of: batch)
         where control.type == .snapshotHeader {
             return timestamp(of: control)
         }
@@ -112,7 +112,7 @@ extension MetadataSnapshot {
             controls.append((.kraftVoters, MetadataBatchCodec.value(voters)))
         }
         var batches = [
-            MetadataBatchCodec.control(controls, from: .zero, term: term, timestamp: timestamp)
+            MetadataBatchCodec.encodeControlBatch(controls, from: .zero, term: term, timestamp: timestamp)
         ]
         let base = Offset(Int64(controls.count))
         let versions = versions
@@ -126,7 +126,7 @@ extension MetadataSnapshot {
         }
         let footer = MetadataBatchCodec.value(SnapshotFooterRecord())
         batches.append(
-            MetadataBatchCodec.control(
+            MetadataBatchCodec.encodeControlBatch(
                 [(.snapshotFooter, footer)], from: base + Int64(records.count), term: term,
                 timestamp: timestamp))
         return batches

@@ -20,7 +20,7 @@ struct QuorumOutage {
     init(since: Instant) { self.since = since }
 
     /// Returns true the first time that `transition` occurs in this outage.
-    mutating func isFirst(_ transition: String) -> Bool {
+    mutating func shouldLog(_ transition: String) -> Bool {
         guard !logged.contains(transition) else { return false }
         logged.append(transition)
         return true

@@ -106,7 +106,7 @@ extension RaftDriver {
             controls.append((.kraftVersion, MetadataBatchCodec.value(bootstrap.kraftVersion)))
             controls.append((.kraftVoters, MetadataBatchCodec.value(bootstrap.voters)))
         }
-        let batch = MetadataBatchCodec.control(
+        let batch = MetadataBatchCodec.encodeControlBatch(
             controls, from: store.log.logEndOffset, term: change.term, timestamp: loop.wallTime)
         do throws(LogError) {
             let run = try write([batch])
@@ -123,7 +123,7 @@ extension RaftDriver {
             controls.append((.kraftVersion, MetadataBatchCodec.value(version)))
         }
         controls.append((.kraftVoters, MetadataBatchCodec.value(record.voters)))
-        let batch = MetadataBatchCodec.control(
+        let batch = MetadataBatchCodec.encodeControlBatch(
             controls, from: store.log.logEndOffset, term: raft.term, timestamp: loop.wallTime)
         let voters = record.voters.voters.map { "\($0.key)" }.joined(separator: ",")
         node.log.info(
@@ -144,7 +144,7 @@ extension RaftDriver {
         let run: AppendedBatches
         do throws(MetadataBatchError) {
             let batches = try MetadataBatchCodec.split(bytes)
-            guard let read = try MetadataBatchCodec.run(of: batches), read.base == base,
+            guard let read = try MetadataBatchCodec.summarize(of: batches), read.base == base,
                 raft.log.accepts(read, in: term)
             else { throw .malformed(base) }
             run = read
@@ -214,7 +214,7 @@ extension RaftDriver {
 
     // MARK: Logging
 
-    private func report(_ report: Raft.Report) {
+    private func report(_ report: Raft.DiagnosticEvent) {
         switch report {
         case .roleChanged(let from, let to, let term):
             beginOutage()

@@ -133,7 +133,7 @@ extension RaftDriver {
             known.close()
         }
         var security = node.controllerSecurity
-        if case .replica(let id) = peer { security = security.expecting(id) }
+        if case .replica(let id) = peer { security = security.withExpectedNodeID(id) }
         let newConnection = PeerConnection(
             host: address.host, port: address.port,
             clientID: "raft-client-\(node.configuration.nodeID.rawValue)", loop: loop,

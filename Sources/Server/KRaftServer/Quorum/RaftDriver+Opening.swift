@@ -62,7 +62,7 @@ extension RaftDriver {
         let reaching = snapshotIDs.first { $0.offset >= log.logStartOffset }
         let oldest = reaching == last ? loaded : try store.load(reaching ?? last)
         do throws(LogError) {
-            if !continues(last, in: log) {
+            if !logMatchesSnapshot(last, in: log) {
                 shape.reset(at: loaded.file, membership: loaded.membership)
                 try log.truncateFully(andStartAt: last.offset, now: loaded.timestamp)
             } else if !isComplete {
@@ -79,7 +79,7 @@ extension RaftDriver {
 
     /// Returns true if the log matches the end of `snapshot`. A replica that crashed while installing the leader's
     /// snapshot may have a log that ends earlier, or that has uncommitted records at that offset.
-    private static func continues(_ snapshot: OffsetAndEpoch, in log: PartitionLog) -> Bool {
+    private static func logMatchesSnapshot(_ snapshot: OffsetAndEpoch, in log: PartitionLog) -> Bool {
         guard snapshot.offset <= log.logEndOffset else { return false }
         // The epoch is nil if the log starts exactly at the snapshot's end.
         let epoch = log.epoch(at: snapshot.offset - 1)
@@ -94,7 +94,7 @@ extension RaftDriver {
         while next < store.log.logEndOffset {
             let batches = try read(store, from: next, upTo: store.log.logEndOffset)
                 .filter { $0.header.baseOffset >= next }
-            guard let run = try MetadataBatchCodec.run(of: batches), run.base == next else {
+            guard let run = try MetadataBatchCodec.summarize(of: batches), run.base == next else {
                 throw .malformed(next)
             }
             try body(run)

@@ -15,7 +15,7 @@ extension RaftDriver {
 
     /// Returns the log level for a step of an election: info for its first occurrence in an outage, then debug.
     func logLevel(of transition: String) -> LogLevel {
-        outage?.isFirst(transition) == false ? .debug : .info
+        outage?.shouldLog(transition) == false ? .debug : .info
     }
 
     /// Records a response from another node. Only a leader responds to Fetch without an error.

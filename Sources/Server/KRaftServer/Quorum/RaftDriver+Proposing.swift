@@ -67,7 +67,7 @@ extension RaftDriver {
             }
         }
         do throws(MetadataBatchError) {
-            guard let run = try MetadataBatchCodec.run(of: views) else {
+            guard let run = try MetadataBatchCodec.summarize(of: views) else {
                 preconditionFailure("an append must contain records")
             }
             return run

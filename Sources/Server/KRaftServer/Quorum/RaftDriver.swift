@@ -212,7 +212,7 @@ package final class RaftDriver {
     private func scheduleSync() {
         guard !isSyncing, !isSyncArmed else { return }
         isSyncArmed = true
-        loop.atEndOfTurn { [weak self] in self?.sync() }
+        loop.atEndOfIteration { [weak self] in self?.sync() }
     }
 
     private func sync() {

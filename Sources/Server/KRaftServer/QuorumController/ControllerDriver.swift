@@ -17,14 +17,14 @@ package final class ControllerDriver {
     /// The default and maximum time that a response waits for a commit.
     static let commitTimeout = Duration.seconds(30)
     /// The maximum number of expired deadlines that the driver processes before it yields to other events on the loop.
-    static let roundsMax = 100
+    static let deadlinesPerIterationMax = 100
     /// The backoff before the driver retries a deadline whose records could not be appended.
     static let retryBackoff = Duration.milliseconds(50)
 
     package let loop: any EventLoop
     /// Spreads the admin requests of clients over several event loop iterations, so that they do not delay the quorum
     /// and heartbeats.
-    package let turns: TimeSliceScheduler
+    package let timeSliceScheduler: TimeSliceScheduler
     private let log: Log
     private let metrics: ControllerMetrics
     private let bootstrap: [MetadataRecord]
@@ -52,7 +52,7 @@ package final class ControllerDriver {
     ) {
         self.bootstrap = bootstrap
         self.loop = loop
-        turns = TimeSliceScheduler(on: loop)
+        timeSliceScheduler = TimeSliceScheduler(on: loop)
         log = logging.log("controller")
         self.metrics = ControllerMetrics(metrics, loop: loop)
         controller = Controller(settings, seed: seed)
@@ -80,7 +80,7 @@ extension ControllerDriver {
     /// Replays a committed batch and sends the responses that waited for it. `records` is empty for a control batch.
     package func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         do throws(MetadataReplayError) {
-            try controller.committed(records, endingAt: position)
+            try controller.replayCommitted(records, endingAt: position)
         } catch {
             // Crash, because the controller's state would otherwise diverge from the log.
             log.error(
@@ -161,7 +161,7 @@ extension ControllerDriver {
             throw Self.notController
         }
         isUnwritable = false
-        controller.accept(
+        controller.applyAppendedRecords(
             validated,
             endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
             now: loop.now)
@@ -355,7 +355,7 @@ extension ControllerDriver {
 
     private func deadlineReached() {
         deadlineTimer = nil
-        for _ in 0..<Self.roundsMax {
+        for _ in 0..<Self.deadlinesPerIterationMax {
             guard let due = controller.nextDeadline, due <= loop.now else { break }
             let result = controller.deadlineReached(now: loop.now, date: loop.wallTime)
             do throws(ControllerError) {

@@ -47,7 +47,7 @@ extension RequestScope {
         isSupported: Bool = true,
         populate: @escaping @Sendable (inout Group, GroupCoordinator) -> Void
     ) {
-        let groupIDs = limitingRepeats(request.groupIDs)
+        let groupIDs = droppingExcessDuplicates(request.groupIDs)
         let respond = { [context] (groups: [Group]) in
             var response = Request.Response()
             response[keyPath: entries] = groups

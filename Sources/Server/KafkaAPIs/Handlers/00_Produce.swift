@@ -28,7 +28,7 @@ enum ProduceHandler {
             context.closeConnection()
             return
         }
-        let plan = ProducePlan(
+        let plan = FlattenedProduceRequest(
             request, version: context.version, image: shard.context.image, connection: connection)
         let acknowledgement = RequiredAcks(rawValue: request.acks)
         // Charge the quota before the append, so that the connection stops reading as soon as the client exceeds it.
@@ -56,7 +56,7 @@ enum ProduceHandler {
     }
 
     private static func respond(
-        _ context: RequestContext, _ shard: Shard, _ plan: ProducePlan,
+        _ context: RequestContext, _ shard: Shard, _ plan: FlattenedProduceRequest,
         _ outcomes: [ProducePartitionResult],
         _ acknowledgement: RequiredAcks?, throttleTime: Duration
     ) {
@@ -79,7 +79,7 @@ enum ProduceHandler {
 private let currentLeaderFrom: Int16 = 10
 
 /// The partitions of a Produce request as a flat list, each with its position in the request.
-private struct ProducePlan {
+private struct FlattenedProduceRequest {
     private let request: ProduceRequest
     /// The number of partition entries in the request.
     private(set) var count = 0

@@ -145,7 +145,7 @@ enum FetchHandler {
         if let localIndex = parts.firstIndex(where: { $0.shard == shard.context.index }) {
             parts.append(parts.remove(at: localIndex))
         }
-        return FetchPlan(partsByShard: parts, results: results, mayGainTargets: use.isPartial)
+        return FetchPlan(partsByShard: parts, results: results, mayGainPartitions: use.isPartial)
     }
 
     /// Sends the response and returns the client's throttle time.

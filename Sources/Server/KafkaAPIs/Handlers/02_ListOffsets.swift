@@ -34,7 +34,7 @@ enum ListOffsetsHandler {
                 at: request.replicaID == -2
                     ? ClientLocation(
                         rack: "", listener: scope.context.listener.name, isTool: true) : nil)
-        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.Item] = []
+        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.KeyedQuery] = []
         let duplicates = duplicates(in: request)
         for topic in request.topics {
             let id = shard.context.image.topicID(named: topic.name)

@@ -25,7 +25,7 @@ enum InitProducerIdHandler {
             return
         }
         if let id = request.transactionalID {
-            transactional(id, request, scope.shard) { reply in
+            handleTransactional(id, request, scope.shard) { reply in
                 context.respond(InitProducerIdResponse(reply, context.version))
             }
             return
@@ -39,7 +39,7 @@ enum InitProducerIdHandler {
         }
     }
 
-    private static func transactional(
+    private static func handleTransactional(
         _ id: Identifier, _ request: InitProducerIdRequest, _ shard: Shard,
         _ completion: @escaping @Sendable (TransactionReply) -> Void
     ) {
@@ -59,7 +59,7 @@ enum InitProducerIdHandler {
             id, onRejection: { completion(.error($0)) }
         ) { coordinator in
             coordinator.handle(id, completion) { stateMachine, newProducerID, ticket, time in
-                stateMachine.initialize(
+                stateMachine.initProducerID(
                     initRequest, newProducerID: newProducerID, ticket, time: time)
             }
         }

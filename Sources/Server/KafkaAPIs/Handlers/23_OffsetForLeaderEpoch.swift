@@ -30,7 +30,7 @@ enum OffsetForLeaderEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: OffsetForLeaderEpochRequest = try scope.request()
         let shard = scope.shard
-        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.Item] = []
+        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.KeyedQuery] = []
         for topic in request.topics {
             let id = shard.context.image.topicID(named: topic.topic)
             for partition in topic.partitions {
@@ -61,7 +61,7 @@ enum OffsetForLeaderEpochHandler {
             result.error = replicaManager.missingPartitionResult(of: key).error
             return result
         }
-        if let rejection = partition.rejection(currentLeaderEpoch: lookup.currentLeaderEpoch) {
+        if let rejection = partition.validateEpochAndRole(currentLeaderEpoch: lookup.currentLeaderEpoch) {
             result.error = rejection.error
             return result
         }

@@ -24,7 +24,7 @@ enum AlterReplicaLogDirsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AlterReplicaLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        var items: [PartitionQuery<ReplicaMove, (TopicPartition, ErrorCode)>.Item] = []
+        var items: [PartitionQuery<ReplicaMove, (TopicPartition, ErrorCode)>.KeyedQuery] = []
         for directory in request.dirs {
             let target = shard.replicaManager.storage.directory(at: directory.path)
             for topic in directory.topics {
@@ -39,22 +39,22 @@ enum AlterReplicaLogDirsHandler {
             }
         }
         PartitionQuery.run(on: shard.replicaManager, items) { move in
-            prefer(move, in: shard.replicaManager.storage)
+            setPreferredLogDirectory(move, in: shard.replicaManager.storage)
             return (move.name, .unknownTopicOrPartition)
         } handler: { replicaManager, key, move in
             let error = replicaManager.move(key, to: move.target)
-            if error == .replicaNotAvailable { prefer(move, in: replicaManager.storage) }
+            if error == .replicaNotAvailable { setPreferredLogDirectory(move, in: replicaManager.storage) }
             return (move.name, error)
         } finish: { results in
             context.respond(response(results))
         }
     }
 
-    private static func prefer(_ move: ReplicaMove, in storage: BrokerStorage) {
+    private static func setPreferredLogDirectory(_ move: ReplicaMove, in storage: BrokerStorage) {
         guard let target = move.target,
             TopicNameValidator.validationError(in: move.name.topic) == nil
         else { return }
-        storage.prefer(target, for: move.name)
+        storage.setPreferredLogDirectory(target, for: move.name)
     }
 
     private static func response(

@@ -21,7 +21,7 @@ enum DescribeProducersHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request = limitingRepeats(in: try scope.request(), scope)
         let shard = scope.shard
-        var items: [PartitionQuery<Int32, PartitionLookupResult>.Item] = []
+        var items: [PartitionQuery<Int32, PartitionLookupResult>.KeyedQuery] = []
         for topic in request.topics {
             let id = shard.context.image.topicID(named: topic.name)
             for index in topic.partitionIndexes {
@@ -49,7 +49,7 @@ enum DescribeProducersHandler {
         }
         var limited = request
         for position in limited.topics.indices { limited.topics[position].partitionIndexes = [] }
-        for entry in scope.limitingRepeats(entries, by: { Optional($0.name) }) {
+        for entry in scope.droppingExcessDuplicates(entries, by: { Optional($0.name) }) {
             limited.topics[entry.position].partitionIndexes.append(entry.name.partition)
         }
         return limited

@@ -16,7 +16,7 @@ enum DescribeTransactionsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeTransactionsRequest = try scope.request()
         let context = scope.context
-        let ids = scope.limitingRepeats(request.transactionalIDs)
+        let ids = scope.droppingExcessDuplicates(request.transactionalIDs)
         let access = scope.access
         let collector = ResultCollector<TransactionEntry>(count: ids.count) { described in
             var response = DescribeTransactionsResponse()

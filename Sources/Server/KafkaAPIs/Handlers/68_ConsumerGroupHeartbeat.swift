@@ -44,7 +44,7 @@ enum ConsumerGroupHeartbeatHandler {
                 processHeartbeat(coordinator, request, context)
                 return
             }
-            coordinator.check(pattern, in: request.groupID) { error in
+            coordinator.validateRegex(pattern, in: request.groupID) { error in
                 context.respond(Response(reply: .error(error)))
             } _: { coordinator, syntaxError in
                 guard let syntaxError else {

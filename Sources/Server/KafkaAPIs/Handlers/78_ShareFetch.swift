@@ -68,7 +68,7 @@ enum ShareFetchHandler {
     ) throws(ShareSessionError) -> [PartitionKey] {
         let shard = scope.shard
         let sessions = shard.context.node.shareSessions
-        let named = request.named
+        let named = request.requestedPartitions
         let image = shard.context.image
         switch request.shareSessionEpoch {
         case ShareSessionCache.lastEpoch:
@@ -103,8 +103,8 @@ enum ShareFetchHandler {
     ) {
         let (context, shard, connection) = (scope.context, scope.shard, scope.connection)
         let access = scope.access
-        var collected = ShareFetchResponsePartitions(named: request.named)
-        for key in request.named where shard.context.image.partition(key) == nil {
+        var collected = ShareFetchResponsePartitions(named: request.requestedPartitions)
+        for key in request.requestedPartitions where shard.context.image.partition(key) == nil {
             collected.record(
                 key,
                 SharePartitionResult(error: shard.shares.shareAccessError(of: key, access) ?? .none)
@@ -241,7 +241,7 @@ extension SharePartitionResult {
 
 extension ShareFetchRequest {
     /// The partitions listed in the ShareFetch request, which are added to the share session or carry acknowledgements.
-    fileprivate var named: [PartitionKey] {
+    fileprivate var requestedPartitions: [PartitionKey] {
         topics.flatMap { topic in
             topic.partitions.map { PartitionKey(TopicID(topic.topicID), $0.partitionIndex) }
         }

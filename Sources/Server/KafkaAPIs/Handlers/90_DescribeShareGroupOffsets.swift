@@ -20,7 +20,7 @@ enum DescribeShareGroupOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DescribeShareGroupOffsetsRequest = try scope.request()
         let context = scope.context
-        let requestedGroups = scope.limitingRepeats(wire.groups) {
+        let requestedGroups = scope.droppingExcessDuplicates(wire.groups) {
             $0.topics == nil ? $0.groupID : nil
         }
         let access = scope.access

@@ -31,31 +31,31 @@ enum ControllerAPIs {
         ]
 
     private static let forwarded: [APIEntry] = [
-        admin(.createTopics, 2...7, by: CreateTopicsHandler.handler),
-        admin(.deleteTopics, 1...6, by: DeleteTopicsHandler.handler),
-        admin(.alterConfigs, 0...2, AlterConfigsHandler.handle),
-        admin(.createPartitions, 0...3, by: CreatePartitionsHandler.handler),
-        admin(.electLeaders, 0...2, ElectLeadersHandler.handle),
-        admin(
+        adminEntry(.createTopics, 2...7, by: CreateTopicsHandler.handler),
+        adminEntry(.deleteTopics, 1...6, by: DeleteTopicsHandler.handler),
+        adminEntry(.alterConfigs, 0...2, AlterConfigsHandler.handle),
+        adminEntry(.createPartitions, 0...3, by: CreatePartitionsHandler.handler),
+        adminEntry(.electLeaders, 0...2, ElectLeadersHandler.handle),
+        adminEntry(
             .incrementalAlterConfigs, 0...1, IncrementalAlterConfigsHandler.handle,
             localResponse: LoggerLevels.alter, forward: TLSConfigChangeValidator.forward),
-        admin(.alterPartitionReassignments, 0...1, AlterPartitionReassignmentsHandler.handle),
-        admin(.listPartitionReassignments, 0...0, ListPartitionReassignmentsHandler.handle),
-        admin(.createAcls, 1...3, CreateAclsHandler.handle),
-        admin(.deleteAcls, 1...3, DeleteAclsHandler.handle),
-        admin(.alterClientQuotas, 0...1, AlterClientQuotasHandler.handle),
-        admin(.alterUserScramCredentials, 0...0, AlterUserScramCredentialsHandler.handle),
-        admin(
+        adminEntry(.alterPartitionReassignments, 0...1, AlterPartitionReassignmentsHandler.handle),
+        adminEntry(.listPartitionReassignments, 0...0, ListPartitionReassignmentsHandler.handle),
+        adminEntry(.createAcls, 1...3, CreateAclsHandler.handle),
+        adminEntry(.deleteAcls, 1...3, DeleteAclsHandler.handle),
+        adminEntry(.alterClientQuotas, 0...1, AlterClientQuotasHandler.handle),
+        adminEntry(.alterUserScramCredentials, 0...0, AlterUserScramCredentialsHandler.handle),
+        adminEntry(
             .createDelegationToken, 1...3, by: CreateDelegationTokenHandler.handler,
             localResponse: CreateDelegationTokenHandler.validate),
-        admin(
+        adminEntry(
             .renewDelegationToken, 1...2, by: RenewDelegationTokenHandler.handler,
             localResponse: RenewDelegationTokenHandler.errorResponse),
-        admin(
+        adminEntry(
             .expireDelegationToken, 1...2, by: ExpireDelegationTokenHandler.handler,
             localResponse: ExpireDelegationTokenHandler.errorResponse),
-        admin(.updateFeatures, 0...2, UpdateFeaturesHandler.handle),
-        admin(.unregisterBroker, 0...0, UnregisterBrokerHandler.handle),
+        adminEntry(.updateFeatures, 0...2, UpdateFeaturesHandler.handle),
+        adminEntry(.unregisterBroker, 0...0, UnregisterBrokerHandler.handle),
     ]
 
     typealias Handler<Request: RequestMessage> =
@@ -74,19 +74,19 @@ enum ControllerAPIs {
 
     /// Returns the API table entry for an admin API, which brokers forward. If `localResponse` returns a response, the
     /// node sends that response without involving the controller.
-    private static func admin<Request: RequestMessage>(
+    private static func adminEntry<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>,
         localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in
             nil
         },
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {
-        admin(key, versions, by: { _ in handler }, localResponse: localResponse, forward: forward)
+        adminEntry(key, versions, by: { _ in handler }, localResponse: localResponse, forward: forward)
     }
 
     /// Returns the API table entry for an admin API whose handler needs the request scope, for example for the
     /// principal.
-    private static func admin<Request: RequestMessage>(
+    private static func adminEntry<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>,
         by handler: @escaping @Sendable (RequestScope) -> Handler<Request>,
         localResponse: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in
@@ -124,7 +124,7 @@ extension RequestScope {
                 handler(request, context.version, controller) { context.respond($0) }
             }
             let isAdmin = Request.apiKey.descriptor?.isForwarded == true
-            if isAdmin { controller.turns.runInOrder(run) } else { run() }
+            if isAdmin { controller.timeSliceScheduler.runInOrder(run) } else { run() }
         }
     }
 

@@ -34,7 +34,7 @@ package final class BrokerStorage: Sendable {
 
     /// Chooses the first online directory with the fewest replicas for a new replica, and increments its count. Returns
     /// nil if no directory is online.
-    func place() -> LogDirectoryHandle? {
+    func chooseLogDirectory() -> LogDirectoryHandle? {
         counts.withLock { counts in
             let online = directories.indices.filter { !directories[$0].isOffline }
             guard let chosen = online.min(by: { counts[$0] < counts[$1] }) else { return nil }
@@ -44,7 +44,7 @@ package final class BrokerStorage: Sendable {
     }
 
     /// Records the directory in which the replica `name` is to be created when it is assigned to this broker (KIP-113).
-    package func prefer(_ directory: LogDirectoryHandle, for name: TopicPartition) {
+    package func setPreferredLogDirectory(_ directory: LogDirectoryHandle, for name: TopicPartition) {
         preferred.withLock { preferred in
             if preferred.count >= Self.preferredMax { preferred = [:] }
             preferred[name] = directory
@@ -52,26 +52,26 @@ package final class BrokerStorage: Sendable {
     }
 
     /// Chooses the log directory for the new replica `name`. Its preferred directory is used if that is online and not
-    /// full. Otherwise this method falls back to `place()`.
-    package func place(_ name: TopicPartition) -> LogDirectoryHandle? {
+    /// full. Otherwise this method falls back to `chooseLogDirectory()`.
+    package func chooseLogDirectory(_ name: TopicPartition) -> LogDirectoryHandle? {
         guard let directory = preferred.withLock({ $0.removeValue(forKey: name) }),
             !directory.isOffline, !directory.isFull
-        else { return place() }
+        else { return chooseLogDirectory() }
         addReplica(directory)
         return directory
     }
 
-    /// Counts a replica in `directory` that was not assigned by `place()`.
-    package func addReplica(_ directory: LogDirectoryHandle) { change(directory, by: 1) }
+    /// Counts a replica in `directory` that was not assigned by `chooseLogDirectory()`.
+    package func addReplica(_ directory: LogDirectoryHandle) { adjustReplicaCount(directory, by: 1) }
 
     /// Decrements the replica count of `directory`.
-    package func removeReplica(_ directory: LogDirectoryHandle) { change(directory, by: -1) }
+    package func removeReplica(_ directory: LogDirectoryHandle) { adjustReplicaCount(directory, by: -1) }
 
-    private func change(_ directory: LogDirectoryHandle, by difference: Int) {
-        guard let place = directories.firstIndex(where: { $0 === directory }) else { return }
+    private func adjustReplicaCount(_ directory: LogDirectoryHandle, by difference: Int) {
+        guard let chooseLogDirectory = directories.firstIndex(where: { $0 === directory }) else { return }
         counts.withLock { counts in
-            counts[place] += difference
-            precondition(counts[place] >= 0, "a directory's replica count must not be negative")
+            counts[chooseLogDirectory] += difference
+            precondition(counts[chooseLogDirectory] >= 0, "a directory's replica count must not be negative")
         }
     }
 }

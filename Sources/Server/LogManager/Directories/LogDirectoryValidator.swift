@@ -45,7 +45,7 @@ struct LogDirectoryValidator {
             for taken in directories { taken.directory.release() }
             let first = failures.first
             throw StartError(
-                first.map { LogDirectory.remedy(for: $0.error, at: $0.path) } ?? "log.dirs is empty"
+                first.map { LogDirectory.errorMessage(for: $0.error, at: $0.path) } ?? "log.dirs is empty"
             )
         }
         return directories
@@ -122,12 +122,12 @@ struct LogDirectoryValidator {
     private mutating func skipFailedDirectory(_ path: String, _ error: LogError) throws(StartError)
     {
         guard path != configuration.metadataDirectory, error.isDiskFailure else {
-            throw StartError(LogDirectory.remedy(for: error, at: path))
+            throw StartError(LogDirectory.errorMessage(for: error, at: path))
         }
         failures.append((path, error))
         log.error(
             "logDirectoryFailed",
-            ["directory": path, "cause": LogDirectory.remedy(for: error, at: path)])
+            ["directory": path, "cause": LogDirectory.errorMessage(for: error, at: path)])
     }
 
     private func handle(of id: DirectoryID, at path: String) -> LogDirectoryHandle {

@@ -138,7 +138,7 @@ final class LogDirectoryLoader: Sendable {
             [
                 "partition": name, "logEnd": opened.logEndOffset.rawValue,
                 "bytesCutOff": opening.truncatedBytes, "segmentsRemoved": opening.segmentsRemoved,
-                "fault": opening.fault ?? "none",
+                "fault": opening.firstCorruption ?? "none",
             ])
     }
 }

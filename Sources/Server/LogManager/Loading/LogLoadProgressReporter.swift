@@ -8,7 +8,7 @@ internal import Telemetry
 package final class LogLoadProgressReporter {
     static let interval = Duration.milliseconds(100)
     /// The number of checks between two progress messages for a directory.
-    static let checksPerLogLine = 20
+    static let checksPerLogMessage = 20
 
     private let loading: StartupLogLoader
     private let node: Node
@@ -39,7 +39,7 @@ package final class LogLoadProgressReporter {
         for (index, (path, left)) in progress.enumerated() {
             logs[index].set(Int64(left.logs))
             for (gauge, count) in zip(segments[index], left.segments) { gauge.set(Int64(count)) }
-            guard checkCount % Self.checksPerLogLine == Self.checksPerLogLine - 1, !left.isEmpty
+            guard checkCount % Self.checksPerLogMessage == Self.checksPerLogMessage - 1, !left.isEmpty
             else {
                 continue
             }

@@ -20,7 +20,7 @@ package final class StartupLogLoader: Sendable {
         /// The previous registration, if the broker still has all of its data.
         package var previousRun = PreviousBrokerRun()
         /// A fatal error that prevents the node from starting.
-        package var fault: String?
+        package var errorMessage: String?
     }
 
     private struct State {
@@ -28,13 +28,13 @@ package final class StartupLogLoader: Sendable {
         /// The names of logs that exist in more than one directory.
         var duplicateLogs: Set<TopicPartition> = []
         var missing: Int
-        var fault: String?
+        var errorMessage: String?
         /// True if synced data is missing from a log.
         var hasLostData = false
     }
 
     private let node: Node
-    private let shards: [LoopBound<any LogReceiver>]
+    private let shards: [LoopBound<any LoadedLogListener>]
     private let directories: [LockedLogDirectory]
     private let log: Log
     private let loads: [LogDirectoryLoader]
@@ -44,7 +44,7 @@ package final class StartupLogLoader: Sendable {
 
     /// Creates a loader that calls `finished` once, on an unspecified thread, when loading ends.
     package init(
-        node: Node, shards: [LoopBound<any LogReceiver>], directories: [LockedLogDirectory],
+        node: Node, shards: [LoopBound<any LoadedLogListener>], directories: [LockedLogDirectory],
         now: Timestamp,
         finished: @escaping @Sendable (Outcome) -> Void
     ) {
@@ -77,7 +77,7 @@ package final class StartupLogLoader: Sendable {
         do throws(LogError) {
             try preserveBrokerEpoch(of: open)
             let contents = try open.directory.takeContents()
-            for fault in contents.faults { log.warn("checkpointCorrupt", ["cause": fault]) }
+            for errorMessage in contents.checkpointErrors { log.warn("checkpointCorrupt", ["cause": errorMessage]) }
             for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
             markOrphanedCheckpoints(contents, open.handle)
             // Post the move markers now, so that the shards have them before they apply metadata.
@@ -88,7 +88,7 @@ package final class StartupLogLoader: Sendable {
             }
             state.withLock { $0.contents[open.handle.id] = contents }
         } catch {
-            failed(open, error)
+            handleDirectoryFailure(open, error)
         }
         let isLast = state.withLock { state in
             state.missing -= 1
@@ -180,7 +180,7 @@ package final class StartupLogLoader: Sendable {
                         because: "another directory has a log of the same name")
                     all[id]?.logs.removeAll { $0.partition == name }
                 } catch {
-                    failed(open, error)
+                    handleDirectoryFailure(open, error)
                     all[id] = nil
                     break
                 }
@@ -212,7 +212,7 @@ package final class StartupLogLoader: Sendable {
         !contents.areRecoveryPointsLost && contents.recoveryPoints[name, default: .zero] == .zero
     }
 
-    /// Records duplicate logs for the `LogReceiver`, which resolves them from the metadata. Startup fails if one
+    /// Records duplicate logs for the `LoadedLogListener`, which resolves them from the metadata. Startup fails if one
     /// of them has no topic ID.
     private func detectDuplicateLogs(_ contents: [DirectoryID: LogDirectory.Contents]) {
         var places: [TopicPartition: [String]] = [:]
@@ -224,21 +224,21 @@ package final class StartupLogLoader: Sendable {
                 let lacksTopicID = paths.contains { open.directory.topicID(ofLogAt: $0) == nil }
                 state.withLock { state in
                     state.duplicateLogs.insert(name)
-                    if lacksTopicID { state.fault = Self.fault(ofDuplicates: name, at: paths) }
+                    if lacksTopicID { state.errorMessage = Self.errorMessage(ofDuplicates: name, at: paths) }
                 }
             }
         }
     }
 
     /// Returns the error message for duplicate logs that an operator must resolve.
-    package static func fault(ofDuplicates name: TopicPartition, at paths: [String]) -> String {
+    package static func errorMessage(ofDuplicates name: TopicPartition, at paths: [String]) -> String {
         "\(name) has duplicate logs in \(paths.joined(separator: " and in ")). Keep the complete "
             + "one, which is usually in the directory that did not fail, and move the other away."
     }
 
     /// Promotes each future log that has no current log. Such a copy is complete, because the process crashed between
     /// the two renames of a swap. Does nothing while a directory is offline, since the current log may be there.
-    private func promote(
+    private func promoteFutureLogs(
         _ contents: inout [DirectoryID: LogDirectory.Contents]
     ) throws(FileError) {
         guard areAllDirectoriesOnline else { return }
@@ -278,10 +278,10 @@ package final class StartupLogLoader: Sendable {
     private func openLogs() {
         var contents = state.withLock { $0.contents }
         do throws(FileError) {
-            try promote(&contents)
+            try promoteFutureLogs(&contents)
         } catch {
-            let fault = "\(error)"
-            state.withLock { $0.fault = fault }
+            let errorMessage = "\(error)"
+            state.withLock { $0.errorMessage = errorMessage }
         }
         renameUnsyncedDuplicates(&contents)
         reportMissingLogs(contents)
@@ -289,7 +289,7 @@ package final class StartupLogLoader: Sendable {
         let all = contents
         state.withLock { $0.contents = all }
         detectDuplicateLogs(contents)
-        let isFaulty = state.withLock { $0.fault != nil }
+        let isFaulty = state.withLock { $0.errorMessage != nil }
         for (open, load) in zip(directories, loads) {
             guard let found = contents[open.handle.id], !isFaulty else {
                 directoryDone(open)
@@ -305,7 +305,7 @@ package final class StartupLogLoader: Sendable {
                     }
                 }
             } finished: { failure in
-                if let failure { self.failed(open, failure) }
+                if let failure { self.handleDirectoryFailure(open, failure) }
                 self.directoryDone(open)
             }
         }
@@ -323,7 +323,7 @@ package final class StartupLogLoader: Sendable {
                 [
                     "partition": name, "logEnd": opened.logEndOffset.rawValue,
                     "synced": contents.recoveryPoints[name]?.rawValue ?? 0,
-                    "fault": opened.recoveryReport.fault ?? "none",
+                    "fault": opened.recoveryReport.firstCorruption ?? "none",
                 ])
         }
         guard let id = opened.topicID else {
@@ -356,7 +356,7 @@ package final class StartupLogLoader: Sendable {
             opened.closeWithoutSync()
             try renameAsStray(name, in: open.handle, because: "it has no topic ID")
         } catch {
-            failed(open, error)
+            handleDirectoryFailure(open, error)
         }
     }
 
@@ -366,7 +366,7 @@ package final class StartupLogLoader: Sendable {
             return state.missing == 0 ? state : nil
         }
         guard let done else { return }
-        var outcome = Outcome(fault: done.fault)
+        var outcome = Outcome(errorMessage: done.errorMessage)
         let registrations = directories.filter { !$0.handle.isOffline }.map { open in
             done.contents[open.handle.id]?.cleanShutdown.map { StoredRegistration($0.brokerEpoch) }
                 ?? RegistrationFile(in: open.handle.path, on: node.world.fileSystem).read()
@@ -416,13 +416,13 @@ package final class StartupLogLoader: Sendable {
 
     // MARK: Failures
 
-    private func failed(_ open: LockedLogDirectory, _ error: LogError) {
+    private func handleDirectoryFailure(_ open: LockedLogDirectory, _ error: LogError) {
         let path = open.handle.path
         let isMetadataDirectory = path == node.configuration.metadataDirectory
         let others = directories.filter { $0.handle !== open.handle && !$0.handle.isOffline }
         guard !isMetadataDirectory, !others.isEmpty, !error.isNoSpace else {
-            let remedy = LogDirectory.remedy(for: error, at: path)
-            state.withLock { $0.fault = $0.fault ?? remedy }
+            let remedy = LogDirectory.errorMessage(for: error, at: path)
+            state.withLock { $0.errorMessage = $0.errorMessage ?? remedy }
             return
         }
         if open.handle.fail() {

@@ -10,10 +10,10 @@ final class DiskSpaceMonitor {
 
     private let node: Node
     private let directories: [LockedLogDirectory]
-    private let shards: [LoopBound<any LogOwner>]
+    private let shards: [LoopBound<any LogMaintainer>]
     private let gauge: Gauge
 
-    init(node: Node, directories: [LockedLogDirectory], shards: [LoopBound<any LogOwner>]) {
+    init(node: Node, directories: [LockedLogDirectory], shards: [LoopBound<any LogMaintainer>]) {
         self.node = node
         self.directories = directories
         self.shards = shards

@@ -24,14 +24,14 @@ package final class DiskStallMonitor {
 
     private let node: Node
     private let loop: any EventLoop
-    private let shards: [LoopBound<any LogOwner>]
+    private let shards: [LoopBound<any LogMaintainer>]
     private let gauge: Gauge
     private var directories: [MonitoredDirectory]
     /// Called after each check with whether the broker should be fenced.
     package var checked: ((_ needsFencing: Bool) -> Void)?
 
     package init(
-        node: Node, shards: [LoopBound<any LogOwner>], directories: [LogDirectoryHandle],
+        node: Node, shards: [LoopBound<any LogMaintainer>], directories: [LogDirectoryHandle],
         metadataLog: (path: String, flusher: any Flusher)
     ) {
         self.node = node

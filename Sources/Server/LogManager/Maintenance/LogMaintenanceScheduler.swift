@@ -12,21 +12,21 @@ package final class LogMaintenanceScheduler {
 
     private let node: Node
     private let loop: any EventLoop
-    private let shards: [LoopBound<any LogOwner>]
+    private let shards: [LoopBound<any LogMaintainer>]
     private let directories: [LockedLogDirectory]
     private var isStarted = false
     private var isStopped = false
     private var isRoundRunning = false
     private var isRoundWanted = false
     /// The number of times that offsets have been collected from the logs.
-    private var gatherings = 0
+    private var collectionCount = 0
     /// For each checkpoint file, the sequence number of the newest completed offset collection.
-    private var newestGathering: [OffsetCheckpoint.Kind: Int] = [:]
+    private var newestCollection: [OffsetCheckpoint.Kind: Int] = [:]
     private let space: DiskSpaceMonitor
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
-    package init(node: Node, shards: [LoopBound<any LogOwner>], directories: [LockedLogDirectory]) {
+    package init(node: Node, shards: [LoopBound<any LogMaintainer>], directories: [LockedLogDirectory]) {
         self.node = node
         self.shards = shards
         self.directories = directories
@@ -73,7 +73,7 @@ package final class LogMaintenanceScheduler {
 
     /// Writes one kind of offset of all logs to the directories' checkpoint files.
     private func checkpoint(_ kind: OffsetCheckpoint.Kind) {
-        gather([kind]) { scheduler, gathered in
+        collectOffsets([kind]) { scheduler, gathered in
             for open in scheduler.directories where !open.handle.isOffline {
                 scheduler.write([kind], gathered, to: open) { _, _ in }
             }
@@ -86,7 +86,7 @@ package final class LogMaintenanceScheduler {
     /// Writes the high watermarks, except to directories that are still busy with the previous checkpoint. A checkpoint
     /// delays the syncs that acknowledgements wait for, so on a slow disk it gets only a fifth of the time.
     private func checkpointHighWatermarks() {
-        gather([.highWatermark]) { scheduler, gathered in
+        collectOffsets([.highWatermark]) { scheduler, gathered in
             let began = scheduler.loop.now
             for open in scheduler.directories where !open.handle.isOffline {
                 let id = open.handle.id
@@ -107,13 +107,13 @@ package final class LogMaintenanceScheduler {
         isRoundWanted = true
         guard isStarted, !isRoundRunning, !isStopped else { return }
         isRoundRunning = true
-        loop.atEndOfTurn { [weak self] in self?.beginRound() }
+        loop.atEndOfIteration { [weak self] in self?.beginRound() }
     }
 
     private func beginRound() {
         isRoundWanted = false
         let rounds = directories.map { $0.handle.beginCheckpointRound() }
-        gather(Self.kinds) { scheduler, gathered in
+        collectOffsets(Self.kinds) { scheduler, gathered in
             var missing = scheduler.directories.count
             var isAllWritten = true
             for (open, round) in zip(scheduler.directories, rounds) {
@@ -152,18 +152,18 @@ package final class LogMaintenanceScheduler {
         let offsets: CheckpointOffsetCollector.Offsets
     }
 
-    private func gather(
+    private func collectOffsets(
         _ kinds: [OffsetCheckpoint.Kind],
         _ body: @escaping (LogMaintenanceScheduler, CollectedOffsets) -> Void
     ) {
-        gatherings += 1
-        let number = gatherings
-        let gather = CheckpointOffsetCollector(missing: shards.count) { [weak self] result in
+        collectionCount += 1
+        let number = collectionCount
+        let collectOffsets = CheckpointOffsetCollector(missing: shards.count) { [weak self] result in
             guard let self, !self.isStopped else { return }
-            for kind in kinds { newestGathering[kind] = max(newestGathering[kind] ?? 0, number) }
+            for kind in kinds { newestCollection[kind] = max(newestCollection[kind] ?? 0, number) }
             body(self, CollectedOffsets(number: number, offsets: result.offsets))
         }
-        let bound = LoopBound(gather, on: loop)
+        let bound = LoopBound(collectOffsets, on: loop)
         for shard in shards {
             shard.post { shard in
                 var offsets: CheckpointOffsetCollector.Offsets = [:]
@@ -185,7 +185,7 @@ package final class LogMaintenanceScheduler {
         let number = gathered.number
         // Offset collections can complete out of order. An older one must not overwrite a newer one, because it could
         // raise a recovery point that a truncation has lowered since.
-        let own = kinds.filter { newestGathering[$0] == number }
+        let own = kinds.filter { newestCollection[$0] == number }
             .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
         open.handle.flusher.perform { [shards] in
             do throws(FileError) {
@@ -211,7 +211,7 @@ package final class LogMaintenanceScheduler {
 
     private func handleWriteFailure(_ open: LockedLogDirectory, _ error: FileError) {
         guard error.kind == .noSpace else {
-            failed(open, "checkpointWriteFailed", "\(error)")
+            failDirectory(open, "checkpointWriteFailed", "\(error)")
             return
         }
         guard open.handle.markFull() else { return }
@@ -233,7 +233,7 @@ package final class LogMaintenanceScheduler {
     }
 
     /// Takes an unreliable or inaccessible directory offline and notifies the controller, which elects other leaders.
-    private func failed(_ open: LockedLogDirectory, _ event: StaticString, _ cause: String) {
+    private func failDirectory(_ open: LockedLogDirectory, _ event: StaticString, _ cause: String) {
         guard open.handle.fail() else { return }
         node.log.error("\(event)", ["directory": open.handle.path, "cause": cause])
         let id = open.handle.id
@@ -248,13 +248,13 @@ package final class LogMaintenanceScheduler {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
         guard isStarted else { return release(done) }
-        let closing = CheckpointOffsetCollector(missing: shards.count) { [weak self] failed in
-            self?.finish(epoch, failed, done)
+        let closing = CheckpointOffsetCollector(missing: shards.count) { [weak self] failDirectory in
+            self?.finish(epoch, failDirectory, done)
         }
         let bound = LoopBound(closing, on: loop)
         for shard in shards {
             shard.post { shard in
-                shard.closeLogs { offsets, failed in bound.run { $0.add(offsets, failed) } }
+                shard.closeLogs { offsets, failDirectory in bound.run { $0.add(offsets, failDirectory) } }
             }
         }
     }

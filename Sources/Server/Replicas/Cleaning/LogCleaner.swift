@@ -187,7 +187,7 @@ final class LogCleaner {
             return
         }
         let rate = context.brokerSettings.number("log.cleaner.io.max.bytes.per.second")
-        let next = context.node.cleaningRate.spend(bytes, at: context.loop.now, rate: rate)
+        let next = context.node.cleaningRate.recordBytes(bytes, at: context.loop.now, rate: rate)
         guard next > context.loop.now else {
             step(run)
             return

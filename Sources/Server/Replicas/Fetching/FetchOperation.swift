@@ -38,15 +38,15 @@ package struct FetchPlan {
     /// One result per requested partition. A partition that could not be resolved keeps its initial result.
     package var results: [FetchPartitionResult]
     /// True if idle partitions of the fetch session may join the fetch later.
-    package let mayGainTargets: Bool
+    package let mayGainPartitions: Bool
 
     package init(
         partsByShard: [(shard: Int, parts: [ResolvedFetchPartition])],
-        results: [FetchPartitionResult], mayGainTargets: Bool
+        results: [FetchPartitionResult], mayGainPartitions: Bool
     ) {
         self.partsByShard = partsByShard
         self.results = results
-        self.mayGainTargets = mayGainTargets
+        self.mayGainPartitions = mayGainPartitions
     }
 }
 
@@ -55,9 +55,9 @@ package struct ResolvedFetchPartition: Sendable {
     /// The index of this partition among the partitions of the fetch.
     package let index: Int
     package let key: PartitionKey
-    package let target: FetchTarget
+    package let target: FetchPartitionParams
 
-    package init(index: Int, key: PartitionKey, target: FetchTarget) {
+    package init(index: Int, key: PartitionKey, target: FetchPartitionParams) {
         self.index = index
         self.key = key
         self.target = target
@@ -95,7 +95,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
     private var timer: TimerID?
     private var watches: [LoopBound<FetchWatch>] = []
     /// True if idle partitions of the session have joined the fetch since its partitions were last resolved.
-    private var hasNewTargets = false
+    private var hasNewPartitions = false
     /// The `ResponseBudget` reservation for the records that the fetch has copied and holds while it waits for
     /// `minBytes`.
     private var copies: ResponseReservation?
@@ -120,9 +120,9 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
     }
 
     /// Notifies the operation that an idle partition of the session has joined the fetch.
-    func targetJoined() {
-        guard !hasNewTargets else { return }
-        hasNewTargets = true
+    func partitionJoined() {
+        guard !hasNewPartitions else { return }
+        hasNewPartitions = true
         if case .waiting = phase { wakeSoon() }
     }
 
@@ -133,8 +133,8 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
 
     private func read() {
         let isFirstRead = plan == nil
-        if isFirstRead || hasNewTargets, let callbacks { plan = callbacks.plan() }
-        hasNewTargets = false
+        if isFirstRead || hasNewPartitions, let callbacks { plan = callbacks.plan() }
+        hasNewPartitions = false
         let partsByShard = plan?.partsByShard ?? []
         round += 1
         guard !partsByShard.isEmpty else {
@@ -173,7 +173,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
             awaitAcknowledgedWrites()
         } else if isOverdue || isSatisfied {
             complete()
-        } else if hasNewTargets {
+        } else if hasNewPartitions {
             read()
         } else {
             wait()
@@ -217,7 +217,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
     private var isSatisfied: Bool {
         guard let plan else { preconditionFailure("a fetch must read before it completes") }
         // A fetch without partitions has nothing to wait for.
-        return plan.results.isEmpty && !plan.mayGainTargets
+        return plan.results.isEmpty && !plan.mayGainPartitions
             || plan.results.contains { $0.isUrgent || $0.isResponseFull }
             || plan.results.reduce(0) { $0 + $1.recordBytes } >= params.minBytes
     }
@@ -235,7 +235,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         let seen = plan.results
         if params.minBytes > 1 {
             let memory = seen.reduce(0) {
-                $0 + ($1.records.isEmpty ? 0 : UnreadResponses.memory(of: $1.records))
+                $0 + ($1.records.isEmpty ? 0 : SendQueueMemoryEstimate.memory(of: $1.records))
             }
             copies = memory == 0 ? nil : home.context.node.responseBudget.charge(memory)
         }

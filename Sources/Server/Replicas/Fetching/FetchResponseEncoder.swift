@@ -54,14 +54,14 @@ package struct FetchResponseEncoder: ~Copyable {
         let partitions = topics.reduce(0) { $0 + $1.partitions.count }
         var renderer = FetchResponseEncoder(
             version: version, capacity: 64 + partitions * 80, correlationID: correlationID)
-        renderer.header(error, sessionID, throttleTime)
-        renderer.count(topics.count)
+        renderer.writeHeader(error, sessionID, throttleTime)
+        renderer.writeArrayLength(topics.count)
         for topic in topics { try renderer.topic(topic) }
         renderer.nodes(nodes)
         return try renderer.frame.finish()
     }
 
-    private mutating func header(_ error: ErrorCode, _ sessionID: Int32, _ throttleTime: Duration) {
+    private mutating func writeHeader(_ error: ErrorCode, _ sessionID: Int32, _ throttleTime: Duration) {
         frame.writer.int32(Int32(clamping: throttleTime.inMilliseconds))
         if version >= 7 {
             frame.writer.int16(error.rawValue)
@@ -69,11 +69,11 @@ package struct FetchResponseEncoder: ~Copyable {
         }
     }
 
-    private mutating func count(_ count: Int) {
+    private mutating func writeArrayLength(_ writeArrayLength: Int) {
         if isFlexible {
-            frame.writer.unsignedVarint(UInt32(count + 1))
+            frame.writer.unsignedVarint(UInt32(writeArrayLength + 1))
         } else {
-            frame.writer.int32(Int32(count))
+            frame.writer.int32(Int32(writeArrayLength))
         }
     }
 
@@ -85,7 +85,7 @@ package struct FetchResponseEncoder: ~Copyable {
         case .name(let name):
             try frame.writer.identifier(name, "FetchResponse.Topic", flexible: isFlexible)
         }
-        count(topic.partitions.count)
+        writeArrayLength(topic.partitions.count)
         for (index, result) in topic.partitions { partition(index, result) }
         if isFlexible { frame.writer.unsignedVarint(0) }
     }
@@ -96,18 +96,18 @@ package struct FetchResponseEncoder: ~Copyable {
         frame.writer.int64(result.highWatermark.rawValue)
         frame.writer.int64(result.lastStableOffset.rawValue)
         if version >= 5 { frame.writer.int64(result.logStartOffset.rawValue) }
-        aborted(result.abortedTransactions)
+        writeAbortedTransactions(result.abortedTransactions)
         if version >= 11 { frame.writer.int32((result.preferredReplica ?? .none).rawValue) }
         records(result.records)
-        if isFlexible { partitionTags(result) }
+        if isFlexible { writePartitionTaggedFields(result) }
     }
 
-    private mutating func aborted(_ list: [FetchPartitionResult.AbortedTransaction]?) {
+    private mutating func writeAbortedTransactions(_ list: [FetchPartitionResult.AbortedTransaction]?) {
         guard let list else {
             if isFlexible { frame.writer.unsignedVarint(0) } else { frame.writer.int32(-1) }
             return
         }
-        count(list.count)
+        writeArrayLength(list.count)
         for entry in list {
             frame.writer.int64(entry.producerID.rawValue)
             frame.writer.int64(entry.firstOffset.rawValue)
@@ -117,11 +117,11 @@ package struct FetchResponseEncoder: ~Copyable {
 
     private mutating func records(_ runs: [OutgoingChunk]) {
         // Encode "no records" as an empty record set, because some clients fail on null.
-        count(runs.reduce(0) { $0 + $1.count })
+        writeArrayLength(runs.reduce(0) { $0 + $1.count })
         frame.add(runs)
     }
 
-    private mutating func partitionTags(_ result: FetchPartitionResult) {
+    private mutating func writePartitionTaggedFields(_ result: FetchPartitionResult) {
         let tags = (result.divergingEpoch == nil ? 0 : 1) + (result.currentLeader == nil ? 0 : 1)
         frame.writer.unsignedVarint(UInt32(tags))
         if let diverging = result.divergingEpoch {
@@ -150,9 +150,9 @@ package struct FetchResponseEncoder: ~Copyable {
         list.unsignedVarint(UInt32(nodes.count + 1))
         for node in nodes {
             list.int32(node.id.rawValue)
-            list.compact(node.host)
+            list.compactString(node.host)
             list.int32(node.port)
-            list.compact(node.rack?.text)
+            list.compactString(node.rack?.text)
             list.unsignedVarint(0)
         }
         frame.writer.unsignedVarint(1)

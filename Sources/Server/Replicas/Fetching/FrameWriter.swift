@@ -43,7 +43,7 @@ package struct FrameWriter: ~Copyable {
 extension ByteWriter {
     /// Writes a compact nullable string: the length + 1 as an unsigned varint, then the UTF-8 bytes. Nil is written as
     /// 0.
-    package mutating func compact(_ text: String?) {
+    package mutating func compactString(_ text: String?) {
         guard let text else { return unsignedVarint(0) }
         unsignedVarint(UInt32(text.utf8.count + 1))
         utf8(text)

@@ -43,7 +43,7 @@ extension ReplicaManager {
         let watch = FetchWatch(operation: operation, round: round, isFollower: reader.isFollower)
         for part in parts {
             guard let partition = partitions[part.key],
-                partition.serves(reader),
+                partition.canServe(reader),
                 partition.readableEnd(for: reader) == seen[part.index].readableEnd,
                 !part.target.needsHighWatermark(partition.highWatermark)
             else {

@@ -75,7 +75,7 @@ package final class FutureReplica {
         generation += 1
         guard state == .copying else { return }
         let source = partition.log
-        attempt { () throws(LogError) in
+        withTargetLog { () throws(LogError) in
             if log.logEndOffset > source.logEndOffset {
                 _ = try log.truncate(to: source.logEndOffset, now: loop.wallTime)
             }
@@ -88,7 +88,7 @@ package final class FutureReplica {
         guard state == .copying, !partition.isOffline else { return }
         guard !directory.isFull else { return handleTargetFull() }
         let source = partition.log
-        attempt { () throws(LogError) in
+        withTargetLog { () throws(LogError) in
             if log.logEndOffset < source.logStartOffset {
                 try log.truncateFully(andStartAt: source.logStartOffset, now: loop.wallTime)
             }
@@ -102,7 +102,7 @@ package final class FutureReplica {
             }
             if let resync, !hasFetchedLeaderRange { return fetch(resync) }
             guard next < source.logEndOffset else { return try syncBeforeSwap() }
-            guard let slice = fromSource(readChunk) else { return }
+            guard let slice = withSourceLog(readChunk) else { return }
             guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
             copy(slice)
         }
@@ -137,7 +137,7 @@ package final class FutureReplica {
         switch bytes {
         case .failure(let error): sourceFailed(error)
         case .success(let bytes):
-            attempt { () throws(LogError) in
+            withTargetLog { () throws(LogError) in
                 _ = try log.append(replicated: bytes, now: loop.wallTime)
                 waitsForRepair = false
                 scheduleStep(after: throttleDelay(for: bytes.count))
@@ -174,7 +174,7 @@ package final class FutureReplica {
             guard let self, self.state == .copying, !self.partition.isOffline else { return }
             switch result {
             case .success(let bytes):
-                self.attempt { () throws(LogError) in
+                self.withTargetLog { () throws(LogError) in
                     try self.appendFromLeader(bytes, below: resync.end)
                 }
             case .failure(let rejection) where rejection.isRetriable:
@@ -227,7 +227,7 @@ package final class FutureReplica {
         _ ticket: FlushRequest, _ failure: FileError?, _ began: Int, coversSource: Bool
     ) {
         guard state != .stopped, !partition.isOffline else { return }
-        attempt { () throws(LogError) in
+        withTargetLog { () throws(LogError) in
             if let failure { throw .file(failure.asSyncFailure) }
             guard began == generation else { return step() }
             log.flushCompleted(ticket)
@@ -241,7 +241,7 @@ package final class FutureReplica {
         let source = partition.log
         guard state == .copying else {
             if partition.mayHaveGaps { try log.writeCopyMarker() }
-            let left = fromSource { () throws(LogError) in
+            let left = withSourceLog { () throws(LogError) in
                 try partition.writeMoveMarker(to: directory)
                 let id = UUID.random { partition.context.node.world.entropy.next() }
                 return try source.renameForReplacement(id)
@@ -255,9 +255,9 @@ package final class FutureReplica {
         state = .closing
         partition.blockAppends()
         while next < source.logEndOffset {
-            guard let slice = fromSource(readChunk) else { return }
+            guard let slice = withSourceLog(readChunk) else { return }
             precondition(!slice.isEmpty, "a read below the log end must return data")
-            guard let bytes = fromSource({ () throws(LogError) in try slice.load() }) else {
+            guard let bytes = withSourceLog({ () throws(LogError) in try slice.load() }) else {
                 return
             }
             _ = try log.append(replicated: bytes, now: loop.wallTime)
@@ -272,7 +272,7 @@ package final class FutureReplica {
 
     /// Runs `body`, which accesses the source log, and returns nil if it fails. The failure is not attributed to the
     /// target directory.
-    private func fromSource<Read>(_ body: () throws(LogError) -> Read) -> Read? {
+    private func withSourceLog<Read>(_ body: () throws(LogError) -> Read) -> Read? {
         do throws(LogError) {
             return try body()
         } catch {
@@ -313,7 +313,7 @@ package final class FutureReplica {
 
     /// Runs `body` and attributes any failure to the target directory. The partition stays in the source directory. A
     /// corrupt batch is the exception, because it came from the source log.
-    private func attempt(_ body: () throws(LogError) -> Void) {
+    private func withTargetLog(_ body: () throws(LogError) -> Void) {
         do throws(LogError) {
             try body()
         } catch {

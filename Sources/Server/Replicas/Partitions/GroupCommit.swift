@@ -41,7 +41,7 @@ final class GroupCommit {
         case .idle:
             partition.syncState = .queued
             let directory = partition.directory
-            if queued[directory.id] == nil { loop.atEndOfTurn { self.begin(in: directory) } }
+            if queued[directory.id] == nil { loop.atEndOfIteration { self.begin(in: directory) } }
             queued[directory.id, default: []].append(partition)
         }
     }
@@ -68,7 +68,7 @@ final class GroupCommit {
         _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?,
         began: Instant
     ) {
-        metrics.synced(files: group.count, latency: loop.now - began, at: loop.now)
+        metrics.recordSync(files: group.count, latency: loop.now - began, at: loop.now)
         for request in group where request.partition.directory === directory {
             let partition = request.partition
             let stage = partition.syncState

@@ -91,6 +91,6 @@ final class LeadershipTransfer {
         timer = nil
         partition.leadershipTransfer = nil
         // The replica may be in the middle of becoming a follower.
-        context.loop.atEndOfTurn { [completion] in completion() }
+        context.loop.atEndOfIteration { [completion] in completion() }
     }
 }

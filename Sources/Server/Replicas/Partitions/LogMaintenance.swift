@@ -7,7 +7,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// Performs the periodic work on a shard's logs: checkpoints, retention, producer expiration and ISR shrinking.
-package final class LogMaintenance: LogOwner {
+package final class LogMaintenance: LogMaintainer {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
     /// The number of the last checkpoint round that collected the logs' recovery points.
@@ -148,7 +148,7 @@ package final class LogMaintenance: LogOwner {
             removeSegmentsBelowStart(of: partition)
             let removal = try partition.log.deleteOldSegments(
                 highWatermark: partition.highWatermark, now: context.loop.wallTime)
-            if let removal { deleted(removal, of: partition) }
+            if let removal { handleDeletedSegments(removal, of: partition) }
         } catch {
             partition.storageFailed(error)
         }
@@ -158,7 +158,7 @@ package final class LogMaintenance: LogOwner {
     func removeSegmentsBelowStart(of partition: Partition) {
         do throws(LogError) {
             guard let removal = try partition.log.deleteSegmentsBelowStart() else { return }
-            deleted(removal, of: partition)
+            handleDeletedSegments(removal, of: partition)
         } catch {
             partition.storageFailed(error)
         }
@@ -171,7 +171,7 @@ package final class LogMaintenance: LogOwner {
         }
     }
 
-    private func deleted(_ removal: SegmentRemoval, of partition: Partition) {
+    private func handleDeletedSegments(_ removal: SegmentRemoval, of partition: Partition) {
         context.node.log.info(
             "segmentsDeleted",
             [

@@ -22,7 +22,7 @@ extension Partition {
     package func append(
         _ part: PartitionProduceRequest, acknowledgement: RequiredAcks, version: Int16
     ) -> AppendOutcome {
-        replicaManager.appendAllowance.work += AppendWorkBudget.workPerBatch
+        replicaManager.appendWorkBudget.work += AppendWorkBudget.workPerBatch
         guard !isOffline, !directory.isOffline else {
             return .rejected(.failure(.kafkaStorageError))
         }
@@ -56,19 +56,19 @@ extension Partition {
                 let rules = inlineValidationConfig(for: part, version: version)
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: context.loop.wallTime)
-                replicaManager.appendAllowance.work +=
+                replicaManager.appendWorkBudget.work +=
                     (part.records.count + validated.decompressedBytes)
                     * (validated.isRecompressed ? AppendWorkBudget.recompressionFactor : 1)
             }
         } catch {
             // A rejection does not report how much was decompressed.
             let isCompressed = part.weight > part.records.count
-            replicaManager.appendAllowance.work +=
+            replicaManager.appendWorkBudget.work +=
                 isCompressed ? OffloadedValidationQueue.inlineDecompressedBytesMax : part.weight
             if part.validationResult == nil, error.exceedsDecompressionLimit {
                 return .needsBackgroundValidation
             }
-            context.metrics.rejected(error)
+            context.metrics.recordBatchRejection(error)
             return .rejected(ProducePartitionResult(error))
         }
         guard
@@ -145,7 +145,7 @@ extension Partition {
                 outcome.baseOffset = result.firstOffset
                 outcome.logAppendTime = result.logAppendTime
                 outcome.logStartOffset = result.logStartOffset
-                tailBatchTicket = replicaManager.tailBatchCache.insert(
+                tailBatchHandle = replicaManager.tailBatchCache.insert(
                     batch.bytes, result.firstOffset..<result.lastOffset.next, epoch: epoch)
                 appendedAsLeader(bytes: result.bytes, records: Int(batch.header.recordCount))
                 return .appended(outcome, requiredOffset: result.lastOffset.next)
@@ -163,7 +163,7 @@ extension Partition {
     private func appendedAsLeader(bytes: Int, records: Int) {
         let end = log.logEndOffset
         leader?.appended(upTo: end)
-        context.metrics.appended(topic: name.topic, bytes: bytes, records: records)
+        context.metrics.recordAppend(topic: name.topic, bytes: bytes, records: records)
         syncIfNeeded()
         fetchWatches.fireFollowers()
     }
@@ -199,7 +199,7 @@ extension Partition {
             syncIfNeeded()
         }
         _ = try log.append(replicated: records, now: context.loop.wallTime)
-        context.metrics.replicatedIn(bytes: records.count)
+        context.metrics.recordReplicationBytesIn(bytes: records.count)
         // No fetch needs waking: consumers wait only for the high watermark, and followers fetch from the leader.
     }
 }

@@ -46,7 +46,7 @@ extension Partition {
         _ part: DeleteRecordsPartition, until deadline: Instant,
         _ operation: LoopBound<DeleteRecordsOperation>
     ) -> DeleteRecordsResult? {
-        if let rejection = rejection(currentLeaderEpoch: .none) {
+        if let rejection = validateEpochAndRole(currentLeaderEpoch: .none) {
             return DeleteRecordsResult(error: rejection.error)
         }
         guard settings.mayDeleteRecords else { return DeleteRecordsResult(error: .policyViolation) }

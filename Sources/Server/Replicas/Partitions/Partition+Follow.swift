@@ -42,7 +42,7 @@ extension Partition {
 
     /// Restarts the log at `offset`, the leader's log start offset, because the leader no longer has the records that
     /// this follower needs next.
-    func restart(at offset: Offset) throws(LogError) {
+    func truncateFullyAndStart(at offset: Offset) throws(LogError) {
         guard !isSwappingLog else { return }
         context.node.log.warn(
             "restartedAtLeaderStart",

@@ -84,7 +84,7 @@ extension Partition {
         do throws(LogError) {
             try log.endCompaction()
             let copy =
-                if let copied { try resumed(copied) } else { try emptyCopy(in: target) }
+                if let copied { try prepareFutureLogForReuse(copied) } else { try emptyCopy(in: target) }
             let futureReplica = FutureReplica(copy, in: target, of: self, resync)
             future = futureReplica
             replicaManager.storage.addReplica(target)
@@ -106,11 +106,11 @@ extension Partition {
 
     /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
     /// current log.
-    private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
+    private func prepareFutureLogForReuse(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
         try copy.removeCopyMarker()
         // The log may have been compacted while the copy was not being updated.
-        if mayHaveGaps || !begins(with: copy) {
+        if mayHaveGaps || !sharesPrefix(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         }
         return copy
@@ -119,7 +119,7 @@ extension Partition {
     /// Returns true if the future log `copy` is a prefix of the current log from the log start offset on. A power loss
     /// can drop different data from each and can undo a truncation. Two logs that have the same leader epoch at an
     /// offset are identical up to that offset (KIP-101).
-    private func begins(with copy: PartitionLog) -> Bool {
+    private func sharesPrefix(with copy: PartitionLog) -> Bool {
         guard let epoch = copy.latestEpoch, copy.logStartOffset <= log.logStartOffset else {
             return false
         }

@@ -12,11 +12,11 @@ internal import ServerCore
 extension Partition {
     /// The largest record set, in bytes, that is copied into a fetch response. One socket write sends many copied sets,
     /// whereas each file region costs its own system call.
-    private static let copiedRunMax = 16 << 10
+    private static let copiedRecordSetBytesMax = 16 << 10
 
     /// Checks a request's leader epoch (KIP-320) and this replica's role. Returns the error result, or nil if the
     /// request may proceed. If `reader` is nil, only the leader accepts the request.
-    package func rejection(
+    package func validateEpochAndRole(
         currentLeaderEpoch: LeaderEpoch, to reader: FetchClient? = nil
     ) -> FetchPartitionResult? {
         if isOffline { return .failure(.kafkaStorageError) }
@@ -26,14 +26,14 @@ extension Partition {
             }
             if currentLeaderEpoch > assigned.leaderEpoch { return .failure(.unknownLeaderEpoch) }
         }
-        guard serves(reader) else {
+        guard canServe(reader) else {
             return .failure(.notLeaderOrFollower, leader: currentLeader)
         }
         return nil
     }
 
     /// Returns true if the replica's current role allows it to serve `reader`. A nil reader requires the leader.
-    func serves(_ reader: FetchClient?) -> Bool {
+    func canServe(_ reader: FetchClient?) -> Bool {
         leader != nil || (follower != nil && reader.map(followerCanServe(for:)) == true)
     }
 
@@ -52,7 +52,7 @@ extension Partition {
     /// The reader must be caught up and have received no error. A follower must also be in the ISR with its fetch
     /// offset recorded.
     func caughtUpState(
-        after result: FetchPartitionResult, to target: FetchTarget, of reader: FetchClient
+        after result: FetchPartitionResult, to target: FetchPartitionParams, of reader: FetchClient
     ) -> CaughtUpState? {
         guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty
         else {
@@ -68,8 +68,8 @@ extension Partition {
 
     /// Records a follower's fetch as its acknowledgement of all offsets below the fetch offset. Returns an error result
     /// if the fetch is rejected, otherwise nil.
-    func acknowledge(
-        fetch target: FetchTarget, by follower: BrokerID, brokerEpoch: BrokerEpoch
+    func updateFollowerFetchState(
+        fetch target: FetchPartitionParams, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
         guard
@@ -105,21 +105,21 @@ extension Partition {
     ///   - allowsOversizedBatch: True if the first batch is returned even when it exceeds `limit` (KIP-74).
     ///   - isFirstRead: True for the request's first read, false for a read after it has waited.
     func read(
-        _ target: FetchTarget, for reader: FetchClient, limit: Int, allowsOversizedBatch: Bool,
+        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int, allowsOversizedBatch: Bool,
         isFirstRead: Bool
     ) -> FetchPartitionResult {
-        let rejection = rejection(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
-        if let rejection { return rejection }
+        let validateEpochAndRole = validateEpochAndRole(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
+        if let validateEpochAndRole { return validateEpochAndRole }
         // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
-            let result = divergence(from: target)
+            let result = divergingEpochResult(from: target)
         {
             return result
         }
         if case .follower(let id, let epoch) = reader, isFirstRead,
-            let rejection = acknowledge(fetch: target, by: id, brokerEpoch: epoch)
+            let validateEpochAndRole = updateFollowerFetchState(fetch: target, by: id, brokerEpoch: epoch)
         {
-            return rejection
+            return validateEpochAndRole
         }
         // An isolated leader still serves committed records, but new ones arrive only at its successor.
         if replicaManager.isIsolatedLeader(of: key), !reader.isFollower,
@@ -151,8 +151,8 @@ extension Partition {
             result.hasMore = slice.end < end
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
-            guard let pieces = try pieces(of: slice) else { return .failure(.kafkaStorageError) }
-            result.records = pieces
+            guard let outgoingChunks = try outgoingChunks(of: slice) else { return .failure(.kafkaStorageError) }
+            result.records = outgoingChunks
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {
                 context.node.leaderQuota.record(slice.count, at: context.loop.now)
             }
@@ -201,19 +201,19 @@ extension Partition {
 
     /// Returns the response chunks for `slice`, or nil if it is corrupt. The client retries while the scrubber checks
     /// it.
-    package func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
+    package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
-        guard slice.count > Self.copiedRunMax || replicaManager.mayCopy(slice.count) else {
-            return slice.piece(crcCheck(from: slice.start.offset)).map { [$0] } ?? []
+        guard slice.count > Self.copiedRecordSetBytesMax || replicaManager.mayCopy(slice.count) else {
+            return slice.outgoingChunk(crcCheck(from: slice.start.offset)).map { [$0] } ?? []
         }
         if let epoch = leader?.leaderEpoch,
             let bytes = replicaManager.tailBatchCache.bytes(
-                tailBatchTicket, matching: slice, in: epoch)
+                tailBatchHandle, matching: slice, in: epoch)
         {
             return [.bytes(bytes)]
         }
         let check = crcCheck(from: slice.start.offset)
-        guard slice.count <= Self.copiedRunMax else { return slice.piece(check).map { [$0] } ?? [] }
+        guard slice.count <= Self.copiedRecordSetBytesMax else { return slice.outgoingChunk(check).map { [$0] } ?? [] }
         let bytes = try slice.load()
         guard let whole = check.validPrefixLength(bytes) else { return nil }
         slice.markVerified(whole)
@@ -246,7 +246,7 @@ extension Partition {
 
     /// Returns a result with the diverging epoch if the fetcher's last fetched epoch and offset do not match this log
     /// (KIP-595).
-    private func divergence(from target: FetchTarget) -> FetchPartitionResult? {
+    private func divergingEpochResult(from target: FetchPartitionParams) -> FetchPartitionResult? {
         let own = log.endOffset(of: target.lastFetchedEpoch)
         guard own.offset != .none, own.epoch != .none else {
             return .failure(.offsetOutOfRange)

@@ -40,7 +40,7 @@ package final class Partition {
     /// The follower state machine, or nil if this replica is not a follower.
     package var follower: FollowerReplica?
     /// The `TailBatchCache` handle of the last batch appended as leader, if that batch was small enough to cache.
-    var tailBatchTicket: TailBatchCache.Ticket?
+    var tailBatchHandle: TailBatchCache.Handle?
     /// The high watermark while the replica is neither leader nor follower.
     private var idleHighWatermark: Offset
 
@@ -54,7 +54,7 @@ package final class Partition {
     /// The coordinator that stores its state in this partition. Set only on the leader.
     package weak var coordinator: (any PartitionCoordinator)?
     /// The share partitions of the share groups that consume this partition while this replica is the leader.
-    package var sharePartitions: [any PartitionReader] = []
+    package var sharePartitions: [any PartitionLogListener] = []
     /// The partition's sync state, managed by `GroupCommit`.
     var syncState = GroupCommit.SyncState.idle
     /// True while the `flush.ms` timer is scheduled.

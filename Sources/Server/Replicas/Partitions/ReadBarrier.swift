@@ -28,7 +28,7 @@ final class ReadBarrier {
         guard pendingCount == 0, let read = read.take() else { return }
         if let timer = timer.take() { loop.cancelTimer(timer) }
         // The partition that calls this may be in the middle of a state change.
-        loop.atEndOfTurn(read)
+        loop.atEndOfIteration(read)
     }
 
     fileprivate func timedOut() {

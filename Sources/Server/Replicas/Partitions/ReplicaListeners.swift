@@ -53,7 +53,7 @@ package protocol PartitionCoordinator: AnyObject {
 }
 
 /// A listener that keeps state for a partition while this broker leads it, such as a share partition.
-package protocol PartitionReader: AnyObject {
+package protocol PartitionLogListener: AnyObject {
     /// Called after the partition's high watermark has advanced.
     func logAdvanced()
     /// Called after this broker has started a new leader epoch.

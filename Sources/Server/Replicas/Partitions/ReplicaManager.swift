@@ -18,7 +18,7 @@ package final class ReplicaManager {
     package let storage: BrokerStorage
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
-    var appendAllowance = AppendWorkBudget()
+    var appendWorkBudget = AppendWorkBudget()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
     var tailBatchCache = TailBatchCache()
@@ -28,7 +28,7 @@ package final class ReplicaManager {
     /// The followers that have stopped fetching while this broker has no lease.
     package var isolation = LeaderIsolationDetector.Status()
     package let topicSettings: TopicSettingsCache
-    package private(set) lazy var placement = ReplicaPlacement(self)
+    package private(set) lazy var placement = ReplicaLifecycleManager(self)
     package private(set) lazy var maintenance = LogMaintenance(self)
     /// The transactional batches that are waiting for their coordinator.
     package private(set) lazy var transactionVerifier = TransactionVerifier(self)

@@ -40,16 +40,16 @@ final class ReplicaReader {
     private let partition: Partition
     private unowned let replicaManager: ReplicaManager
     private var context: ShardContext { replicaManager.context }
-    private let connections: ReplicaConnections
+    private let connections: ReplicaConnectionPool
 
     /// - Parameter connections: Connections shared by successive readers. The caller is responsible for closing them.
     init(
         _ partition: Partition, replicaManager: ReplicaManager,
-        over connections: ReplicaConnections? = nil
+        over connections: ReplicaConnectionPool? = nil
     ) {
         self.partition = partition
         self.replicaManager = replicaManager
-        self.connections = connections ?? ReplicaConnections(replicaManager.context)
+        self.connections = connections ?? ReplicaConnectionPool(replicaManager.context)
     }
 
     /// Fetches about 1 MiB from `replica`, starting at `offset`.

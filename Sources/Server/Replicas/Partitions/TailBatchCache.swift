@@ -11,7 +11,7 @@ struct TailBatchCache {
     static let bytesMax = 4 << 10
 
     /// A partition's handle to its newest cached batch.
-    struct Ticket {
+    struct Handle {
         fileprivate let number: Int
         fileprivate let offsets: Range<Offset>
         /// The leader epoch of the append. The log is never truncated within one leader epoch.
@@ -26,15 +26,15 @@ struct TailBatchCache {
     /// - Parameter bytes: The batch as written to the log. It is copied because it is a slice of a larger buffer.
     mutating func insert(
         _ bytes: SharedBytes, _ offsets: Range<Offset>, epoch: LeaderEpoch
-    ) -> Ticket? {
+    ) -> Handle? {
         guard bytes.count <= Self.bytesMax else { return nil }
         defer { insertedCount += 1 }
         ring[insertedCount % Self.countMax] = bytes.detached()
-        return Ticket(number: insertedCount, offsets: offsets, epoch: epoch)
+        return Handle(number: insertedCount, offsets: offsets, epoch: epoch)
     }
 
     /// Returns the batch if it is still cached, was appended in leader epoch `epoch`, and matches `slice` exactly.
-    func bytes(_ ticket: Ticket?, matching slice: LogSlice, in epoch: LeaderEpoch) -> SharedBytes? {
+    func bytes(_ ticket: Handle?, matching slice: LogSlice, in epoch: LeaderEpoch) -> SharedBytes? {
         guard let ticket, insertedCount - ticket.number <= Self.countMax, ticket.epoch == epoch,
             slice.start.offset == ticket.offsets.lowerBound, slice.end == ticket.offsets.upperBound
         else { return nil }

@@ -35,8 +35,8 @@ package struct TopicSettings: Sendable {
         log.preallocates = topic.preallocates
         log.producerExpiration = producerExpiration
         // Retention by age and size applies only if `cleanup.policy` includes `delete`.
-        log.retentionAge = topic.isDeleted ? topic.retention : nil
-        log.retentionBytes = topic.isDeleted ? topic.retentionBytes.map(Int64.init) : nil
+        log.retentionAge = topic.hasDeletePolicy ? topic.retention : nil
+        log.retentionBytes = topic.hasDeletePolicy ? topic.retentionBytes.map(Int64.init) : nil
         log.compactionLagMax = topic.isCompacted ? topic.compactionLagMax : nil
         self.log = log
         flushBeforeAck = topic.flushBeforeAck
@@ -45,7 +45,7 @@ package struct TopicSettings: Sendable {
         minInSync = topic.minInSyncReplicas
         deleteDelay = topic.fileDeleteDelay
         cleaning = topic.isCompacted ? CleanerConfig(of: topic) : nil
-        mayDeleteRecords = topic.isDeleted || !topic.isCompacted
+        mayDeleteRecords = topic.hasDeletePolicy || !topic.isCompacted
         throttledLeaders = topic.throttledLeaders
         throttledFollowers = topic.throttledFollowers
         validation = BatchValidationConfig(of: topic)

@@ -8,15 +8,15 @@ internal import Synchronization
 extension RecordAppender {
     /// Queues a partition's records and returns true if they must wait for earlier appends to that partition or for a
     /// later event loop iteration.
-    func defers(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) -> Bool {
+    func enqueueIfMustWait(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) -> Bool {
         guard
             validationQueue.queueCount > 0
-                || replicaManager.appendAllowance.work >= AppendWorkBudget.workMax,
+                || replicaManager.appendWorkBudget.work >= AppendWorkBudget.workMax,
             !part.isDequeued
         else { return false }
         if validationQueue.enqueueIfBlocked(part, of: batch) { return true }
-        guard replicaManager.appendAllowance.work >= AppendWorkBudget.workMax,
-            !replicaManager.appendAllowance.renew(at: context.loop.now)
+        guard replicaManager.appendWorkBudget.work >= AppendWorkBudget.workMax,
+            !replicaManager.appendWorkBudget.renew(at: context.loop.now)
         else { return false }
         // An ordinary small produce does not wait for the expensive requests of other clients.
         guard batch.parts.count > 1 || part.weight > AppendWorkBudget.workPerBatch * 16 else {
@@ -30,7 +30,7 @@ extension RecordAppender {
     }
 
     private func scheduleQueue(of key: PartitionKey) {
-        context.turns.enqueue(isExpensive: true) { [unowned self] in appendQueued(key) }
+        context.timeSliceScheduler.enqueue(isExpensive: true) { [unowned self] in appendQueued(key) }
     }
 
     /// Appends a partition's queued records until it reaches a large batch or has used a quarter of the append work
@@ -38,10 +38,10 @@ extension RecordAppender {
     private func appendQueued(_ key: PartitionKey) {
         guard !context.isClosed else { return }
         // The scheduler limits this work, so it does not count against the requests that arrive in this loop iteration.
-        let workBefore = replicaManager.appendAllowance.work
-        defer { replicaManager.appendAllowance.work = workBefore }
+        let workBefore = replicaManager.appendWorkBudget.work
+        defer { replicaManager.appendWorkBudget.work = workBefore }
         while !validationQueue.isValidating(key) {
-            guard replicaManager.appendAllowance.work - workBefore < AppendWorkBudget.workMax / 4
+            guard replicaManager.appendWorkBudget.work - workBefore < AppendWorkBudget.workMax / 4
             else {
                 return scheduleQueue(of: key)
             }

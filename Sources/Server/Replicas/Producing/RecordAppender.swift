@@ -29,7 +29,7 @@ package final class RecordAppender {
                     (part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
                 continue
             }
-            if defers(part, of: batch) { continue }
+            if enqueueIfMustWait(part, of: batch) { continue }
             if let error = replicaManager.isolationError(for: part.key, acks: batch.acknowledgement)
             {
                 context.metrics.produceFailed(topic: partition.name.topic)

@@ -139,7 +139,7 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
-        let rejection = partition.rejection(
+        let rejection = partition.validateEpochAndRole(
             currentLeaderEpoch: lookup.currentLeaderEpoch, to: lookup.reader)
         if let rejection {
             lookupResult.error = rejection.error
@@ -166,7 +166,7 @@ package enum OffsetLookup {
         let log = partition.log
         switch lookup.timestamp {
         case SpecialTimestamp.latest:
-            if let unavailable = unavailability(of: partition, lookup) {
+            if let unavailable = offsetNotAvailableError(of: partition, lookup) {
                 lookupResult.error = unavailable
                 return nil
             }
@@ -198,7 +198,7 @@ package enum OffsetLookup {
 
     /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
     /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
-    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup)
+    private static func offsetNotAvailableError(of partition: Partition, _ lookup: PartitionLookup)
         -> ErrorCode?
     {
         let isCurrent =
@@ -211,7 +211,7 @@ package enum OffsetLookup {
         _ lookupResult: inout PartitionLookupResult
     ) {
         guard let found, found.offset < partition.readableEnd(for: lookup.reader) else {
-            lookupResult.error = unavailability(of: partition, lookup) ?? .none
+            lookupResult.error = offsetNotAvailableError(of: partition, lookup) ?? .none
             return
         }
         lookupResult.timestamp = found.timestamp.rawValue

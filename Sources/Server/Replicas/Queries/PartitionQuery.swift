@@ -6,7 +6,7 @@ internal import ServerCore
 /// in request order on the calling loop.
 package enum PartitionQuery<Query: Sendable, Output: Sendable> {
     /// A query and its target partition. An item without a key gets its result from `unresolved` immediately.
-    package struct Item {
+    package struct KeyedQuery {
         package let key: PartitionKey?
         package let query: Query
 
@@ -20,7 +20,7 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
     ///
     /// - Parameter readsHighWatermark: True if `handler` must see previously acknowledged writes (`ReadBarrier`).
     package static func run(
-        on home: ReplicaManager, _ items: [Item], readsHighWatermark: Bool = false,
+        on home: ReplicaManager, _ items: [KeyedQuery], readsHighWatermark: Bool = false,
         unresolved: (Query) -> Output,
         handler: @escaping @Sendable (ReplicaManager, PartitionKey, Query) -> Output,
         finish: @escaping ([Output]) -> Void
@@ -34,7 +34,7 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
     /// Runs `asyncHandler` on each partition's loop, then calls `finish` with all results. The handler may reply later,
     /// on the same loop. Each loop handles its partitions one at a time and yields when its time slice is used up.
     package static func run(
-        on home: ReplicaManager, _ items: [Item], readsHighWatermark: Bool = false,
+        on home: ReplicaManager, _ items: [KeyedQuery], readsHighWatermark: Bool = false,
         unresolved: (Query) -> Output,
         asyncHandler handler: @escaping Handler, finish: @escaping ([Output]) -> Void
     ) {
@@ -97,10 +97,10 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
             let first = results.count
             while results.count < queries.count {
                 let position = results.count
-                guard isScheduled && position == first || !replicaManager.context.turns.isSliceOver
+                guard isScheduled && position == first || !replicaManager.context.timeSliceScheduler.isSliceOver
                 else {
                     replicaManager.context.metrics.network.limitReached(.turnTime)
-                    return replicaManager.context.turns.enqueue(isExpensive: position > 0) {
+                    return replicaManager.context.timeSliceScheduler.enqueue(isExpensive: position > 0) {
                         self.advance(isScheduled: true)
                     }
                 }

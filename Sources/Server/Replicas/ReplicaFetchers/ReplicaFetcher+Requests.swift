@@ -27,7 +27,7 @@ extension ReplicaFetcher {
         request.sessionID = sessionID
         request.sessionEpoch = sessionEpoch
         if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }
-        let keys = sessionID == 0 ? fullKeys() : changed
+        let keys = sessionID == 0 ? allPartitionKeys() : changed
         changed = []
         var topics = KeyIndexer<TopicID>()
         for key in keys {
@@ -60,7 +60,7 @@ extension ReplicaFetcher {
 
     /// Returns all of the fetcher's partitions sorted by name, so that a full fetch request does not depend on hash
     /// order.
-    private func fullKeys() -> [PartitionKey] {
+    private func allPartitionKeys() -> [PartitionKey] {
         for member in members.values { member.isChanged = false }
         return members.values.sorted { $0.partition.name < $1.partition.name }
             .map(\.partition.key)

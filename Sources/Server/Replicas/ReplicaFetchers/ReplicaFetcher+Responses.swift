@@ -192,7 +192,7 @@ extension ReplicaFetcher {
             }
             do throws(LogError) {
                 let before = partition.log.logEndOffset
-                try partition.restart(at: Offset(partitionResponse.offset))
+                try partition.truncateFullyAndStart(at: Offset(partitionResponse.offset))
                 guard partition.log.logEndOffset != before else {
                     // The log end offset is unchanged, so back off to avoid a busy loop of OFFSET_OUT_OF_RANGE errors.
                     self.delayPartition(partition.key)

@@ -154,7 +154,7 @@ final class ReplicaFetcher {
     func scheduleFetch() {
         guard !isFetchScheduled else { return }
         isFetchScheduled = true
-        context.loop.atEndOfTurn {
+        context.loop.atEndOfIteration {
             self.isFetchScheduled = false
             self.sendFetchIfReady()
         }
@@ -221,7 +221,7 @@ final class ReplicaFetcher {
             clientID: "broker-\(context.nodeID.rawValue)-fetcher-\(context.index)",
             loop: context.loop,
             transport: context.node.world.transport,
-            security: context.node.interBrokerSecurity.expecting(leader),
+            security: context.node.interBrokerSecurity.withExpectedNodeID(leader),
             receiveBufferBytes: context.node.fetchSettings.receiveBufferBytes)
         connection?.backoff = peerBackoff
         reportDisconnects()

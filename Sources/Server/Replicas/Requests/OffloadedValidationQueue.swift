@@ -86,13 +86,13 @@ struct AppendWorkBudget {
 
     /// The append work, in bytes, since the budget was last reset.
     var work = 0
-    private var turn = Instant.distantFuture
+    private var lastResetIteration = Instant.distantFuture
 
     /// Resets the used-up budget, at most once per event loop iteration. `now` is the start time of the current
     /// iteration.
     mutating func renew(at now: Instant) -> Bool {
-        guard now != turn else { return false }
-        turn = now
+        guard now != lastResetIteration else { return false }
+        lastResetIteration = now
         work = 0
         return true
     }

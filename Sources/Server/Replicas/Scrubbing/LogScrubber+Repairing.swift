@@ -88,7 +88,7 @@ extension LogScrubber {
         case .repaired:
             clearCorruption(run)
             partition.removeCorruptRange(at: corruption.offset)
-            metrics.repaired()
+            metrics.recordRepair()
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
             context.node.log.info(
                 "segmentRepaired", ["partition": partition.name, "file": corruption.path])

@@ -50,7 +50,7 @@ final class LogScrubber {
     private var rounds: [DirectoryID: ScrubRound] = [:]
     private var runs: [DirectoryID: SegmentScrub] = [:]
     /// The connections used for segment comparisons, by directory. They stay open until the round ends.
-    private var connections: [DirectoryID: ReplicaConnections] = [:]
+    private var connections: [DirectoryID: ReplicaConnectionPool] = [:]
     /// The positions at which reads found corruption. They are checked before the regular round.
     private var urgent: [SegmentKey] = []
     /// The maximum number of queued urgent checks. Further corrupt positions wait for the next scrub round.
@@ -237,7 +237,7 @@ final class LogScrubber {
     ) {
         metrics.read(bytes)
         let rate = context.brokerSettings.number("log.scrub.io.max.bytes.per.second")
-        let after = context.node.scrubbingRate.spend(bytes, at: context.loop.now, rate: rate)
+        let after = context.node.scrubbingRate.recordBytes(bytes, at: context.loop.now, rate: rate)
         context.loop.scheduleTimer(at: after) { [weak self] in
             guard let self, !self.context.isClosed else { return }
             next(self, run)
@@ -253,7 +253,7 @@ final class LogScrubber {
             partition.log.cleanedUpTo <= run.scan.baseOffset
         else { return scrubNext(in: partition.directory) }
         let connections =
-            connections[partition.directory.id] ?? ReplicaConnections(replicaManager.context)
+            connections[partition.directory.id] ?? ReplicaConnectionPool(replicaManager.context)
         self.connections[partition.directory.id] = connections
         let comparison = SegmentComparison(
             partition, run.scan, leader: leader, replicaManager: replicaManager, over: connections

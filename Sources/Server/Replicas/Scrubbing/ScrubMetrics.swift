@@ -15,7 +15,7 @@ struct ScrubMetrics {
     }
 
     func read(_ count: Int) { bytes.add(Int64(count)) }
-    func repaired() { repairs.add(1) }
+    func recordRepair() { repairs.add(1) }
     func setCorruptSegments(_ count: Int) { segments.set(Int64(count)) }
     func setDifferingSegments(_ count: Int) { different.set(Int64(count)) }
 }

@@ -31,7 +31,7 @@ final class SegmentComparison {
     init(
         _ partition: Partition, _ scan: SegmentIntegrityScan, leader: BrokerID,
         replicaManager: ReplicaManager,
-        over connections: ReplicaConnections, completion: @escaping (Outcome) -> Void,
+        over connections: ReplicaConnectionPool, completion: @escaping (Outcome) -> Void,
         throttle: @escaping (Int, @escaping () -> Void) -> Void
     ) {
         self.partition = partition

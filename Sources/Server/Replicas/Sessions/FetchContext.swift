@@ -11,14 +11,14 @@ package final class FetchContext {
     let isIncremental: Bool
     /// True if the fetch started without some of the session's partitions.
     package let isPartial: Bool
-    package private(set) var targets: [FetchTarget]
+    package private(set) var targets: [FetchPartitionParams]
     /// The position in the fetch session of each partition in `targets`. Empty for a sessionless fetch.
     private(set) var positions: [Int]
     /// The operation to notify when a partition joins. The two objects retain each other until the fetch completes.
     package var operation: FetchOperation?
 
     /// Creates the state for a sessionless fetch.
-    init(_ targets: [FetchTarget]) {
+    init(_ targets: [FetchPartitionParams]) {
         self.targets = targets.count > 1 ? Self.deduplicated(targets) : targets
         (sessionID, epoch, positions) = (0, 0, [])
         (isIncremental, isPartial) = (false, false)
@@ -33,9 +33,9 @@ package final class FetchContext {
     }
 
     /// Removes duplicate partitions as Kafka does: the last entry for a partition wins, in the position of the first.
-    private static func deduplicated(_ targets: [FetchTarget]) -> [FetchTarget] {
+    private static func deduplicated(_ targets: [FetchPartitionParams]) -> [FetchPartitionParams] {
         var positions: [FetchKey: Int] = [:]
-        var distinct: [FetchTarget] = []
+        var distinct: [FetchPartitionParams] = []
         for target in targets {
             if let position = positions[target.key] {
                 distinct[position] = target
@@ -48,10 +48,10 @@ package final class FetchContext {
     }
 
     /// Adds a previously idle partition of the session to this fetch.
-    func addTarget(_ target: FetchTarget, at position: Int) {
+    func addTarget(_ target: FetchPartitionParams, at position: Int) {
         guard isPartial else { return }
         targets.append(target)
         positions.append(position)
-        operation?.targetJoined()
+        operation?.partitionJoined()
     }
 }

@@ -21,7 +21,7 @@ final class FetchSession {
     var principal = AclBinding.anonymous
     private(set) var epoch: Int32 = 1
     var lastUsed: Instant
-    private(set) var targets: [FetchTarget] = []
+    private(set) var targets: [FetchPartitionParams] = []
     private(set) var sentOffsets: [SentOffsets] = []
     private var positions: [FetchKey: Int] = [:]
     /// The watch of each idle partition, by position. Nil for an active partition.
@@ -49,7 +49,7 @@ final class FetchSession {
     func advanceEpoch() { epoch = epoch == .max ? 1 : epoch + 1 }
 
     /// Adds a partition to the session or updates its fetch parameters.
-    func update(_ target: FetchTarget) {
+    func update(_ target: FetchPartitionParams) {
         if let position = positions[target.key] {
             wake(position)
             targets[position] = target
@@ -81,7 +81,7 @@ final class FetchSession {
 
     /// Returns the positions of the active partitions, or of all partitions if `readsAll` is true, starting at
     /// `cursor`.
-    func order(readsAll: Bool = false) -> [Int] {
+    func readOrder(readsAll: Bool = false) -> [Int] {
         let listed =
             readsAll || activePositions.count == targets.count
             ? Array(targets.indices) : activePositions.sorted()
@@ -97,7 +97,7 @@ final class FetchSession {
         // A partition that was idle for the previous reader may have data for this one.
         if reader != self.reader { targets.indices.forEach(wake) }
         let context = FetchContext(
-            self, order(readsAll: readsAll), isIncremental: self.reader != nil)
+            self, readOrder(readsAll: readsAll), isIncremental: self.reader != nil)
         self.reader = reader
         if !context.isPartial { lastFullRead = now }
         inFlight.append(context)
@@ -148,7 +148,7 @@ final class FetchSession {
     func recordLastServed(_ position: Int) { cursor = position + 1 }
 
     /// Marks a partition as diverged, unless the client has sent a different position since `requested`.
-    func markDiverged(_ requested: FetchTarget, at position: Int) {
+    func markDiverged(_ requested: FetchPartitionParams, at position: Int) {
         guard targets[position].fetchOffset == requested.fetchOffset,
             targets[position].lastFetchedEpoch == requested.lastFetchedEpoch
         else { return }

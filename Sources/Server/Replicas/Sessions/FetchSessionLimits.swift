@@ -21,12 +21,12 @@ enum FetchSessionLimits {
 extension FetchSessionManager {
     /// Whether a session may cache `added` in addition to `cached`. Increments the request limit metric if it may not.
     func sessionMayCache(
-        _ added: [FetchTarget], besides cached: ArraySlice<FetchTarget>, isFollower: Bool
+        _ added: [FetchPartitionParams], besides cached: ArraySlice<FetchPartitionParams>, isFollower: Bool
     ) -> Bool {
-        func isUnknown(_ target: FetchTarget) -> Bool {
+        func isUnknown(_ target: FetchPartitionParams) -> Bool {
             context.topic(target.key.topic)?.partition(target.key.partition) == nil
         }
-        func hasLongName(_ target: FetchTarget) -> Bool {
+        func hasLongName(_ target: FetchPartitionParams) -> Bool {
             guard case .name(let name) = target.key.topic else { return false }
             return name.utf8.count > FetchSessionLimits.nameBytesMax
         }

@@ -95,7 +95,7 @@ package final class FetchSessionManager: SessionWatchListener {
     }
 
     private func open(
-        _ targets: [FetchTarget], usesTopicIDs: Bool, by reader: FetchClient
+        _ targets: [FetchPartitionParams], usesTopicIDs: Bool, by reader: FetchClient
     ) -> FetchContext {
         guard !targets.isEmpty,
             sessionMayCache(targets, besides: [], isFollower: reader.isFollower),
@@ -109,7 +109,7 @@ package final class FetchSessionManager: SessionWatchListener {
     }
 
     private func advance(
-        _ request: FetchRequest, _ requested: [FetchTarget], version: Int16, by reader: FetchClient
+        _ request: FetchRequest, _ requested: [FetchPartitionParams], version: Int16, by reader: FetchClient
     ) -> FetchSessionLookup {
         let id = request.sessionID
         guard let session = sessions[id] else { return .rejected(.fetchSessionIdNotFound) }
@@ -194,14 +194,14 @@ package final class FetchSessionManager: SessionWatchListener {
         context.metrics.sessions.set(Int64(sessions.count))
     }
 
-    private static func targets(of request: FetchRequest, version: Int16) -> [FetchTarget] {
-        var targets: [FetchTarget] = []
+    private static func targets(of request: FetchRequest, version: Int16) -> [FetchPartitionParams] {
+        var targets: [FetchPartitionParams] = []
         for topic in request.topics {
             let reference: TopicReference =
                 version >= 13 ? .id(TopicID(topic.topicID)) : .name(topic.topic)
             for partition in topic.partitions {
                 targets.append(
-                    FetchTarget(
+                    FetchPartitionParams(
                         key: FetchKey(topic: reference, partition: partition.partition),
                         fetchOffset: Offset(partition.fetchOffset),
                         maxBytes: Int(max(partition.partitionMaxBytes, 0)),

@@ -12,7 +12,7 @@ public final class IOThrottler: Sendable {
     private let throttledUntil = Mutex(Instant.zero)
 
     /// Records that `bytes` were read or written, and returns the earliest time for the next unit of work.
-    public func spend(_ bytes: Int, at now: Instant, rate: Double) -> Instant {
+    public func recordBytes(_ bytes: Int, at now: Instant, rate: Double) -> Instant {
         let seconds = min(Double(bytes) / max(rate, 1), Self.delaySecondsMax)
         return throttledUntil.withLock { until in
             until = max(until, now) + .nanoseconds(Int64(seconds * 1e9))

@@ -44,7 +44,7 @@ public final class NetworkMetrics {
         }
         let metric = MetricCatalog.requestTotalTime
         let histogram = registry.histogram(metric, Self.name(api, isFollower))
-        if api == .fetch { registry.join(histogram, metric, "\(api)") }
+        if api == .fetch { registry.addToSeries(histogram, metric, "\(api)") }
         times[key] = histogram
         histogram.record(latency, at: now)
     }
@@ -59,7 +59,7 @@ public final class NetworkMetrics {
         }
         let counter = registry.counter(
             MetricCatalog.requests, Self.name(api, isFollower), "\(version)")
-        if api == .fetch { registry.join(counter, MetricCatalog.requests, "\(api)", "\(version)") }
+        if api == .fetch { registry.addToSeries(counter, MetricCatalog.requests, "\(api)", "\(version)") }
         requests[key] = counter
         counter.add()
     }

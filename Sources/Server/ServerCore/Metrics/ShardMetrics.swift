@@ -100,7 +100,7 @@ public final class ShardMetrics {
         topics.removeValue(forKey: topic)?.remove(from: registry, topic.text)
     }
 
-    public func appended(topic: Identifier, bytes: Int, records: Int) {
+    public func recordAppend(topic: Identifier, bytes: Int, records: Int) {
         let counters = counters(of: topic)
         counters.messagesIn.add(Int64(records))
         counters.bytesIn.add(Int64(bytes))
@@ -131,11 +131,11 @@ public final class ShardMetrics {
         }
     }
 
-    public func replicatedIn(bytes: Int) { replicationIn.add(Int64(bytes)) }
+    public func recordReplicationBytesIn(bytes: Int) { replicationIn.add(Int64(bytes)) }
 
     public func isrChangeProposed(isShrink: Bool) { (isShrink ? shrinks : expands).add() }
 
-    public func rejected(_ cause: BatchRejection) {
+    public func recordBatchRejection(_ cause: BatchRejection) {
         switch cause {
         case .malformed(.unsupportedMagic): invalidMagic.add()
         case .malformed(.crcMismatch): invalidCRC.add()
@@ -146,7 +146,7 @@ public final class ShardMetrics {
 
     func isrChangeFailed() { failedChanges.add() }
 
-    public func synced(files: Int, latency: Duration, at now: Instant) {
+    public func recordSync(files: Int, latency: Duration, at now: Instant) {
         flushTime.record(latency, at: now)
         flushed.record(Int64(files), at: now)
     }

@@ -174,7 +174,7 @@ public struct PeerSecurity: Sendable {
     public static let none = PeerSecurity()
 
     /// Returns a copy that accepts only the node `id` as the peer.
-    public func expecting(_ id: BrokerID) -> PeerSecurity {
+    public func withExpectedNodeID(_ id: BrokerID) -> PeerSecurity {
         var copy = self
         copy.nodeID = id
         return copy

@@ -57,7 +57,7 @@ struct SSLPrincipalMapper: Sendable {
     private static func rule(
         _ rest: inout Substring, in text: String
     ) throws(ConfigError) -> Rule {
-        guard let pattern = field(&rest), let replacement = field(&rest) else {
+        guard let pattern = consumeField(&rest), let replacement = consumeField(&rest) else {
             throw invalidRulesError(of: text)
         }
         var letterCase = LetterCase.unchanged
@@ -68,14 +68,14 @@ struct SSLPrincipalMapper: Sendable {
         do throws(PatternError) {
             let compiled = try CapturingPattern(pattern)
             return .rewrite(
-                compiled, pieces(of: replacement, groupCount: compiled.groupCount), letterCase)
+                compiled, parseReplacement(of: replacement, groupCount: compiled.groupCount), letterCase)
         } catch {
             throw invalidRulesError(of: text, "; \(pattern): \(error)")
         }
     }
 
     /// Consumes and returns the text up to the next unescaped slash. Returns nil if there is no such slash.
-    private static func field(_ rest: inout Substring) -> String? {
+    private static func consumeField(_ rest: inout Substring) -> String? {
         var end = rest.startIndex
         while end < rest.endIndex, rest[end] != "/" {
             if rest[end] == "\\" { end = rest.index(after: end) }
@@ -89,21 +89,21 @@ struct SSLPrincipalMapper: Sendable {
 
     /// Parses a replacement in Java's syntax: `$1` refers to a capture group, and a backslash escapes the next
     /// character. A reference to a group that does not exist is literal text.
-    private static func pieces(of replacement: String, groupCount: Int) -> [ReplacementPart] {
-        var pieces: [ReplacementPart] = []
+    private static func parseReplacement(of replacement: String, groupCount: Int) -> [ReplacementPart] {
+        var parseReplacement: [ReplacementPart] = []
         var text = ""
         var rest = replacement[...]
         while let letter = rest.popFirst() {
             if letter == "\\", let next = rest.popFirst() {
                 text.append(next)
             } else if letter == "$", let group = group(&rest, groupCount) {
-                pieces += [.text(text), .group(group)]
+                parseReplacement += [.text(text), .group(group)]
                 text = ""
             } else {
                 text.append(letter)
             }
         }
-        return pieces + [.text(text)]
+        return parseReplacement + [.text(text)]
     }
 
     /// Consumes the longest run of digits that forms a valid capture group number, and returns that number.
@@ -123,9 +123,9 @@ struct SSLPrincipalMapper: Sendable {
         for rule in rules {
             switch rule {
             case .identity: return subject
-            case .rewrite(let pattern, let pieces, let letterCase):
+            case .rewrite(let pattern, let parseReplacement, let letterCase):
                 guard let groups = pattern.groups(in: subject) else { continue }
-                let name = pieces.map { piece in
+                let name = parseReplacement.map { piece in
                     switch piece {
                     case .text(let text): text
                     case .group(let group): groups[group]

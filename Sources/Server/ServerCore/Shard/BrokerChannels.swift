@@ -28,7 +28,7 @@ public final class BrokerChannels {
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(context.nodeID.rawValue)-\(purpose)-\(context.index)",
             loop: context.loop, transport: context.node.world.transport,
-            security: context.node.interBrokerSecurity.expecting(id))
+            security: context.node.interBrokerSecurity.withExpectedNodeID(id))
         open[id] = connection
         return connection
     }

@@ -27,7 +27,7 @@ public final class ShardContext {
     /// The cached value of `fetch.max.bytes`, which every fetch reads.
     public private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
-    public let turns: TimeSliceScheduler
+    public let timeSliceScheduler: TimeSliceScheduler
     /// True once the logs have been closed for shutdown.
     public var isClosed = false
     /// The epoch of this broker's registration, or `.none` until it has registered.
@@ -39,7 +39,7 @@ public final class ShardContext {
         self.index = index
         self.loop = loop
         self.node = node
-        turns = TimeSliceScheduler(on: loop)
+        timeSliceScheduler = TimeSliceScheduler(on: loop)
         brokerSettings = node.configuration.settings
         fetchMaxBytes = node.configuration.settings.int(Self.fetchMaxBytesName)
         authorizer = node.configuration.authorization.map { Authorizer(beforeAclsLoaded: $0) }

@@ -86,14 +86,14 @@ package final class DiskFile {
     // MARK: Syncs
 
     /// A snapshot taken when an fsync starts. It is the content that the fsync will make durable.
-    struct Mark {
+    struct SyncSnapshot {
         fileprivate let content: FileExtents
         fileprivate let changes: Int
     }
 
-    var mark: Mark { Mark(content: content, changes: changesDurable + changes.count) }
+    var mark: SyncSnapshot { SyncSnapshot(content: content, changes: changesDurable + changes.count) }
 
-    func synced(_ mark: Mark) {
+    func synced(_ mark: SyncSnapshot) {
         guard mark.changes > changesDurable else { return }
         durable = mark.content
         let count = mark.changes - changesDurable
@@ -113,7 +113,7 @@ package final class DiskFile {
         let file = DiskFile(number: number)
         var left = durable
         if !changes.isEmpty {
-            switch random.below(4) {
+            switch random.nextInt(4) {
             case 0: break
             case 1: left = content
             case 2: keepSectors(&left, &random)
@@ -131,14 +131,14 @@ package final class DiskFile {
             switch change {
             case .resized(let size):
                 // Writes after a truncation go to new blocks, so losing the truncation also loses them.
-                guard random.below(2) == 0 else { return }
+                guard random.nextInt(2) == 0 else { return }
                 left.resize(to: size)
             case .wrote(let bytes, let offset):
                 var position = 0
                 while position < bytes.count {
                     let toBoundary = Self.sectorBytes - (offset + position) % Self.sectorBytes
                     let end = min(bytes.count, position + toBoundary)
-                    if random.below(2) == 0 {
+                    if random.nextInt(2) == 0 {
                         left.write(bytes[position..<end], at: offset + position)
                     }
                     position = end
@@ -148,10 +148,10 @@ package final class DiskFile {
     }
 
     private func keepPrefix(_ left: inout FileExtents, _ random: inout PRNG) {
-        let whole = random.below(changes.count)
+        let whole = random.nextInt(changes.count)
         for change in changes[..<whole] { apply(change, to: &left) }
         guard case .wrote(let bytes, let offset) = changes[whole] else { return }
-        left.write(bytes[0..<random.below(bytes.count + 1)], at: offset)
+        left.write(bytes[0..<random.nextInt(bytes.count + 1)], at: offset)
     }
 
     private func apply(_ change: Change, to extents: inout FileExtents) {

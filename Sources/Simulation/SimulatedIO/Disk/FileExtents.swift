@@ -5,7 +5,7 @@ internal import Model
 ///
 /// The value is copy-on-write, so keeping the durable content next to the visible content is cheap.
 package struct FileExtents {
-    private struct Run {
+    private struct Extent {
         var start: Int
         var bytes: SharedBytes
         var end: Int { start + bytes.count }
@@ -13,9 +13,9 @@ package struct FileExtents {
 
     /// The number of file extents above which the trailing extents are merged. This balances two costs: a write after
     /// an fsync copies the list of extents, and merging copies the bytes.
-    private static let runsMax = 32
+    private static let extentsMax = 32
 
-    private var runs: [Run] = []
+    private var runs: [Extent] = []
     package private(set) var size = 0
 
     package func read(at offset: Int, count: Int) -> SharedBytes {
@@ -45,18 +45,18 @@ package struct FileExtents {
         guard !bytes.isEmpty else { return }
         let end = offset + bytes.count
         clear(offset..<end)
-        runs.insert(Run(start: offset, bytes: bytes), at: firstIndex(endingAfter: offset))
+        runs.insert(Extent(start: offset, bytes: bytes), at: firstIndex(endingAfter: offset))
         size = max(size, end)
-        if runs.count > Self.runsMax { join() }
+        if runs.count > Self.extentsMax { mergeTrailingExtents() }
     }
 
     /// Merges the file's trailing extents. Leading extents that are longer than all data after them are left alone, so
     /// that the same bytes are not copied on every merge.
-    private mutating func join() {
+    private mutating func mergeTrailingExtents() {
         let first = runs.firstIndex { $0.bytes.count <= size - $0.end } ?? 0
         let start = runs[first].start
         let joined = read(at: start, count: size - start)
-        runs.replaceSubrange(first..., with: [Run(start: start, bytes: joined)])
+        runs.replaceSubrange(first..., with: [Extent(start: start, bytes: joined)])
     }
 
     mutating func resize(to size: Int) {
@@ -74,12 +74,12 @@ package struct FileExtents {
             let run = runs.remove(at: index)
             if run.start < range.lowerBound {
                 let kept = run.bytes[0..<range.lowerBound - run.start]
-                runs.insert(Run(start: run.start, bytes: kept), at: index)
+                runs.insert(Extent(start: run.start, bytes: kept), at: index)
                 index += 1
             }
             if run.end > range.upperBound {
                 let kept = run.bytes.suffix(from: range.upperBound - run.start)
-                runs.insert(Run(start: range.upperBound, bytes: kept), at: index)
+                runs.insert(Extent(start: range.upperBound, bytes: kept), at: index)
                 index += 1
             }
         }

@@ -168,8 +168,8 @@ public final class SimulatedDisk: @unchecked Sendable {
     }
 
     private func treeAfterPowerLoss() -> DiskDirectory {
-        let mode = random.below(3)
-        let prefix = nameChanges.isEmpty ? 0 : random.below(nameChanges.count + 1)
+        let mode = random.nextInt(3)
+        let prefix = nameChanges.isEmpty ? 0 : random.nextInt(nameChanges.count + 1)
         // A journal orders the changes within a directory, so losing one change also loses the later ones there.
         var ended: [DiskDirectory] = []
         for (index, change) in nameChanges.enumerated() {
@@ -177,7 +177,7 @@ public final class SimulatedDisk: @unchecked Sendable {
                 switch mode {
                 case 0: false
                 case 1: index < prefix
-                default: !ended.contains { change.touches($0) } && random.below(4) > 0
+                default: !ended.contains { change.touches($0) } && random.nextInt(4) > 0
                 }
             if survives {
                 change.applyDurably()

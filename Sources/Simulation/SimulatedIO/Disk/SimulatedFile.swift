@@ -71,7 +71,7 @@ final class SimulatedFile: File, @unchecked Sendable {
     }
 
     /// Completes an fsync, which makes the content captured at its start durable.
-    func finishSync(_ mark: DiskFile.Mark) throws(FileError) {
+    func finishSync(_ mark: DiskFile.SyncSnapshot) throws(FileError) {
         try system.failIfDiskFails("fdatasync", path)
         disk.countOperation()
         try check("fdatasync")

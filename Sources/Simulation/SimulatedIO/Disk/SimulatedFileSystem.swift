@@ -21,7 +21,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
             throw FileError(
                 .failed, operation: operation, path: path, reason: "the process has ended")
         }
-        if disk.deadDirectories.contain(path) { throw inputOutputError(operation, path) }
+        if disk.deadDirectories.containsPathOrAncestor(path) { throw inputOutputError(operation, path) }
         if let fault = disk.replacementFault, fault.applies(operation, path) {
             throw fault.step == .sync
                 ? inputOutputError(operation, path) : noSpace(operation, path)
@@ -67,7 +67,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     }
 
     public func exists(_ path: String) -> Bool {
-        disk.entry(at: path) != nil && !disk.deadDirectories.contain(path)
+        disk.entry(at: path) != nil && !disk.deadDirectories.containsPathOrAncestor(path)
     }
 
     public func createDirectory(_ path: String, withParents: Bool) throws(FileError) {
@@ -131,7 +131,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     }
 
     func failIfDiskFails(_ operation: String, _ path: String) throws(FileError) {
-        guard disk.failsSyncs || disk.failingDirectories.contain(path) else { return }
+        guard disk.failsSyncs || disk.failingDirectories.containsPathOrAncestor(path) else { return }
         throw inputOutputError(operation, path)
     }
 
@@ -186,7 +186,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
 extension Set<String> {
     /// Returns whether `path` is one of these directories or is inside one of them.
-    fileprivate func contain(_ path: String) -> Bool {
+    fileprivate func containsPathOrAncestor(_ path: String) -> Bool {
         !isEmpty && contains { path == $0 || path.hasPrefix($0 + "/") }
     }
 }

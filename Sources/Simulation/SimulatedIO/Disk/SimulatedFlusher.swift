@@ -45,7 +45,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     }
 
     private func beginSoon() {
-        guard !isArmed, queue.isWaiting else { return }
+        guard !isArmed, queue.hasQueuedWork else { return }
         isArmed = true
         time.schedule(after: time.lag + time.microseconds(5...50)) { self.begin() }
     }
@@ -62,9 +62,9 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     }
 
     /// The files of one request, each with its state at the start of the fsync.
-    private typealias Marked = [(file: SimulatedFile, mark: DiskFile.Mark)]
+    private typealias FileSyncSnapshots = [(file: SimulatedFile, mark: DiskFile.SyncSnapshot)]
 
-    private func finish(_ turn: FlushQueue.SyncBatch, _ marked: [Marked]) {
+    private func finish(_ turn: FlushQueue.SyncBatch, _ marked: [FileSyncSnapshots]) {
         guard process.mayRun(orLater: { [self] in finish(turn, marked) }) else { return }
         // A stall that began during the fsync delays its completion too.
         let stalledUntil = max(disk.stalledUntil, disk.hangsUntil(thread: thread))

@@ -197,7 +197,7 @@ package final class SimulatedConnection: Connection, ProcessSocket, @unchecked S
         guard !isFlushPlanned else { return }
         isFlushPlanned = true
         if eventLoop.isCurrent {
-            eventLoop.atEndOfTurn { self.flush() }
+            eventLoop.atEndOfIteration { self.flush() }
         } else {
             eventLoop.deliver { self.flush() }
         }
@@ -470,7 +470,7 @@ package final class SimulatedConnection: Connection, ProcessSocket, @unchecked S
     }
 
     private func notifyClosed(_ handler: any ConnectionHandler, _ reason: CloseReason) {
-        eventLoop.atEndOfTurn { handler.closed(self, reason) }
+        eventLoop.atEndOfIteration { handler.closed(self, reason) }
     }
 
     /// Drops the reference to the peer once nothing is left to send. The peer may still send to this endpoint.

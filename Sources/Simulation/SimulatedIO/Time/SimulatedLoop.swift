@@ -85,7 +85,7 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
         if let event = timers.remove(timer)?.event { time.cancel(event) }
     }
 
-    public func atEndOfTurn(_ work: @escaping () -> Void) {
+    public func atEndOfIteration(_ work: @escaping () -> Void) {
         precondition(isCurrent, "this method must be called on the event loop")
         endOfTurn.append(LoopTask(work))
     }

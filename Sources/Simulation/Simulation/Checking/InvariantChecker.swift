@@ -136,7 +136,7 @@ public final class InvariantChecker {
 
     /// Records the topic's `retention.bytes`, the amount of data that each partition must retain.
     func setRetentionBytes(_ bytes: Int, of topic: Identifier) {
-        partitions.retained[topic] = bytes
+        partitions.retentionBytes[topic] = bytes
     }
 
     /// Records that a client requested the deletion of records below `offset`.

@@ -68,7 +68,7 @@ extension PartitionInvariants {
         guard start > deletions[track.name] ?? .zero, !track.isVolatile,
             track.name.topic != Self.shareStateTopic
         else { return }
-        guard let kept = retained[track.name.topic] else {
+        guard let kept = retentionBytes[track.name.topic] else {
             return violations.report(
                 .logStartRespectsRetention, "\(prefix), but the topic must retain all records")
         }

@@ -9,7 +9,7 @@ final class PartitionInvariants {
     private(set) var partitionStates: [PartitionKey: PartitionCheckState] = [:]
     private var exempted: Set<BrokerID> = []
     /// The `retention.bytes` of each topic. Topics without an entry must retain everything.
-    var retained: [Identifier: Int] = [:]
+    var retentionBytes: [Identifier: Int] = [:]
     /// The highest offset below which a client requested record deletion, by partition.
     var deletions: [TopicPartition: Offset] = [:]
     /// Called when a node truncates a log. This is a good time to inject a power loss.

@@ -31,7 +31,7 @@ final class QuorumInvariants {
     private var replaced: [InvariantChecker.Incarnation: RunningPeriod] = [:]
 
     /// The largest timeout extension of each leader since it was elected.
-    private var extensions: [InvariantChecker.Incarnation: Duration] = [:]
+    private var timeoutExtensions: [InvariantChecker.Incarnation: Duration] = [:]
 
     private struct RunningPeriod {
         var since: Instant
@@ -39,7 +39,7 @@ final class QuorumInvariants {
     }
 
     /// How long a superseded leader may keep leading: 1.5 fetch timeouts plus half a second.
-    private static let steppingDownMax = Duration.seconds(2)
+    private static let stepDownTimeout = Duration.seconds(2)
     /// The longest normal gap between two event loop iterations. A longer gap means that the process was paused.
     private static let turnGapMax = Duration.milliseconds(400)
 
@@ -82,8 +82,8 @@ final class QuorumInvariants {
     private func checkSteppedDown(
         _ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation, _ now: Instant
     ) {
-        let timeoutExtension = max(extensions[incarnation] ?? .zero, status.timeoutExtension)
-        extensions[incarnation] = status.isLeader ? timeoutExtension : nil
+        let timeoutExtension = max(timeoutExtensions[incarnation] ?? .zero, status.timeoutExtension)
+        timeoutExtensions[incarnation] = status.isLeader ? timeoutExtension : nil
         guard status.isLeader, let newest = leaders.keys.max(), newest > status.term,
             !disks.isHanging(incarnation.node)
         else {
@@ -96,7 +96,7 @@ final class QuorumInvariants {
         }
         period.last = now
         replaced[incarnation] = period
-        guard now - period.since > Self.steppingDownMax + timeoutExtension * 3 / 2 else { return }
+        guard now - period.since > Self.stepDownTimeout + timeoutExtension * 3 / 2 else { return }
         violations.report(
             .oldLeadersStepDown,
             "node \(incarnation.node.rawValue) still leads term \(status.term.rawValue), and term "

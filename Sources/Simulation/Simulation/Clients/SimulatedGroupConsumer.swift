@@ -3,7 +3,7 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// The operations that a `ConsumerGroupRun` performs on a group member.
+/// The operations that a `ConsumerGroupScenario` performs on a group member.
 protocol SimulatedGroupMember: AnyObject {
     /// The static member's `group.instance.id`. Nil for a dynamic member, or after the member has stopped.
     var instanceID: Identifier? { get }

@@ -7,13 +7,13 @@ final class StaleLeaderProbe {
     /// The probe's producer number. The workload's own producers are numbered from 0.
     static let number = 1_000
 
-    private let writer: DirectProducer
+    private let writer: TargetNodeProducer
     private let history: ProduceConsumeHistory
     private let checker: InvariantChecker
     private var nextIndex = 0
 
     init(on cluster: SimulatedCluster, history: ProduceConsumeHistory) {
-        writer = DirectProducer(on: cluster.makeClient())
+        writer = TargetNodeProducer(on: cluster.makeClient())
         self.history = history
         checker = cluster.checker
         history.registerProducer(Self.number, .acksOne)

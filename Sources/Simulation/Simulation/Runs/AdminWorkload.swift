@@ -61,7 +61,7 @@ final class AdminWorkload {
         switch cluster.randomInt(0...17) {
         case 0, 1: create()
         case 2: remove()
-        case 3: grow()
+        case 3: addPartitions()
         case 4: admin.electPreferredLeaders()
         case 5: admin.configure(tunable, "min.insync.replicas", "\(cluster.randomInt(1...3))")
         case 6:
@@ -74,7 +74,7 @@ final class AdminWorkload {
             admin.configure(
                 drawGuarded().topic, "min.insync.replicas", "\(cluster.randomInt(2...3))")
         case 10, 11, 12, 13: raiseMinISRWhileReplicaLags()
-        case 14, 15, 16: replace()
+        case 14, 15, 16: recreateTopic()
         default: checkProducerIDIsUnique()
         }
     }
@@ -193,7 +193,7 @@ final class AdminWorkload {
 
     /// Deletes a topic and immediately recreates it under the same name. One broker learns of both changes together,
     /// because its metadata is delayed or it restarts in between.
-    private func replace() {
+    private func recreateTopic() {
         guard let topic = shortLivedTopics.replace() else { return create() }
         let brokers = cluster.nodes.filter(\.role.isBroker)
         let late = brokers[cluster.randomInt(0...brokers.count - 1)]
@@ -216,7 +216,7 @@ final class AdminWorkload {
         }
     }
 
-    private func grow() {
+    private func addPartitions() {
         if let topic = shortLivedTopics.grow() {
             admin.createPartitions(of: topic.name, to: topic.partitionCount)
         }

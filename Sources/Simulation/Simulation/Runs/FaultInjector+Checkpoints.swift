@@ -14,7 +14,7 @@ extension FaultInjector {
         init(seed: UInt64) { random = PRNG(seed: seed ^ 0xb00c) }
 
         mutating func milliseconds(_ range: ClosedRange<Int>) -> Duration {
-            .milliseconds(range.lowerBound + random.below(range.count))
+            .milliseconds(range.lowerBound + random.nextInt(range.count))
         }
     }
 
@@ -33,7 +33,7 @@ extension FaultInjector {
         guard var fault = checkpointFault, !cluster.time.isHalted else { return false }
         defer { checkpointFault = fault }
         if let end = fault.end { return cluster.time.now < end }
-        guard fault.random.below(4) == 0 else { return false }
+        guard fault.random.nextInt(4) == 0 else { return false }
         healAllFaults()
         let start = fault.milliseconds(500...2_000)
         let length = fault.milliseconds(2_000...4_500)
@@ -47,15 +47,15 @@ extension FaultInjector {
         guard var fault = checkpointFault, !isOver, !cluster.time.isHalted else { return }
         defer { checkpointFault = fault }
         faultCount += 1
-        let one = cluster.nodes[fault.random.below(cluster.nodes.count)]
-        let affected = fault.random.below(4) == 0 ? [one] : cluster.nodes
-        if fault.random.below(2) == 0 {
+        let one = cluster.nodes[fault.random.nextInt(cluster.nodes.count)]
+        let affected = fault.random.nextInt(4) == 0 ? [one] : cluster.nodes
+        if fault.random.nextInt(2) == 0 {
             for node in affected { hang(node, for: length, &fault.random) }
         } else {
             failCheckpointWrites(of: affected, &fault.random)
         }
         let ending: Ending =
-            switch fault.random.below(8) {
+            switch fault.random.nextInt(8) {
             case 0: .recovery
             case 1...4: .kill
             default: .powerLoss
@@ -68,7 +68,7 @@ extension FaultInjector {
 
     private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
         // Each log directory has two threads: the first for fsyncs and checkpoints, the second for slow work.
-        let thread = 1 + 2 * random.below(node.directories.count)
+        let thread = 1 + 2 * random.nextInt(node.directories.count)
         markForRestart(node)
         node.disk.hang(thread: thread, for: length)
         cluster.timeline.add("thread \(thread) of node \(node.id.rawValue)'s disk hangs")
@@ -76,8 +76,8 @@ extension FaultInjector {
 
     private func failCheckpointWrites(of affected: [SimulatedNode], _ random: inout PRNG) {
         let steps = FileReplacementFault.Step.allCases
-        let step = steps[random.below(steps.count)]
-        let names = random.below(3) == 0 ? "" : "-offset-checkpoint"
+        let step = steps[random.nextInt(steps.count)]
+        let names = random.nextInt(3) == 0 ? "" : "-offset-checkpoint"
         let cause = "cannot replace its files *\(names): \(step.rawValue) fails"
         for node in affected {
             markForRestart(node)

@@ -35,7 +35,7 @@ extension FaultInjector {
             "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; request delayed by \(delay)"
         )
         connection.delay(until: cluster.time.now + delay)
-        soon { [self] in
+        scheduleFault { [self] in
             switch cluster.randomInt(0...2) {
             case 0: replaceDisk(of: joiner)
             case 1: losePower(joiner)
@@ -69,7 +69,7 @@ extension FaultInjector {
 
     /// Runs `injectFault` after a short delay, because the request is sent in the middle of a node's event loop
     /// iteration.
-    private func soon(_ injectFault: @escaping () -> Void) {
+    private func scheduleFault(_ injectFault: @escaping () -> Void) {
         cluster.time.schedule(after: cluster.time.microseconds(1...2_000)) { [weak self] in
             if self?.isOver == false { injectFault() }
         }

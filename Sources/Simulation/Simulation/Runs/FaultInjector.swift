@@ -53,7 +53,7 @@ final class FaultInjector {
     init(
         of cluster: SimulatedCluster, durablePartitions: [TopicPartition],
         corruptiblePartitions: [TopicPartition],
-        _ features: FaultRunFeatures
+        _ features: FaultInjectionFeatures
     ) {
         self.cluster = cluster
         self.durablePartitions = durablePartitions
@@ -70,7 +70,7 @@ final class FaultInjector {
         cluster.checker.onVoterSetAppended { [weak self] in self?.votersWritten(by: $0) }
     }
 
-    private func drawNode() -> SimulatedNode {
+    private func randomNode() -> SimulatedNode {
         cluster.nodes[cluster.randomInt(0...cluster.nodes.count - 1)]
     }
 
@@ -78,8 +78,8 @@ final class FaultInjector {
     func injectFault() {
         guard !cluster.time.isHalted else { return }
         faultCount += 1
-        if lacksDescriptors { changeDescriptorSupply(of: drawNode()) }
-        let node = drawNode()
+        if lacksDescriptors { changeDescriptorSupply(of: randomNode()) }
+        let node = randomNode()
         if !corruptiblePartitions.isEmpty, cluster.randomInt(0...2) == 0 {
             return flipBit(on: node)
         }
@@ -206,7 +206,7 @@ final class FaultInjector {
         let batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         guard !batches.isEmpty else { return }
         let batch = batches[cluster.randomInt(0...batches.count - 1)]
-        let byte = cluster.randomInt(Self.checkedFrom...batch.bytes.count - 1)
+        let byte = cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
         cluster.timeline.add(
@@ -219,7 +219,7 @@ final class FaultInjector {
 
     /// The first byte of a batch that may be corrupted. The preceding bytes are the offset, length and epoch, which the
     /// CRC does not cover, and the magic byte, without which even the checker cannot parse the log.
-    private static let checkedFrom = 17
+    private static let firstCorruptibleByte = 17
 
     /// In half of the cases, cuts the power shortly after a truncation, before later appends and checkpoints are
     /// durable.

@@ -9,7 +9,7 @@ public enum RegressionSeeds {
         + ofGroups.map { (SimulationConfig($0.seed, .groups), $0.bug) }
         + ofLongFaults.map { (SimulationConfig($0.seed, .faults, long), $0.bug) }
 
-    private static let long = FaultRun.Size(nodeCount: 5, faultTime: .seconds(40))
+    private static let long = FaultInjectionScenario.Size(nodeCount: 5, faultTime: .seconds(40))
 
     private static let ofFaults: [(seed: UInt64, bug: String)] = [
         (20, "a client waited for its request deadline after metadata listed no broker"),

@@ -16,14 +16,14 @@ final class ShortLivedTopics {
     static let recordsDuringDeletion = 4
 
     private let cluster: SimulatedCluster
-    private let writer: DirectProducer
+    private let writer: TargetNodeProducer
     private var topics: [Topic] = []
     /// The topic most recently chosen for deletion.
     private var leaving: Topic?
 
     init(on cluster: SimulatedCluster) {
         self.cluster = cluster
-        writer = DirectProducer(on: cluster.makeClient())
+        writer = TargetNodeProducer(on: cluster.makeClient())
         cluster.checker.onTopicDeleted = { [weak self] in self?.deleted($0) }
     }
 

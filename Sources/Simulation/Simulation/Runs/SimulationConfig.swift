@@ -3,12 +3,12 @@ public struct SimulationConfig: Equatable, Sendable {
     public let seed: UInt64
     public let kind: SimulationKind
     /// The size of the run. It applies only to the kind `faults`.
-    public let size: FaultRun.Size
+    public let size: FaultInjectionScenario.Size
 
     /// Creates the parameters of a simulation run for `seed`.
     ///
     /// - Parameter kind: The kind of run, or nil to derive it from the seed.
-    public init(_ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultRun.Size = .init()) {
+    public init(_ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultInjectionScenario.Size = .init()) {
         self.seed = seed
         self.kind = kind ?? SimulationKind(of: seed)
         self.size = size
@@ -19,7 +19,7 @@ public struct SimulationConfig: Equatable, Sendable {
         var arguments = ["\(seed)"]
         if kind != SimulationKind(of: seed) { arguments.append(kind.rawValue) }
         if let count = size.nodeCount { arguments += ["--nodes", "\(count)"] }
-        if size.faultTime != FaultRun.Size().faultTime {
+        if size.faultTime != FaultInjectionScenario.Size().faultTime {
             arguments += ["--seconds", "\(size.faultTime.components.seconds)"]
         }
         return arguments
@@ -30,12 +30,12 @@ public struct SimulationConfig: Equatable, Sendable {
     /// - Parameter recordsTimeline: Whether to record the timeline.
     func makeRun(recordsTimeline: Bool) -> any SimulationRun {
         switch kind {
-        case .faults: FaultRun(seed: seed, size, recordsTimeline: recordsTimeline)
-        case .groups: ConsumerGroupRun(seed: seed, recordsTimeline: recordsTimeline)
-        case .transactions: TransactionRun(seed: seed, recordsTimeline: recordsTimeline)
-        case .shares: ShareGroupRun(seed: seed, recordsTimeline: recordsTimeline)
-        case .slow: SlowClusterRun(seed: seed, recordsTimeline: recordsTimeline)
-        case .streams: ConsumerGroupRun(seed: seed, .streams, recordsTimeline: recordsTimeline)
+        case .faults: FaultInjectionScenario(seed: seed, size, recordsTimeline: recordsTimeline)
+        case .groups: ConsumerGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .transactions: TransactionScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .shares: ShareGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }
     }
 }

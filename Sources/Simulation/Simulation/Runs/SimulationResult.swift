@@ -3,7 +3,7 @@ internal import SimulatedIO
 /// The result of running one seed.
 public struct SimulationResult {
     /// The number of timeline lines printed for a violation unless the full timeline is requested.
-    static let linesAround = 80
+    static let timelineLineCount = 80
 
     public let seed: UInt64
     public let hasPassed: Bool
@@ -37,7 +37,7 @@ public struct SimulationResult {
         } else if !run.hasPassed {
             let recorded = config.makeRun(recordsTimeline: true)
             recorded.execute()
-            details += recorded.report(lines: linesAround)
+            details += recorded.report(lines: timelineLineCount)
         }
         if !hasPassed {
             let words = config.arguments.joined(separator: " ")

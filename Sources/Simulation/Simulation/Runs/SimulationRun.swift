@@ -16,11 +16,11 @@ extension SimulationRun {
     }
 }
 
-extension FaultRun: SimulationRun {}
-extension ConsumerGroupRun: SimulationRun {}
-extension TransactionRun: SimulationRun {}
-extension ShareGroupRun: SimulationRun {}
-extension SlowClusterRun: SimulationRun {}
+extension FaultInjectionScenario: SimulationRun {}
+extension ConsumerGroupScenario: SimulationRun {}
+extension TransactionScenario: SimulationRun {}
+extension ShareGroupScenario: SimulationRun {}
+extension SlowClusterScenario: SimulationRun {}
 
 /// The kind of run that a seed executes. The raw values are the command-line flags.
 public enum SimulationKind: String, Sendable {

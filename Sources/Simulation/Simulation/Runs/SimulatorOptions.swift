@@ -39,7 +39,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         var seeds: [UInt64]?
         var wantsRegressions = false
         var kind: SimulationKind?
-        var size = FaultRun.Size()
+        var size = FaultInjectionScenario.Size()
         var arguments = arguments[...]
         while let argument = arguments.popFirst() {
             switch argument {
@@ -63,7 +63,7 @@ public struct SimulatorOptions: Equatable, Sendable {
             }
         }
         // Only fault runs have a size.
-        if size != FaultRun.Size() { kind = .faults }
+        if size != FaultInjectionScenario.Size() { kind = .faults }
         if wantsRegressions {
             // Regression seeds always run with the kind and size in which they failed.
             guard seeds == nil, kind == nil else { return nil }

@@ -40,10 +40,10 @@ struct ReplicaPlacer {
             let members = used.filter { ($0.rack ?? "") == name }
             rack.unfenced = members.filter { !$0.isFenced }.map(\.id)
             rack.fenced = members.filter(\.isFenced).map(\.id)
-            if !rack.unfenced.isEmpty { rack.leading = random.below(rack.unfenced.count) }
+            if !rack.unfenced.isEmpty { rack.leading = random.nextInt(rack.unfenced.count) }
             racks.append(rack)
         }
-        if !racks.isEmpty { start = random.below(racks.count) }
+        if !racks.isEmpty { start = random.nextInt(racks.count) }
     }
 
     private static func isCordoned(_ broker: BrokerRegistration) -> Bool {

@@ -123,7 +123,7 @@ struct StickyTaskAssignor {
         var unknown: [TaskID] = []
         for task in unassigned {
             let candidates = (previousStandbys[task] ?? []).filter { quota.admits(counts[$0]) }
-            guard let next = leastLoaded(of: candidates) else {
+            guard let next = leastLoadedMember(of: candidates) else {
                 unknown.append(task)
                 continue
             }
@@ -132,7 +132,7 @@ struct StickyTaskAssignor {
         }
         let allMembers = Array(members.indices)
         for task in unknown.sorted() {
-            guard let next = leastLoaded(of: allMembers) else { return }
+            guard let next = leastLoadedMember(of: allMembers) else { return }
             assign(task, to: next)
         }
     }
@@ -148,7 +148,7 @@ struct StickyTaskAssignor {
         taskProcesses[task, default: []].append(processIndex[member])
     }
 
-    private func leastLoaded(of some: [Int]) -> Int? {
+    private func leastLoadedMember(of some: [Int]) -> Int? {
         some.min {
             (counts[$0], processes[processIndex[$0]].load, $0) < (
                 counts[$1], processes[processIndex[$1]].load, $1
@@ -169,8 +169,8 @@ struct StickyTaskAssignor {
                     free.contains(processIndex[$0]) && quota.admits(counts[$0])
                 }
                 guard
-                    let next = leastLoaded(of: candidates)
-                        ?? leastLoaded(of: free.flatMap { processes[$0].members })
+                    let next = leastLoadedMember(of: candidates)
+                        ?? leastLoadedMember(of: free.flatMap { processes[$0].members })
                 else { return }
                 assign(task, to: next, asStandby: true)
                 quota.recordAssigned(counts[next])

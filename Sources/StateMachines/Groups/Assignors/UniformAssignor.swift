@@ -87,18 +87,18 @@ struct UniformAssignor {
     }
 
     /// Returns the index of the previous owner of each unassigned partition, if that member still subscribes.
-    private func former(
+    private func previousOwners(
         of left: [(topic: AssignableTopic, partition: Int32)]
     ) -> [PartitionKey: Int] {
         let wanted = Set(left.map { PartitionKey($0.topic.id, $0.partition) })
-        var former: [PartitionKey: Int] = [:]
+        var previousOwners: [PartitionKey: Int] = [:]
         for (index, member) in members.enumerated() {
             for key in member.current.keys
             where wanted.contains(key) && member.topics.contains(key.topicID) {
-                former[key] = index
+                previousOwners[key] = index
             }
         }
-        return former
+        return previousOwners
     }
 
     /// Returns how many partitions each member may keep. With equal subscriptions this is an even share, and the
@@ -132,28 +132,28 @@ struct UniformAssignor {
             counts[index] += 1
             additions[index][left[place].topic.id, default: []].append(left[place].partition)
         }
-        var share = BalancedQuota(of: counts.reduce(left.count, +), having: counts)
+        var share = BalancedAssignmentQuota(of: counts.reduce(left.count, +), having: counts)
         let far = order.filter { place in
             let (topic, partition) = left[place]
             let near = (subscribers[topic.id] ?? []).filter {
                 topic.hasReplica(members[$0].rack, partition)
             }
-            guard let index = least(of: near), share.tryAssign(having: counts[index]) else {
+            guard let index = leastLoadedMember(of: near), share.tryAssign(having: counts[index]) else {
                 return true
             }
             assign(place, to: index)
             return false
         }
-        let former = far.isEmpty ? [:] : former(of: left)
+        let previousOwners = far.isEmpty ? [:] : previousOwners(of: left)
         for place in far {
             let (topic, partition) = left[place]
-            if let index = former[PartitionKey(topic.id, partition)],
+            if let index = previousOwners[PartitionKey(topic.id, partition)],
                 share.tryAssign(having: counts[index])
             {
                 assign(place, to: index)
                 continue
             }
-            guard let index = least(of: subscribers[left[place].topic.id] ?? []) else { continue }
+            guard let index = leastLoadedMember(of: subscribers[left[place].topic.id] ?? []) else { continue }
             assign(place, to: index)
         }
         for index in members.indices where !additions[index].isEmpty {
@@ -162,7 +162,7 @@ struct UniformAssignor {
         }
     }
 
-    private func least(of subscribers: [Int]) -> Int? {
+    private func leastLoadedMember(of subscribers: [Int]) -> Int? {
         subscribers.min { counts[$0] < counts[$1] }
     }
 

@@ -15,7 +15,7 @@ extension ClassicGroup {
         _ context: inout GroupEventContext
     ) {
         switch phase {
-        case .empty, .completing, .stable: prepare(because: cause, memberID, &context)
+        case .empty, .completing, .stable: prepareRebalance(because: cause, memberID, &context)
         case .preparing(let isInitial):
             // The initial rebalance always waits for its delay, even if all known members have joined.
             guard !isInitial, allHaveJoined else { return }
@@ -24,7 +24,7 @@ extension ClassicGroup {
         }
     }
 
-    private mutating func prepare(
+    private mutating func prepareRebalance(
         because cause: RebalanceSummary.Cause, _ memberID: Identifier,
         _ context: inout GroupEventContext
     ) {
@@ -33,7 +33,7 @@ extension ClassicGroup {
         pendingSyncs = []
         syncDeadline = nil
         if rebalance == nil { rebalance = OngoingRebalance(cause, memberID, context) }
-        enter(.preparing(isInitial: wasEmpty), context)
+        transitionTo(.preparing(isInitial: wasEmpty), context)
         if wasEmpty {
             // Members of a new application start one by one. The delay lets one rebalance cover them all (KIP-134).
             let delay = context.settings.initialDelay
@@ -80,7 +80,7 @@ extension ClassicGroup {
         }
         guard members.isEmpty || electLeader() else {
             // Only static members that have not rejoined remain. Wait until they rejoin or their sessions expire.
-            enter(.preparing(isInitial: false), context)
+            transitionTo(.preparing(isInitial: false), context)
             waitForJoins(max(maxRebalanceTimeout, Self.joinRetryMin), &context)
             return
         }
@@ -101,14 +101,14 @@ extension ClassicGroup {
         guard !members.isEmpty else {
             protocolName = nil
             subscribedTopics = nil
-            enter(.empty, context)
+            transitionTo(.empty, context)
             finishRebalance(&context)
             context.write([record(context)])
             return
         }
         protocolName = selectProtocol()
         subscribedTopics = computeSubscribedTopics()
-        enter(.completing, context)
+        transitionTo(.completing, context)
         var afterRecord: [PendingGroupReply] = []
         for member in sortedMembers {
             guard case .join(let ticket) = member.wait else {
@@ -148,7 +148,7 @@ extension ClassicGroup {
         defer { assertInvariants() }
         let memberID = request.member.memberID
         if let validationError = validateMemberAndGeneration(request.member)
-            ?? inconsistency(of: request)
+            ?? protocolMismatchError(of: request)
         {
             fail(ticket, validationError, &context)
             return
@@ -176,7 +176,7 @@ extension ClassicGroup {
         }
     }
 
-    private func inconsistency(of request: SyncRequest) -> ErrorCode? {
+    private func protocolMismatchError(of request: SyncRequest) -> ErrorCode? {
         let isSame =
             (request.protocolType == nil || protocolType == nil
                 || request.protocolType == protocolType)
@@ -210,7 +210,7 @@ extension ClassicGroup {
     mutating func assignmentStored(generation stored: Int32, _ context: inout GroupEventContext) {
         defer { assertInvariants() }
         guard phase == .completing, stored == generation else { return }
-        enter(.stable, context)
+        transitionTo(.stable, context)
         for member in sortedMembers {
             guard case .sync(let ticket) = member.wait else { continue }
             members[member.id]?.wait = .nothing

@@ -6,25 +6,25 @@ internal import Model
 extension ClassicGroup {
     /// Returns the group metadata record for the current generation and its assignment.
     func record(_ context: GroupEventContext) -> GroupRecord {
-        .classicGroup(GroupMetadataKey(group: id), value(context))
+        .classicGroup(GroupMetadataKey(group: id), metadataValue(context))
     }
 
     /// Returns the group metadata record for a generation that has no assignment yet. The record has no leader, which
     /// makes a coordinator that loads it start a rebalance.
     func recordWithoutAssignment(_ context: GroupEventContext) -> GroupRecord {
-        var value = value(context)
-        value.leader = nil
-        return .classicGroup(GroupMetadataKey(group: id), value)
+        var metadataValue = metadataValue(context)
+        metadataValue.leader = nil
+        return .classicGroup(GroupMetadataKey(group: id), metadataValue)
     }
 
-    private func value(_ context: GroupEventContext) -> GroupMetadataValue {
-        var value = GroupMetadataValue()
-        value.protocolType = protocolType ?? ""
-        value.generation = generation
-        value.protocol = members.isEmpty ? nil : protocolName
-        value.leader = members.isEmpty ? nil : leader
-        value.currentStateTimestamp = (stateTime ?? context.time).rawValue
-        value.members = sortedMembers.map { member in
+    private func metadataValue(_ context: GroupEventContext) -> GroupMetadataValue {
+        var metadataValue = GroupMetadataValue()
+        metadataValue.protocolType = protocolType ?? ""
+        metadataValue.generation = generation
+        metadataValue.protocol = members.isEmpty ? nil : protocolName
+        metadataValue.leader = members.isEmpty ? nil : leader
+        metadataValue.currentStateTimestamp = (stateTime ?? context.time).rawValue
+        metadataValue.members = sortedMembers.map { member in
             var stored = GroupMetadataValue.MemberMetadata()
             stored.memberID = member.id
             stored.groupInstanceID = member.instanceID
@@ -36,20 +36,20 @@ extension ClassicGroup {
             stored.assignment = member.assignment
             return stored
         }
-        return value
+        return metadataValue
     }
 
     /// The tombstone that deletes the group.
     var tombstone: GroupRecord { .classicGroup(GroupMetadataKey(group: id), nil) }
 
     /// Restores a group from its record.
-    init(_ key: GroupMetadataKey, _ value: GroupMetadataValue) {
+    init(_ key: GroupMetadataKey, _ metadataValue: GroupMetadataValue) {
         self.init(id: key.group)
-        generation = value.generation
-        protocolType = value.protocolType.isEmpty ? nil : value.protocolType
-        protocolName = value.members.isEmpty ? nil : value.protocol
-        stateTime = value.currentStateTimestamp < 0 ? nil : Timestamp(value.currentStateTimestamp)
-        for stored in value.members where members[stored.memberID] == nil {
+        generation = metadataValue.generation
+        protocolType = metadataValue.protocolType.isEmpty ? nil : metadataValue.protocolType
+        protocolName = metadataValue.members.isEmpty ? nil : metadataValue.protocol
+        stateTime = metadataValue.currentStateTimestamp < 0 ? nil : Timestamp(metadataValue.currentStateTimestamp)
+        for stored in metadataValue.members where members[stored.memberID] == nil {
             let session = Duration.milliseconds(max(stored.sessionTimeout, 0))
             let rebalance =
                 stored.rebalanceTimeout < 0
@@ -58,7 +58,7 @@ extension ClassicGroup {
                 id: stored.memberID, instanceID: stored.groupInstanceID,
                 client: GroupClientInfo(id: stored.clientID, host: stored.clientHost),
                 joinOrder: nextNumber, sessionTimeout: session, rebalanceTimeout: rebalance,
-                protocols: [ClassicProtocol(value.protocol ?? "", stored.subscription)],
+                protocols: [ClassicProtocol(metadataValue.protocol ?? "", stored.subscription)],
                 deadline: .zero)
             nextNumber += 1
             member.assignment = stored.assignment
@@ -67,9 +67,9 @@ extension ClassicGroup {
             members[member.id] = member
         }
         leader =
-            value.leader.flatMap { members[$0] == nil ? nil : $0 }
+            metadataValue.leader.flatMap { members[$0] == nil ? nil : $0 }
             ?? members.values.min { $0.joinOrder < $1.joinOrder }?.id
-        needsRebalanceAfterLoad = value.leader == nil && !members.isEmpty
+        needsRebalanceAfterLoad = metadataValue.leader == nil && !members.isEmpty
         phase = members.isEmpty ? .empty : .stable
         subscribedTopics = computeSubscribedTopics()
     }

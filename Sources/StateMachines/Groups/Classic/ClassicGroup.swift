@@ -213,7 +213,7 @@ struct ClassicGroup: Sendable {
         }
     }
 
-    mutating func enter(_ phase: Phase, _ context: GroupEventContext) {
+    mutating func transitionTo(_ phase: Phase, _ context: GroupEventContext) {
         self.phase = phase
         stateTime = context.time
     }

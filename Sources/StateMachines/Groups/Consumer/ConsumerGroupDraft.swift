@@ -15,7 +15,7 @@ extension ConsumerGroupDraft {
     ) {
         let epoch = group.epoch == .max ? 1 : group.epoch + 1
         add(
-            ConsumerGroupRecordFactory.group(
+            ConsumerGroupRecordFactory.groupEpochRecord(
                 group.id, epoch: epoch, hash: group.hash(of: image)))
         if isUrgent {
             updateTargetAssignment(image, &context)
@@ -43,7 +43,7 @@ extension ConsumerGroupDraft {
         guard !group.patterns.isEmpty else { return }
         let used = Set(group.members.values.compactMap(\.pattern))
         for pattern in group.patterns.keys.sorted() where !used.contains(pattern) {
-            add(ConsumerGroupRecordFactory.pattern(group.id, pattern, nil))
+            add(ConsumerGroupRecordFactory.regularExpressionRecord(group.id, pattern, nil))
         }
     }
 

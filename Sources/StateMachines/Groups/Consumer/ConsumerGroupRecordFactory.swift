@@ -3,23 +3,23 @@ internal import Model
 
 /// Factory methods for the `__consumer_offsets` records of a consumer group.
 enum ConsumerGroupRecordFactory: MemberRecordFactory {
-    static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> GroupRecord {
+    static func groupEpochRecord(_ id: Identifier, epoch: Int32, hash: Int64) -> GroupRecord {
         .consumerGroup(
             ConsumerGroupMetadataKey(groupID: id),
             ConsumerGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func member(_ group: Identifier, _ member: ConsumerMember) -> GroupRecord {
+    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember) -> GroupRecord {
         var value = ConsumerGroupMemberMetadataValue()
-        value.instanceID = member.instanceID
-        value.rackID = member.rackID
-        value.clientID = member.client.id
-        value.clientHost = member.client.host
-        value.subscribedTopicNames = member.topics
-        value.subscribedTopicRegex = member.pattern
-        value.rebalanceTimeoutMs = member.rebalanceTimeout.int32Milliseconds
-        value.serverAssignor = member.assignor
-        value.classicMemberMetadata = member.classic.map { side in
+        value.instanceID = memberRecord.instanceID
+        value.rackID = memberRecord.rackID
+        value.clientID = memberRecord.client.id
+        value.clientHost = memberRecord.client.host
+        value.subscribedTopicNames = memberRecord.topics
+        value.subscribedTopicRegex = memberRecord.pattern
+        value.rebalanceTimeoutMs = memberRecord.rebalanceTimeout.int32Milliseconds
+        value.serverAssignor = memberRecord.assignor
+        value.classicMemberMetadata = memberRecord.classic.map { side in
             var stored = ConsumerGroupMemberMetadataValue.ClassicMemberMetadata()
             stored.sessionTimeoutMs = side.sessionTimeout.int32Milliseconds
             stored.supportedProtocols = side.protocols.map {
@@ -28,20 +28,20 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             return stored
         }
         return .consumerMember(
-            ConsumerGroupMemberMetadataKey(groupID: group, memberID: member.id), value)
+            ConsumerGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
-    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> GroupRecord {
+    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp) -> GroupRecord {
         .consumerTarget(
-            ConsumerGroupTargetAssignmentMetadataKey(groupID: group),
+            ConsumerGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
             ConsumerGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
-    static func target(_ group: Identifier, of member: Identifier, _ set: PartitionSet)
+    static func target(_ groupEpochRecord: Identifier, of memberRecord: Identifier, _ set: PartitionSet)
         -> GroupRecord
     {
-        let key = ConsumerGroupTargetAssignmentMemberKey(groupID: group, memberID: member)
+        let key = ConsumerGroupTargetAssignmentMemberKey(groupID: groupEpochRecord, memberID: memberRecord)
         let stored = set.sortedByTopic.map {
             ConsumerGroupTargetAssignmentMemberValue.TopicPartition(
                 topicID: $0.id.uuid, partitions: $0.partitions)
@@ -50,36 +50,36 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             key, ConsumerGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func current(_ group: Identifier, _ member: ConsumerMember) -> GroupRecord {
+    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember) -> GroupRecord {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
-        value.memberEpoch = member.epoch
-        value.previousMemberEpoch = member.previousEpoch
-        value.state = member.state.rawValue
-        value.assignedPartitions = stored(member.assigned, member)
-        value.partitionsPendingRevocation = stored(member.revoking, member)
+        value.memberEpoch = memberRecord.epoch
+        value.previousMemberEpoch = memberRecord.previousEpoch
+        value.state = memberRecord.state.rawValue
+        value.assignedPartitions = stored(memberRecord.assigned, memberRecord)
+        value.partitionsPendingRevocation = stored(memberRecord.revoking, memberRecord)
         return .consumerCurrent(
-            ConsumerGroupCurrentMemberAssignmentKey(groupID: group, memberID: member.id), value)
+            ConsumerGroupCurrentMemberAssignmentKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
     private static func stored(
-        _ set: PartitionSet, _ member: ConsumerMember
+        _ set: PartitionSet, _ memberRecord: ConsumerMember
     ) -> [ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions] {
         set.sortedByTopic.map { topic in
             var stored = ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions()
             stored.topicID = topic.id.uuid
             stored.partitions = topic.partitions
             stored.assignmentEpochs = topic.partitions.map {
-                member.assignmentEpochs[PartitionKey(topic.id, $0)] ?? member.epoch
+                memberRecord.assignmentEpochs[PartitionKey(topic.id, $0)] ?? memberRecord.epoch
             }
             return stored
         }
     }
 
-    static func pattern(
-        _ group: Identifier, _ text: Identifier, _ resolved: ResolvedRegularExpression?
+    static func regularExpressionRecord(
+        _ groupEpochRecord: Identifier, _ text: Identifier, _ resolved: ResolvedRegularExpression?
     ) -> GroupRecord {
         .consumerPattern(
-            ConsumerGroupRegularExpressionKey(groupID: group, regularExpression: text),
+            ConsumerGroupRegularExpressionKey(groupID: groupEpochRecord, regularExpression: text),
             resolved.map {
                 ConsumerGroupRegularExpressionValue(
                     topics: $0.topics.sorted(), version: $0.version,
@@ -88,11 +88,11 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
     }
 
     /// Returns the tombstones that remove a member.
-    static func removal(_ group: Identifier, _ member: Identifier) -> [GroupRecord] {
+    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier) -> [GroupRecord] {
         [
-            .consumerCurrent(.init(groupID: group, memberID: member), nil),
-            .consumerTargetMember(.init(groupID: group, memberID: member), nil),
-            .consumerMember(.init(groupID: group, memberID: member), nil),
+            .consumerCurrent(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .consumerTargetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .consumerMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
         ]
     }
 }

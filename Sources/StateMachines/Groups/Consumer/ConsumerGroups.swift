@@ -128,7 +128,7 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
         guard let group = groups[id] else { return [] }
         var records: [GroupRecord] = []
         for member in group.sortedMembers {
-            records += ConsumerGroupRecordFactory.removal(id, member.id)
+            records += ConsumerGroupRecordFactory.memberTombstones(id, member.id)
         }
         records += group.patterns.keys.sorted().map {
             .consumerPattern(.init(groupID: id, regularExpression: $0), nil)

@@ -41,7 +41,7 @@ struct ConsumerMember: ReconcilingMember, Equatable {
     var staleEpochError: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }
 
     /// Returns a copy of this static member with a new member ID.
-    func successor(_ id: Identifier) -> ConsumerMember {
+    func withMemberID(_ id: Identifier) -> ConsumerMember {
         var next = ConsumerMember(id: id)
         next.instanceID = instanceID
         next.rackID = rackID

@@ -42,18 +42,18 @@ extension GroupDraft where Group: ReconcilingGroup {
     /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
     mutating func replaceStaticMember(_ old: Group.Member, to id: Identifier) {
         let target = group.target[old.id] ?? .init()
-        if old.id != id { add(Group.RecordFactory.removal(group.id, old.id)) }
-        let member = old.successor(id)
-        add(Group.RecordFactory.member(group.id, member))
+        if old.id != id { add(Group.RecordFactory.memberTombstones(group.id, old.id)) }
+        let member = old.withMemberID(id)
+        add(Group.RecordFactory.memberRecord(group.id, member))
         add(Group.RecordFactory.target(group.id, of: id, target))
-        add(Group.RecordFactory.current(group.id, member))
+        add(Group.RecordFactory.currentAssignmentRecord(group.id, member))
     }
 
     /// Identifies the sender of a heartbeat by its member ID and instance ID. If the sender replaces a static member
     /// (KIP-345), transfers that member's state to it. Throws if the instance ID belongs to another active member.
     mutating func identifyMember(
         _ id: Identifier, instanceID: Identifier?, isJoining: Bool
-    ) throws(GroupRequestError) -> HeartbeatSender<Group.Member> {
+    ) throws(GroupRequestError) -> HeartbeatSenderKind<Group.Member> {
         if let instanceID, let known = group.staticMembers[instanceID], known != id {
             guard isJoining else {
                 throw GroupRequestError(
@@ -75,7 +75,7 @@ extension GroupDraft where Group: ReconcilingGroup {
 }
 
 /// The relation of a heartbeat's sender to its group.
-enum HeartbeatSender<Member> {
+enum HeartbeatSenderKind<Member> {
     /// The sender is this member of the group.
     case member(Member)
     /// The sender has taken over the state of a static member.

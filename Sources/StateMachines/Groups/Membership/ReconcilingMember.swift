@@ -38,7 +38,7 @@ protocol ReconcilingMember: Sendable {
     var isReplaceable: Bool { get }
 
     /// Returns a copy of this static member with a new member ID.
-    func successor(_ id: Identifier) -> Self
+    func withMemberID(_ id: Identifier) -> Self
 }
 
 extension ReconcilingMember {

@@ -25,18 +25,18 @@ struct EffectiveGroupTimings {
         of group: Identifier, _ image: MetadataImage, _ settings: Settings
     ) {
         let overrides = image.config(of: ConfigResource(.group, group))
-        func own(_ name: String, within bounds: ClosedRange<Duration>) -> Duration? {
+        func groupOverride(_ name: String, within bounds: ClosedRange<Duration>) -> Duration? {
             overrides["\(Settings.kind).\(name)"].flatMap { Int64($0) }.map {
                 min(max(.milliseconds($0), bounds.lowerBound), bounds.upperBound)
             }
         }
         sessionTimeout =
-            own("session.timeout.ms", within: settings.sessionBounds) ?? settings.sessionTimeout
+            groupOverride("session.timeout.ms", within: settings.sessionBounds) ?? settings.sessionTimeout
         heartbeatInterval =
-            own("heartbeat.interval.ms", within: settings.heartbeatBounds)
+            groupOverride("heartbeat.interval.ms", within: settings.heartbeatBounds)
             ?? settings.heartbeatInterval
         assignmentInterval =
-            own("assignment.interval.ms", within: settings.assignmentBounds)
+            groupOverride("assignment.interval.ms", within: settings.assignmentBounds)
             ?? settings.assignmentInterval
     }
 

@@ -11,7 +11,7 @@ extension ShareGroupDraft {
     mutating func bumpEpoch(_ image: MetadataImage, _ context: inout GroupEventContext) {
         let epoch = group.epoch == .max ? 1 : group.epoch + 1
         let hash = group.hash(of: group.assignable(in: image))
-        add(ShareGroupRecordFactory.group(group.id, epoch: epoch, hash: hash))
+        add(ShareGroupRecordFactory.groupEpochRecord(group.id, epoch: epoch, hash: hash))
         updateTargetAssignmentIfDue(image, &context)
     }
 

@@ -3,65 +3,65 @@ internal import Model
 
 /// Factory methods for the `__consumer_offsets` records of a share group.
 enum ShareGroupRecordFactory {
-    static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> ShareGroupRecord {
+    static func groupEpochRecord(_ id: Identifier, epoch: Int32, hash: Int64) -> ShareGroupRecord {
         .group(
             ShareGroupMetadataKey(groupID: id),
             ShareGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func member(_ group: Identifier, _ member: ShareMember) -> ShareGroupRecord {
+    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember) -> ShareGroupRecord {
         var value = ShareGroupMemberMetadataValue()
-        value.rackID = member.rackID
-        value.clientID = member.client.id
-        value.clientHost = member.client.host
-        value.subscribedTopicNames = member.topics
-        return .member(ShareGroupMemberMetadataKey(groupID: group, memberID: member.id), value)
+        value.rackID = memberRecord.rackID
+        value.clientID = memberRecord.client.id
+        value.clientHost = memberRecord.client.host
+        value.subscribedTopicNames = memberRecord.topics
+        return .member(ShareGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
-    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> ShareGroupRecord {
+    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp) -> ShareGroupRecord {
         .target(
-            ShareGroupTargetAssignmentMetadataKey(groupID: group),
+            ShareGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
             ShareGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
     static func target(
-        _ group: Identifier, of member: Identifier, _ set: PartitionSet
+        _ groupEpochRecord: Identifier, of memberRecord: Identifier, _ set: PartitionSet
     ) -> ShareGroupRecord {
         let stored = set.sortedByTopic.map {
             ShareGroupTargetAssignmentMemberValue.TopicPartition(
                 topicID: $0.id.uuid, partitions: $0.partitions)
         }
         return .targetMember(
-            ShareGroupTargetAssignmentMemberKey(groupID: group, memberID: member),
+            ShareGroupTargetAssignmentMemberKey(groupID: groupEpochRecord, memberID: memberRecord),
             ShareGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func current(_ group: Identifier, _ member: ShareMember) -> ShareGroupRecord {
+    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember) -> ShareGroupRecord {
         var value = ShareGroupCurrentMemberAssignmentValue()
-        value.memberEpoch = member.epoch
-        value.previousMemberEpoch = member.previousEpoch
+        value.memberEpoch = memberRecord.epoch
+        value.previousMemberEpoch = memberRecord.previousEpoch
         // Share group members have no revocation phase, so they are always stable.
         value.state = MemberReconciliationState.stable.rawValue
-        value.assignedPartitions = member.assigned.sortedByTopic.map {
+        value.assignedPartitions = memberRecord.assigned.sortedByTopic.map {
             .init(topicID: $0.id.uuid, partitions: $0.partitions)
         }
         return .current(
-            ShareGroupCurrentMemberAssignmentKey(groupID: group, memberID: member.id), value)
+            ShareGroupCurrentMemberAssignmentKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
-    static func states(_ group: Identifier, _ states: ShareStatePartitionMetadata)
+    static func statePartitionMetadataRecord(_ groupEpochRecord: Identifier, _ statePartitionMetadataRecord: ShareStatePartitionMetadata)
         -> ShareGroupRecord
     {
-        .states(ShareGroupStatePartitionMetadataKey(groupID: group), states.stored)
+        .states(ShareGroupStatePartitionMetadataKey(groupID: groupEpochRecord), statePartitionMetadataRecord.stored)
     }
 
     /// Returns the tombstones that remove a member.
-    static func removal(_ group: Identifier, _ member: Identifier) -> [ShareGroupRecord] {
+    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier) -> [ShareGroupRecord] {
         [
-            .current(.init(groupID: group, memberID: member), nil),
-            .targetMember(.init(groupID: group, memberID: member), nil),
-            .member(.init(groupID: group, memberID: member), nil),
+            .current(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .targetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .member(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
         ]
     }
 }

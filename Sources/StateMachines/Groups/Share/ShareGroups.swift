@@ -26,7 +26,7 @@ struct ShareGroups: ModernGroupTable, Sendable {
     /// Creates a share group. Its epochs start at 1, unless a deleted group had the same ID (see `DeletedShareGroups`).
     func makeGroup(_ id: Identifier, at time: Timestamp) -> ShareGroup {
         var group = ShareGroup(id: id)
-        group.epoch = deleted.epochBeforeFirst(of: id, at: time)
+        group.epoch = deleted.initialEpoch(of: id, at: time)
         return group
     }
 
@@ -121,7 +121,7 @@ struct ShareGroups: ModernGroupTable, Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        let members = group.sortedMembers.flatMap { ShareGroupRecordFactory.removal(id, $0.id) }
+        let members = group.sortedMembers.flatMap { ShareGroupRecordFactory.memberTombstones(id, $0.id) }
         let rest: [ShareGroupRecord] = [
             .target(.init(groupID: id), nil), .states(.init(groupID: id), nil),
             .group(.init(groupID: id), nil),

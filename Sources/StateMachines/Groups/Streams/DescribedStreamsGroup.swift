@@ -35,7 +35,7 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
         state = group.state
         epoch = group.epoch
         targetEpoch = group.targetEpoch
-        topology = group.topology.map { $0.sized(by: ConfiguredTopology($0, image)) }
+        topology = group.topology.map { $0.withPartitionCounts(by: ConfiguredTopology($0, image)) }
         members = group.sortedMembers.map { member in
             Member(
                 id: member.id, instanceID: member.instanceID, rackID: member.rackID,
@@ -48,7 +48,7 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
 }
 
 extension StreamsGroupTopologyValue {
-    fileprivate func sized(by plan: ConfiguredTopology) -> Self {
+    fileprivate func withPartitionCounts(by plan: ConfiguredTopology) -> Self {
         var described = self
         func size(_ topics: inout [TopicInfo]) {
             for index in topics.indices {

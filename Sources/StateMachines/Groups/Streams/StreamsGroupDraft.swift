@@ -17,7 +17,7 @@ extension StreamsGroupDraft {
                 throw GroupRequestError(.invalidRequest, "Topology updates are not supported yet.")
             }
         }
-        add(StreamsGroupRecordFactory.topology(group.id, topology))
+        add(StreamsGroupRecordFactory.topologyRecord(group.id, topology))
         return true
     }
 
@@ -32,7 +32,7 @@ extension StreamsGroupDraft {
         next.metadataHash = group.hash(of: image)
         next.validatedEpoch = plan.validatedEpoch
         next.assignmentConfig = assignmentConfig.stored
-        add(StreamsGroupRecordFactory.group(next))
+        add(StreamsGroupRecordFactory.groupEpochRecord(next))
     }
 }
 

@@ -9,7 +9,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     var open = OngoingRebalances()
     var inFlightTargets = InFlightTargetAssignments()
     /// Each group's cached `ConfiguredTopology` for the current metadata, with the time at which it was computed.
-    private var plans: [Identifier: (plan: ConfiguredTopology, computedAt: Instant)] = [:]
+    private var configuredTopologies: [Identifier: (configuredTopology: ConfiguredTopology, computedAt: Instant)] = [:]
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
     /// The end of each group's initial rebalance delay.
@@ -36,26 +36,26 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     // MARK: Pending work
 
     /// Returns the group's topology resolved against the current metadata, or nil if the group has no topology.
-    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant)
+    mutating func configuredTopology(of id: Identifier, _ image: MetadataImage, at now: Instant)
         -> ConfiguredTopology?
     {
-        if let known = plans[id] { return known.plan }
+        if let known = configuredTopologies[id] { return known.configuredTopology }
         guard let topology = groups[id]?.topology else { return nil }
-        let plan = ConfiguredTopology(topology, image)
-        plans[id] = (plan, now)
-        return plan
+        let configuredTopology = ConfiguredTopology(topology, image)
+        configuredTopologies[id] = (configuredTopology, now)
+        return configuredTopology
     }
 
     /// Returns true if internal topics were found missing at or after `time`, so their creation is expected soon.
     func expectsTopics(for group: Identifier, since time: Instant) -> Bool {
-        plans[group].map { !$0.plan.missing.isEmpty && $0.computedAt >= time } ?? true
+        configuredTopologies[group].map { !$0.configuredTopology.missing.isEmpty && $0.computedAt >= time } ?? true
     }
 
     /// Returns the group's cached `ConfiguredTopology` without computing one.
-    func cachedPlan(of group: Identifier) -> ConfiguredTopology? { plans[group]?.plan }
+    func cachedTopology(of group: Identifier) -> ConfiguredTopology? { configuredTopologies[group]?.configuredTopology }
 
     /// Discards the group's cached `ConfiguredTopology` after its topics have changed.
-    mutating func invalidatePlan(of group: Identifier) { plans[group] = nil }
+    mutating func invalidateTopology(of group: Identifier) { configuredTopologies[group] = nil }
 
     /// Marks the group stale, so that the next heartbeat bumps its epoch.
     mutating func markStale(_ group: Identifier) { stale.insert(group) }
@@ -140,14 +140,14 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         switch record {
         case .group(_, nil):
             groups[id] = nil
-            plans[id] = nil
+            configuredTopologies[id] = nil
             shutdowns[id] = nil
             stale.remove(id)
             open.remove(id)
             inFlightTargets.remove(id)
             return
         case .group: stale.remove(id)
-        case .topology: plans[id] = nil
+        case .topology: configuredTopologies[id] = nil
         case .member(let key, nil):
             sessions.remove(GroupMemberKey(group: id, member: key.memberID))
         default: break
@@ -161,7 +161,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        let members = group.sortedMembers.flatMap { StreamsGroupRecordFactory.removal(id, $0.id) }
+        let members = group.sortedMembers.flatMap { StreamsGroupRecordFactory.memberTombstones(id, $0.id) }
         let rest: [StreamsGroupRecord] = [
             .target(.init(groupID: id), nil), .topology(.init(groupID: id), nil),
             .group(.init(groupID: id), nil),

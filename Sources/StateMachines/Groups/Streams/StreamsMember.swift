@@ -59,7 +59,7 @@ struct StreamsMember: ReconcilingMember, Equatable {
     }
 
     /// Returns a copy of this static member with a new member ID.
-    func successor(_ id: Identifier) -> StreamsMember {
+    func withMemberID(_ id: Identifier) -> StreamsMember {
         var next = StreamsMember(id: id)
         next.instanceID = instanceID
         next.rackID = rackID

@@ -99,7 +99,7 @@ struct ConfiguredTopology: Equatable, Sendable {
     ) throws(StreamsStatus) -> [ConfiguredSubtopology] {
         let configured = subtopologies.map { part in
             ConfiguredSubtopology(
-                id: part.subtopologyID, taskCount: sizes.largest(of: part.inputs) ?? 0,
+                id: part.subtopologyID, taskCount: sizes.maxPartitionCount(of: part.inputs) ?? 0,
                 isStateful: !part.stateChangelogTopics.isEmpty)
         }
         guard configured.reduce(0, { $0 + Int($1.taskCount) }) <= Self.tasksMax else {

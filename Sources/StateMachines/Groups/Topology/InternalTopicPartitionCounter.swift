@@ -30,14 +30,14 @@ struct InternalTopicPartitionCounter {
         flexible.subtract(fixed)
     }
 
-    private func size(of topic: Identifier) -> Int32? {
-        if let size = partitionCounts[topic] { return size }
+    private func partitionCount(of topic: Identifier) -> Int32? {
+        if let partitionCount = partitionCounts[topic] { return partitionCount }
         guard !flexible.contains(topic) else { return nil }
         return image.topic(named: topic).map { Int32(clamping: $0.partitionCount) }
     }
 
     /// Returns the largest known partition count among `topics`.
-    func largest(of topics: [Identifier]) -> Int32? { topics.compactMap(size(of:)).max() }
+    func maxPartitionCount(of topics: [Identifier]) -> Int32? { topics.compactMap(partitionCount(of:)).max() }
 
     // MARK: Repartition topics
 
@@ -61,9 +61,9 @@ struct InternalTopicPartitionCounter {
         var largestSoFar: [Identifier: Int32] = [:]
         var ready = parts.indices.filter { open[$0] == 0 }
         while let index = ready.popLast() {
-            let size = largest(of: parts[index].inputs) ?? 0
+            let partitionCount = maxPartitionCount(of: parts[index].inputs) ?? 0
             for topic in Set(parts[index].repartitionSinkTopics) where flexible.contains(topic) {
-                largestSoFar[topic] = max(largestSoFar[topic] ?? 0, size)
+                largestSoFar[topic] = max(largestSoFar[topic] ?? 0, partitionCount)
                 undecided[topic, default: 0] -= 1
                 guard undecided[topic] == 0 else { continue }
                 partitionCounts[topic] = largestSoFar[topic]
@@ -102,23 +102,23 @@ struct InternalTopicPartitionCounter {
 
     private mutating func copartition(_ topics: [Identifier]) throws(StreamsStatus) {
         let given = topics.filter { !flexible.contains($0) }
-        let sizes = Set(given.compactMap(size(of:)))
+        let sizes = Set(given.compactMap(partitionCount(of:)))
         guard sizes.count <= 1 else {
-            let list = given.map { "\($0)=\(size(of: $0) ?? 0)" }.joined(separator: ", ")
+            let list = given.map { "\($0)=\(partitionCount(of: $0) ?? 0)" }.joined(separator: ", ")
             throw StreamsStatus(
                 .incorrectlyPartitionedTopics,
                 "Following topics do not have the same number of partitions: [{\(list)}]")
         }
-        guard let size = sizes.first ?? largest(of: topics) else { return }
-        for topic in topics where flexible.contains(topic) { partitionCounts[topic] = size }
+        guard let partitionCount = sizes.first ?? maxPartitionCount(of: topics) else { return }
+        for topic in topics where flexible.contains(topic) { partitionCounts[topic] = partitionCount }
     }
 
     // MARK: Changelogs
 
     mutating func deriveChangelogCounts() {
         for part in parts {
-            let size = largest(of: part.inputs)
-            for topic in part.changelogs { partitionCounts[topic.name] = size }
+            let partitionCount = maxPartitionCount(of: part.inputs)
+            for topic in part.changelogs { partitionCounts[topic.name] = partitionCount }
         }
     }
 }

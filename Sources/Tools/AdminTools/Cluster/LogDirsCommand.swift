@@ -23,7 +23,7 @@ package enum LogDirsCommand: Tool {
         guard arguments.has("describe") else {
             throw .usage("Missing required argument \"[describe]\"")
         }
-        let topics = Set(words(arguments.value("topic-list")).map(Identifier.init))
+        let topics = Set(splitOnCommas(arguments.value("topic-list")).map(Identifier.init))
         let wanted = try brokers(arguments.value("broker-list"), of: "broker-list")
         let admin = try await host.admin(arguments)
         let known = try await mapClientError { () async throws(ClientError) in
@@ -77,7 +77,7 @@ package enum LogDirsCommand: Tool {
         return ["brokers": described]
     }
 
-    private static func words(_ text: String?) -> [String] {
+    private static func splitOnCommas(_ text: String?) -> [String] {
         (text ?? "").split(separator: ",").map(String.init)
     }
 
@@ -88,7 +88,7 @@ package enum LogDirsCommand: Tool {
     /// Parses comma-separated broker IDs and sorts them. Returns an empty array if `text` is nil.
     static func brokers(_ text: String?, of flag: String) throws(ToolFailure) -> [BrokerID] {
         var brokers: Set<BrokerID> = []
-        for word in words(text) {
+        for word in splitOnCommas(text) {
             guard let id = Int32(word), id >= 0 else {
                 throw .usage("Cannot parse argument '\(word)' of option \(flag): not a broker id")
             }

@@ -190,6 +190,6 @@ package enum MetadataQuorumCommand: Tool {
         if let leader { add(leader, "Leader") }
         for voter in quorum.voters where voter.id != quorum.leaderID { add(voter, "Follower") }
         for observer in quorum.observers { add(observer, "Observer") }
-        return TextFormatting.tabbed(rows)
+        return TextFormatting.tabSeparatedTable(rows)
     }
 }

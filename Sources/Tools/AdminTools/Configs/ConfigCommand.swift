@@ -40,7 +40,7 @@ package enum ConfigCommand: Tool {
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.exactlyOne(of: ["alter", "describe"])
-        if let subject = try QuotaConfigs.subject(arguments) {
+        if let subject = try QuotaConfigs.parseEntity(arguments) {
             return try await runQuotas(action, subject, arguments, host)
         }
         let entity = try ConfigEntity(arguments)

@@ -8,7 +8,7 @@ internal import ToolKit
 /// the SCRAM credentials of users.
 enum QuotaConfigs {
     struct EntityType: Sendable {
-        let kind: QuotaEntityPart.Kind
+        let kind: QuotaEntityComponent.Kind
         /// The singular name of the entity type, for messages.
         let singular: String
         /// The plural name of the entity type, as `--entity-type` accepts it.
@@ -42,7 +42,7 @@ enum QuotaConfigs {
     typealias EntitySelection = [(row: EntityType, name: String?)]
 
     /// Parses the quota entity. Returns nil if the flags select a type other than users, clients and IP addresses.
-    static func subject(_ arguments: Arguments) throws(ToolFailure) -> EntitySelection? {
+    static func parseEntity(_ arguments: Arguments) throws(ToolFailure) -> EntitySelection? {
         var types = arguments.values("entity-type")
         var names: [String] = []
         var given = arguments.values("entity-name")[...]
@@ -76,10 +76,10 @@ enum QuotaConfigs {
         return found.enumerated().map { ($1, $0 < names.count ? names[$0] : nil) }
     }
 
-    static func describe(_ subject: EntitySelection, _ admin: Admin) async throws(ToolFailure) -> [(
-        entity: [QuotaEntityPart], limits: [(String, Double)]
+    static func describe(_ parseEntity: EntitySelection, _ admin: Admin) async throws(ToolFailure) -> [(
+        entity: [QuotaEntityComponent], limits: [(String, Double)]
     )] {
-        let filter = subject.map { row, name in
+        let filter = parseEntity.map { row, name in
             (
                 kind: row.kind,
                 match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any
@@ -91,7 +91,7 @@ enum QuotaConfigs {
     }
 
     /// The quotas of one entity as `--json` prints them. A null name stands for the default entity.
-    static func json(_ entity: [QuotaEntityPart], _ limits: [(String, Double)]) -> JSONOutputValue {
+    static func json(_ entity: [QuotaEntityComponent], _ limits: [(String, Double)]) -> JSONOutputValue {
         var parts: [JSONOutputValue] = []
         for row in rows {
             guard let part = entity.first(where: { $0.kind == row.kind }) else { continue }
@@ -102,30 +102,30 @@ enum QuotaConfigs {
     }
 
     static func line(
-        _ entity: [QuotaEntityPart], _ limits: [(String, Double)]
+        _ entity: [QuotaEntityComponent], _ limits: [(String, Double)]
     ) -> String {
         let parts = rows.compactMap { row in
             entity.first { $0.kind == row.kind }.map { part in
                 part.name.map { "\(row.shown) '\($0)'" } ?? "the default \(row.shown)"
             }
         }
-        let values = limits.map { "\($0)=\(TextFormatting.java($1))" }
+        let values = limits.map { "\($0)=\(TextFormatting.javaDoubleString($1))" }
         return "Quota configs for \(parts.joined(separator: ", ")) are "
             + values.joined(separator: ", ")
     }
 
     static func alter(
-        _ subject: EntitySelection, _ changes: [ConfigChange], _ admin: Admin
+        _ parseEntity: EntitySelection, _ changes: [ConfigChange], _ admin: Admin
     ) async throws(ToolFailure) -> String {
-        guard let first = subject.first, let name = first.name,
-            subject.allSatisfy({ $0.name != nil })
+        guard let first = parseEntity.first, let name = first.name,
+            parseEntity.allSatisfy({ $0.name != nil })
         else {
             throw .usage(
                 "An entity name or default entity must be specified with --alter of "
-                    + subject.map(\.row.plural).joined(separator: " and "))
+                    + parseEntity.map(\.row.plural).joined(separator: " and "))
         }
-        let entity = subject.map { row, name in
-            QuotaEntityPart(row.kind, name == "" ? nil : name.map(Identifier.init))
+        let entity = parseEntity.map { row, name in
+            QuotaEntityComponent(row.kind, name == "" ? nil : name.map(Identifier.init))
         }
         let limits = try limits(changes)
         try await mapClientError { () async throws(ClientError) in

@@ -55,7 +55,7 @@ extension OngoingReassignment: JSONConvertible {
     }
 }
 
-extension DirectoryReplica: JSONConvertible {
+extension LogDirectoryReplica: JSONConvertible {
     package var jsonValue: JSONOutputValue {
         partition.jsonValue.merging([
             "sizeBytes": size, "offsetLag": JSONOutputValue.nonNegative(offsetLag),

@@ -134,7 +134,7 @@ enum ReplicaAssignmentGenerator {
             throw .failed(
                 "Replication factor: \(factor) larger than available brokers: \(brokers.count).")
         }
-        let arranged = alternating(brokers)
+        let arranged = rackAlternatedBrokers(brokers)
         let racks = Set(arranged.map(\.rack)).count
         return (0..<count).map { partition in
             let first = (partition + start) % arranged.count
@@ -156,7 +156,7 @@ enum ReplicaAssignmentGenerator {
     }
 
     /// Orders the brokers so that neighbors are on different racks. A broker without a rack counts as its own rack.
-    private static func alternating(
+    private static func rackAlternatedBrokers(
         _ brokers: [(id: BrokerID, rack: Identifier?)]
     ) -> [(id: BrokerID, rack: Identifier)] {
         var byRack: [Identifier: [BrokerID]] = [:]

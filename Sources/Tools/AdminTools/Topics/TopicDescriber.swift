@@ -174,11 +174,11 @@ struct TopicDescriber {
             ]
         }
         guard showsTopics || !partitions.isEmpty else { return nil }
-        let factor = topic.partitions.first.map {
-            Self.factor($0, moves[TopicPartition(topic.name, $0.partition)])
+        let replicationFactor = topic.partitions.first.map {
+            Self.replicationFactor($0, moves[TopicPartition(topic.name, $0.partition)])
         }
         return TopicCommand.json(topic).merging([
-            "partitionCount": topic.partitions.count, "replicationFactor": factor,
+            "partitionCount": topic.partitions.count, "replicationFactor": replicationFactor,
             "configs": overrides, "partitions": partitions,
         ])
     }
@@ -188,7 +188,7 @@ struct TopicDescriber {
     ) -> Bool {
         let inSync = partition.inSyncReplicas.count
         if arguments.has("under-replicated-partitions") {
-            return inSync < Self.factor(partition, move)
+            return inSync < Self.replicationFactor(partition, move)
         }
         if arguments.has("unavailable-partitions") { return partition.leader == .none }
         if arguments.has("under-min-isr-partitions") {
@@ -199,7 +199,7 @@ struct TopicDescriber {
     }
 
     /// Returns the replication factor, excluding the replicas that a reassignment is adding.
-    private static func factor(
+    private static func replicationFactor(
         _ partition: PartitionDescription, _ move: OngoingReassignment?
     ) -> Int {
         // The reassignment may have completed between the two requests.
@@ -212,13 +212,13 @@ struct TopicDescriber {
         _ topic: TopicDescription, _ configs: [ConfigEntry],
         _ moves: [TopicPartition: OngoingReassignment] = [:]
     ) -> String {
-        let factor =
+        let replicationFactor =
             topic.partitions.first.map {
-                Self.factor($0, moves[TopicPartition(topic.name, $0.partition)])
+                Self.replicationFactor($0, moves[TopicPartition(topic.name, $0.partition)])
             } ?? 0
         let settings = configs.map { "\($0.name)=\($0.value ?? "null")" }.joined(separator: ",")
         return "Topic: \(topic.name)\tTopicId: \(topic.id)"
-            + "\tPartitionCount: \(topic.partitions.count)\tReplicationFactor: \(factor)"
+            + "\tPartitionCount: \(topic.partitions.count)\tReplicationFactor: \(replicationFactor)"
             + "\tConfigs: \(settings)"
     }
 

@@ -10,7 +10,7 @@ extension ConsumerConfiguration {
         for key in properties.keys {
             guard let value = properties[key] else { continue }
             switch key {
-            case "isolation.level": isolationLevel = try Self.isolation(value)
+            case "isolation.level": isolationLevel = try Self.parseIsolationLevel(value)
             case "fetch.min.bytes": minBytes = try Self.number(key, value)
             case "fetch.max.wait.ms": maxWait = .milliseconds(try Self.number(key, value))
             case "fetch.max.bytes": maxBytes = try Self.number(key, value)
@@ -18,7 +18,7 @@ extension ConsumerConfiguration {
             case "check.crcs": checksCRC = value != "false"
             case "allow.auto.create.topics": allowsAutoTopicCreation = value != "false"
             case "client.rack": rack = Identifier(value)
-            case "auto.offset.reset": offsetReset = try Self.reset(value)
+            case "auto.offset.reset": offsetReset = try Self.parseAutoOffsetReset(value)
             default: break
             }
         }

@@ -59,7 +59,7 @@ extension ConsumerConfiguration {
     }
 
     /// Parses `auto.offset.reset`: `earliest`, `latest`, `none`, or `by_duration:` with a duration (KIP-1106).
-    static func reset(_ text: String) throws(ToolFailure) -> OffsetReset {
+    static func parseAutoOffsetReset(_ text: String) throws(ToolFailure) -> OffsetReset {
         switch text.lowercased() {
         case "earliest": return .earliest
         case "latest": return .latest

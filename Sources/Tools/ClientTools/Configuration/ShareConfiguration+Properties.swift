@@ -42,7 +42,7 @@ extension ShareConfiguration {
 
     /// Builds a share consumer's configuration from a tool's arguments. Throws if the group flag and `group.id` name
     /// different groups.
-    static func named(
+    static func fromArguments(
         _ flag: String, else defaultID: String, _ arguments: Arguments, _ properties: Properties
     ) throws(ToolFailure) -> ShareConfiguration {
         let given = arguments.value(flag)

@@ -64,7 +64,7 @@ package enum ConsoleConsumer: Tool {
         try settings.apply(
             group: properties, named: try group(arguments, properties).map(Identifier.init))
         if let level = arguments.value("isolation-level") {
-            settings.isolationLevel = try ConsumerConfiguration.isolation(level)
+            settings.isolationLevel = try ConsumerConfiguration.parseIsolationLevel(level)
         }
         // In this tool, `--timeout-ms` limits the wait for records, not the wait for the cluster.
         let connectionArguments = arguments.without("timeout-ms")
@@ -270,7 +270,7 @@ private struct ConsoleRecordPrinter {
 }
 
 extension ConsumerConfiguration {
-    static func isolation(_ text: String) throws(ToolFailure) -> IsolationLevel {
+    static func parseIsolationLevel(_ text: String) throws(ToolFailure) -> IsolationLevel {
         switch text {
         case "read_uncommitted": return .readUncommitted
         case "read_committed": return .readCommitted

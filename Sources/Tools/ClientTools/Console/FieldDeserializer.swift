@@ -40,12 +40,12 @@ enum FieldDeserializer: Sendable, Hashable {
         case .float64:
             bytes.count == 8 ? "\(Double(bitPattern: bytes.integer(at: 0)))" : nil
         case .boolean: bytes.count == 1 ? (bytes[0] == 0 ? "false" : "true") : nil
-        case .uuid: Self.canonical(bytes)
+        case .uuid: Self.uuidString(bytes)
         }
     }
 
     /// Returns a serialized UUID as text, or nil unless it has the 36 characters that Kafka's `UUIDSerializer` writes.
-    private static func canonical(_ bytes: SharedBytes) -> String? {
+    private static func uuidString(_ bytes: SharedBytes) -> String? {
         bytes.count == 36 ? bytes.utf8 : nil
     }
 }

@@ -167,7 +167,7 @@ struct ConsumerPerfRun: Sendable {
             if chunks.isEmpty { break }
             last = SystemClock.monotonic()
             for chunk in chunks {
-                let found = try chunk.measure()
+                let found = try chunk.recordCountAndSize()
                 counts.records += found.records
                 counts.bytes += found.bytes
             }

@@ -200,7 +200,7 @@ struct LatencyWorkload: Sendable {
     }
 
     private static func letters(_ count: Int, _ random: inout PRNG) -> SharedBytes {
-        SharedBytes((0..<count).map { _ in UInt8(ascii: "A") + UInt8(random.below(26)) })
+        SharedBytes((0..<count).map { _ in UInt8(ascii: "A") + UInt8(random.nextInt(26)) })
     }
 
     /// Throws unless the consumed records (`read`) consist of exactly the record that was sent.

@@ -42,7 +42,7 @@ final class ProducerPerfRun {
     }
 
     /// The maximum number of records to send before yielding to the event loop's network I/O.
-    private static let recordsPerTurn = 2_000
+    private static let maxRecordsPerIteration = 2_000
 
     init(
         _ load: ProducerPerfWorkload, _ client: ClientConfiguration,
@@ -75,7 +75,7 @@ final class ProducerPerfRun {
     private func scheduleSend() {
         guard !isSendScheduled else { return }
         isSendScheduled = true
-        loop.atEndOfTurn { [self] in sendRecords() }
+        loop.atEndOfIteration { [self] in sendRecords() }
     }
 
     private func sendRecords() {
@@ -87,9 +87,9 @@ final class ProducerPerfRun {
             return completedCount < sentCount ? driver.flush() : commit(now)
         }
         let token = UInt64(bitPattern: now.nanoseconds)
-        for _ in 0..<Self.recordsPerTurn {
+        for _ in 0..<Self.maxRecordsPerIteration {
             guard sentCount < load.total else { return flushAfterLastRecord(now) }
-            guard sentCount < allowed(at: now) else { return waitForRate(now) }
+            guard sentCount < allowedRecordCount(at: now) else { return waitForRate(now) }
             if transactionBegan == nil { transactionBegan = now }
             do {
                 let outcome = try driver.send(record(), token: token)
@@ -152,7 +152,7 @@ final class ProducerPerfRun {
     }
 
     /// Returns the total number of records that the `--throughput` limit allows up to `now`.
-    private func allowed(at now: Instant) -> Int64 {
+    private func allowedRecordCount(at now: Instant) -> Int64 {
         guard load.rate > 0 else { return .max }
         let elapsed = Double((now - start).inNanoseconds) / 1e9
         return Int64(elapsed * Double(load.rate)) + 1
@@ -233,10 +233,10 @@ final class ProducerPerfRun {
     private func finish(_ now: Instant) {
         guard let completion else { return }
         self.completion = nil
-        output.line(Self.total(all, bytes, now - start, "records sent"))
+        output.line(Self.summaryLine(all, bytes, now - start, "records sent"))
         if load.warmup > 0, steady.count > 0 {
             output.line(
-                Self.total(steady, steadyBytes, now - steadyStart, "steady state records sent"))
+                Self.summaryLine(steady, steadyBytes, now - steadyStart, "steady state records sent"))
         }
         driver.onDelivery = { _ in }
         driver.onBufferAvailable = {}
@@ -244,7 +244,7 @@ final class ProducerPerfRun {
         completion(failed)
     }
 
-    static func total(
+    static func summaryLine(
         _ latency: LatencyHistogram, _ bytes: Int64, _ elapsed: Duration, _ what: String
     ) -> String {
         let seconds = max(Double(elapsed.inNanoseconds) / 1e9, 1e-9)

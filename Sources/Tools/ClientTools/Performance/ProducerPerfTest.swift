@@ -109,7 +109,7 @@ package enum ProducerPerfTest: Tool {
                     + "is required")
         }
         var random = PRNG(seed: try PerfKeyGenerator.seed(arguments))
-        let letters = (0..<Int(size)).map { _ in UInt8(ascii: "A") + UInt8(random.below(26)) }
+        let letters = (0..<Int(size)).map { _ in UInt8(ascii: "A") + UInt8(random.nextInt(26)) }
         return [SharedBytes(letters)]
     }
 }
@@ -149,7 +149,7 @@ struct PerfKeyGenerator: Sendable {
         switch distribution {
         case .none: nil
         case .range: SharedBytes(utf8: String(number % Int64(count)))
-        case .random: SharedBytes(utf8: String(random.below(count)))
+        case .random: SharedBytes(utf8: String(random.nextInt(count)))
         }
     }
 }

@@ -50,7 +50,7 @@ package enum ShareConsumerPerfTest: Tool {
             isDetailed: arguments.has("show-detailed-stats"),
             date: try DatePattern.parse(from: arguments), output: host.output)
         let properties = try host.clientProperties(arguments)
-        var settings = try ShareConfiguration.named(
+        var settings = try ShareConfiguration.fromArguments(
             "group", else: "perf-share-consumer", arguments, properties)
         settings.maxBytes =
             Int(try arguments.number("fetch-size", in: 1...Int64(Int32.max)) ?? 1 << 20)

@@ -104,7 +104,7 @@ struct ReplicaVerification: Sendable {
         while true {
             outcome = Outcome()
             let found = await bounds(plan, &outcome)
-            outcome.range = Self.common(found)
+            outcome.range = Self.intersection(found)
             wanted = wanted ?? found.map(\.upperBound).max()
             guard let wanted, outcome.range.upperBound < wanted,
                 SystemClock.monotonic() - begin < Self.followerCatchUpTimeout
@@ -119,7 +119,7 @@ struct ReplicaVerification: Sendable {
         for replica in plan.replicas {
             do {
                 found.append(
-                    try await admin.bounds(
+                    try await admin.offsetRange(
                         of: plan.partition, at: replica, within: Self.responseTimeout))
                 outcome.compared.append(replica)
             } catch {
@@ -131,7 +131,7 @@ struct ReplicaVerification: Sendable {
     }
 
     /// Returns the intersection of the ranges, which may be empty.
-    static func common(_ ranges: [Range<Offset>]) -> Range<Offset> {
+    static func intersection(_ ranges: [Range<Offset>]) -> Range<Offset> {
         let start = ranges.map(\.lowerBound).max() ?? .zero
         let end = ranges.map(\.upperBound).min() ?? start
         return start..<max(start, end)
@@ -150,8 +150,8 @@ struct ReplicaVerification: Sendable {
             of: outcome.compared, range: outcome.range, isCompacted: plan.isCompacted)
         while case let wanted = comparison.pendingFetches, !wanted.isEmpty {
             for (replica, offset) in wanted {
-                let (pieces, next) = try await read(plan, replica, offset, outcome.range)
-                if let found = comparison.add(pieces, of: replica, upTo: next) { return found }
+                let (fingerprints, next) = try await read(plan, replica, offset, outcome.range)
+                if let found = comparison.add(fingerprints, of: replica, upTo: next) { return found }
             }
             progress.report("\(plan.partition) at offset \(comparison.position.rawValue)")
         }
@@ -160,7 +160,7 @@ struct ReplicaVerification: Sendable {
 
     private func read(
         _ plan: PartitionTarget, _ replica: BrokerID, _ offset: Offset, _ range: Range<Offset>
-    ) async throws(ReadFailure) -> (pieces: [ReplicaComparison.Fingerprint], next: Offset) {
+    ) async throws(ReadFailure) -> (fingerprints: [ReplicaComparison.Fingerprint], next: Offset) {
         do throws(ClientError) {
             let slice = try await admin.read(
                 plan.partition, at: replica, from: offset, atMost: fetchBytes,
@@ -173,25 +173,25 @@ struct ReplicaVerification: Sendable {
                 }
                 return ([], range.upperBound)
             }
-            let pieces = try Self.pieces(slice.batches, plan, from: range.lowerBound)
-            return (pieces, max(last.nextOffset, offset + 1))
+            let fingerprints = try Self.fingerprints(slice.batches, plan, from: range.lowerBound)
+            return (fingerprints, max(last.nextOffset, offset + 1))
         } catch {
             throw ReadFailure(replica: replica, cause: error)
         }
     }
 
     /// Returns the fingerprints of the batches or, for a compacted log, of their records from `start` onward.
-    private static func pieces(
+    private static func fingerprints(
         _ batches: [RecordBatchView], _ plan: PartitionTarget, from start: Offset
     ) throws(ClientError) -> [ReplicaComparison.Fingerprint] {
         guard plan.isCompacted else { return batches.map { ReplicaComparison.Fingerprint($0) } }
-        var pieces: [ReplicaComparison.Fingerprint] = []
+        var fingerprints: [ReplicaComparison.Fingerprint] = []
         for batch in batches {
             do {
                 var cursor = try batch.records()
                 while let record = try cursor.next() {
                     guard record.offset >= start else { continue }
-                    pieces.append(
+                    fingerprints.append(
                         ReplicaComparison.Fingerprint(
                             record.offset, record.timestamp,
                             [record.key, record.value]
@@ -201,6 +201,6 @@ struct ReplicaVerification: Sendable {
                 throw .corruptBatch(plan.partition, offset: batch.baseOffset, reason: "\(error)")
             }
         }
-        return pieces
+        return fingerprints
     }
 }

@@ -35,17 +35,17 @@ package enum ReplicaVerificationTool: Tool {
         let fetchSize = try arguments.number("fetch-size", in: 1...1 << 30) ?? 1 << 20
         let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
         let admin = try await host.admin(arguments)
-        let plans = try await plans(arguments.identifiers("topic"), pattern, admin)
+        let selectPartitions = try await selectPartitions(arguments.identifiers("topic"), pattern, admin)
         let verification = ReplicaVerification(
             admin: admin, output: host.output, fetchBytes: Int(fetchSize),
             interval: interval.map { .milliseconds($0) })
-        let code = await verification.run(plans)
+        let code = await verification.run(selectPartitions)
         await admin.close()
         return code
     }
 
     /// Returns the partitions to verify, sorted by topic and partition.
-    private static func plans(
+    private static func selectPartitions(
         _ names: [Identifier], _ pattern: TopicPattern?, _ admin: Admin
     ) async throws(ToolFailure) -> [ReplicaVerification.PartitionTarget] {
         let wanted: [Identifier]
@@ -73,15 +73,15 @@ package enum ReplicaVerificationTool: Tool {
         let configs = try await mapClientError { () async throws(ClientError) in
             try await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) })
         }
-        var plans: [ReplicaVerification.PartitionTarget] = []
+        var selectPartitions: [ReplicaVerification.PartitionTarget] = []
         for (topic, (_, entries)) in zip(topics, configs) {
             let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""
-            plans += topic.partitions.map { partition in
+            selectPartitions += topic.partitions.map { partition in
                 ReplicaVerification.PartitionTarget(
                     partition: TopicPartition(topic.name, partition.partition),
                     replicas: partition.replicas, isCompacted: policy.contains("compact"))
             }
         }
-        return plans
+        return selectPartitions
     }
 }

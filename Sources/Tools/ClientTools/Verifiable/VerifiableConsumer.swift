@@ -49,7 +49,7 @@ package enum VerifiableConsumer: Tool {
             commits: settings.group?.commitsAutomatically == false, output: host.output)
         host.output.event("startup_complete")
         InterruptHandler.onSignal { consumer.interrupt() }
-        let listener = Task { await run.listen(consumer) }
+        let listener = Task { await run.printGroupEvents(consumer) }
         try await mapClientError { () async throws(ClientError) in
             try await consumer.subscribe(.topics([topic]))
         }
@@ -109,7 +109,7 @@ struct VerifiableConsumerRun: Sendable {
     private static let pollTimeout = Duration.seconds(60)
 
     /// Prints rebalance events and failed commits until the consumer is closed.
-    func listen(_ consumer: Consumer) async {
+    func printGroupEvents(_ consumer: Consumer) async {
         for await event in consumer.rebalances {
             switch event {
             case .assigned(let partitions):

@@ -90,7 +90,7 @@ struct VerifiableProducerWorkload: Sendable {
     }
 
     /// Returns the total number of records that the rate limit allows after `elapsed`.
-    func allowed(after elapsed: Duration) -> Int64 {
+    func allowedRecordCount(after elapsed: Duration) -> Int64 {
         guard let rate else { return .max }
         return Int64(Double(elapsed.inNanoseconds) / 1e9 * Double(rate)) + 1
     }
@@ -120,7 +120,7 @@ struct VerifiableProducerRun: Sendable {
     /// Produces until the limit is reached or the user interrupts the tool, then waits for the records in flight.
     /// Returns the number of unacknowledged records.
     func write(_ producer: Producer, pacedBy admin: Admin) async -> Int64 {
-        let acknowledged = AcknowledgedCount()
+        let acknowledged = AckedRecordCounter()
         output.event("startup_complete")
         let start = SystemClock.monotonic()
         var sentCount: Int64 = 0
@@ -128,7 +128,7 @@ struct VerifiableProducerRun: Sendable {
             let elapsed = SystemClock.monotonic() - start
             let sendableCount = min(
                 Self.chunkMax, (plan.limit ?? .max) - sentCount,
-                plan.allowed(after: elapsed) - sentCount)
+                plan.allowedRecordCount(after: elapsed) - sentCount)
             guard sendableCount > 0 else {
                 output.flush()
                 let pause = Duration.nanoseconds(1_000_000_000 / (plan.rate ?? 1))
@@ -155,7 +155,7 @@ struct VerifiableProducerRun: Sendable {
 
     private func send(
         _ numbers: Range<Int64>, after elapsed: Duration, to producer: Producer,
-        _ acknowledged: AcknowledgedCount
+        _ acknowledged: AckedRecordCounter
     ) async {
         let (plan, output) = (self.plan, self.output)
         let records = numbers.map { plan.record($0, after: elapsed) }
@@ -193,7 +193,7 @@ struct VerifiableProducerRun: Sendable {
 }
 
 /// A thread-safe count of acknowledged records. The client's event loop increments it, and the tool reads it.
-private final class AcknowledgedCount: Sendable {
+private final class AckedRecordCounter: Sendable {
     private let count = Mutex<Int64>(0)
     var value: Int64 { count.withLock { $0 } }
     func increase() { count.withLock { $0 += 1 } }

@@ -39,7 +39,7 @@ package enum VerifiableShareConsumer: Tool {
         let properties = try host.clientProperties(arguments)
         let group = try arguments.requiredIdentifier("group-id")
         let strategy = try strategy(arguments)
-        var settings = try ShareConfiguration.named(
+        var settings = try ShareConfiguration.fromArguments(
             "group-id", else: group.text, arguments, properties)
         settings.acknowledgementMode = pattern.isEmpty ? .implicit : .explicit
         let client = try host.clientConfiguration(arguments)
@@ -178,13 +178,13 @@ struct VerifiableShareConsumerRun {
     }
 
     private mutating func type(for record: ConsumerRecord) -> AcknowledgeType {
-        let place =
+        let partitionOffsetsJSON =
             renewed[record.partition]?.removeValue(forKey: record.offset)
             ?? Int(record.offset.rawValue % Int64(pattern.count))
-        let type = pattern[place]
+        let type = pattern[partitionOffsetsJSON]
         if type == .renew {
             // A renewed record is returned again. Advance its index in the pattern, so that it is not renewed forever.
-            renewed[record.partition, default: [:]][record.offset] = (place + 1) % pattern.count
+            renewed[record.partition, default: [:]][record.offset] = (partitionOffsetsJSON + 1) % pattern.count
         }
         return type
     }
@@ -216,12 +216,12 @@ struct VerifiableShareConsumerRun {
             offsets[record.partition, default: []].append(record.offset.rawValue)
         }
         let partitions = offsets.sorted { $0.key < $1.key }.map { partition, offsets in
-            place(partition, offsets.sorted())
+            partitionOffsetsJSON(partition, offsets.sorted())
         }
         return [("count", .number(Int64(records.count))), ("partitions", .list(partitions))]
     }
 
-    private static func place(_ partition: TopicPartition, _ offsets: [Int64]) -> JSONOutputValue {
+    private static func partitionOffsetsJSON(_ partition: TopicPartition, _ offsets: [Int64]) -> JSONOutputValue {
         .object(
             VerifiableEvent.partitionFields(partition) + [
                 ("count", .number(Int64(offsets.count))),
@@ -241,7 +241,7 @@ struct VerifiableShareConsumerRun {
         }
         var members: [(name: String, value: JSONOutputValue)] = [
             ("count", .number(Int64(offsets.count))),
-            ("partitions", .list([place(outcome.partition, offsets)])),
+            ("partitions", .list([partitionOffsetsJSON(outcome.partition, offsets)])),
             ("success", .flag(outcome.failure == nil)),
         ]
         if let failure = outcome.failure {

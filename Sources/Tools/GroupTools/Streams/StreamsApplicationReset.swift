@@ -36,7 +36,7 @@ package enum StreamsApplicationReset: Tool {
         let method = try StreamsOffsetResetter.method(arguments)
         let plan = try StreamsResetPlan(arguments)
         let admin = try await host.admin(arguments)
-        try await emptyGroup(group, plan, admin, host)
+        try await ensureGroupIsEmpty(group, plan, admin, host)
         let topics = try await mapClientError("ERROR: ") { () async throws(ClientError) in
             try await admin.listTopics()
         }
@@ -63,7 +63,7 @@ package enum StreamsApplicationReset: Tool {
 
     /// Throws if the group has members, or removes them with `--force`. Active members would ignore the reset and
     /// continue from their current positions.
-    private static func emptyGroup(
+    private static func ensureGroupIsEmpty(
         _ id: Identifier, _ plan: StreamsResetPlan, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) {
         let group: GroupDescription

@@ -77,7 +77,7 @@ struct ContainerEnvironment {
     /// Returns the configuration key that an environment variable sets, or nil if it sets none.
     static func key(of variable: String) -> String? {
         guard let prefix = ["KAFKA_CFG_", "KAFKA_"].first(where: variable.hasPrefix),
-            !others.contains(variable), !bitnami.contains(variable),
+            !nonBrokerVariables.contains(variable), !bitnami.contains(variable),
             !otherPrefixes.contains(where: variable.hasPrefix)
         else { return nil }
         var key = ""
@@ -144,7 +144,7 @@ struct ContainerEnvironment {
     ]
 
     /// Environment variables that configure a start script or the JVM rather than the broker.
-    private static let others: Set<String> = [
+    private static let nonBrokerVariables: Set<String> = [
         "KAFKA_VERSION", "KAFKA_HOME", "KAFKA_HEAP_OPTS", "KAFKA_OPTS", "KAFKA_DEBUG",
         "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_TOOLS_LOG4J_LOGLEVEL",
         "KAFKA_CLUSTER_ID", "KAFKA_CREATE_TOPICS", "KAFKA_CREATE_TOPICS_SEPARATOR",

@@ -34,14 +34,14 @@ struct NodeInspector: Sendable {
                 .warning, "configuration", "\(warning.name) has no effect in this configuration.",
                 evidence: warning.reason, remedy: "correct it in \(path), or remove it")
         }
-        let directories = directories(of: node)
-        findings += directories.findings
+        let checkDirectories = checkDirectories(of: node)
+        findings += checkDirectories.findings
         findings += NodeConfigChecks.checkReplicaCounts(node)
         findings += NodeConfigChecks.checkAdvertisedListeners(node)
-        findings += certificates(of: node)
-        findings += limits()
-        findings += await ports(of: node, directories.clusterID)
-        findings += await quorum(of: node, directories.clusterID)
+        findings += checkCertificates(of: node)
+        findings += checkFileDescriptorLimit()
+        findings += await checkPorts(of: node, checkDirectories.clusterID)
+        findings += await checkQuorum(of: node, checkDirectories.clusterID)
         return DoctorReport(
             findings: findings,
             examined: [
@@ -58,19 +58,19 @@ struct NodeInspector: Sendable {
         var clusterID: String?
     }
 
-    private func directories(of node: NodeConfiguration) -> DirectoryCheckResult {
+    private func checkDirectories(of node: NodeConfiguration) -> DirectoryCheckResult {
         var found = DirectoryCheckResult()
         for directory in node.directories.sorted() {
             guard host.fileSystem.exists(directory) else {
-                found.findings.append(unformatted(directory, "it does not exist"))
+                found.findings.append(unformattedFinding(directory, "it does not exist"))
                 continue
             }
-            examine(directory, node, &found)
+            checkDirectory(directory, node, &found)
         }
         return found
     }
 
-    private func unformatted(_ directory: String, _ evidence: String) -> HealthFinding {
+    private func unformattedFinding(_ directory: String, _ evidence: String) -> HealthFinding {
         HealthFinding(
             .error, "directory", "\(directory) is not formatted: the node will not start.",
             evidence: evidence,
@@ -79,7 +79,7 @@ struct NodeInspector: Sendable {
                 + "that the other nodes have")
     }
 
-    private func examine(
+    private func checkDirectory(
         _ directory: String, _ node: NodeConfiguration, _ found: inout DirectoryCheckResult
     ) {
         do throws(LogError) {
@@ -96,7 +96,7 @@ struct NodeInspector: Sendable {
                         ))
                 }
             } else {
-                found.findings.append(unformatted(directory, "no \(MetaProperties.fileName) in it"))
+                found.findings.append(unformattedFinding(directory, "no \(MetaProperties.fileName) in it"))
             }
         } catch {
             found.findings.append(
@@ -104,10 +104,10 @@ struct NodeInspector: Sendable {
                     .error, "directory", "\(directory) cannot be read.", evidence: "\(error)",
                     remedy: "repair the disk, or correct log.dirs"))
         }
-        examineSpace(directory, &found)
+        checkFreeSpace(directory, &found)
     }
 
-    private func examineSpace(_ directory: String, _ found: inout DirectoryCheckResult) {
+    private func checkFreeSpace(_ directory: String, _ found: inout DirectoryCheckResult) {
         do throws(FileError) {
             let usable = try host.fileSystem.freeBytes(at: directory)
             let total = try host.fileSystem.totalBytes(at: directory)
@@ -129,7 +129,7 @@ struct NodeInspector: Sendable {
     /// The recommended minimum file descriptor limit, which covers both files and connections.
     private static let recommendedFileDescriptorLimit = 100_000
 
-    private func limits() -> [HealthFinding] {
+    private func checkFileDescriptorLimit() -> [HealthFinding] {
         do {
             let limit = try HostProcess.raiseDescriptorLimit()
             guard limit < Self.recommendedFileDescriptorLimit else { return [] }
@@ -153,7 +153,7 @@ struct NodeInspector: Sendable {
     // MARK: Addresses
 
     /// Reports listener ports that another process is already using.
-    private func ports(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
+    private func checkPorts(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
         var findings: [HealthFinding] = []
         for (endpoint, isController) in node.brokerListeners.map({ ($0, false) })
             + node.controllerListeners.map({ ($0, true) })
@@ -236,7 +236,7 @@ struct NodeInspector: Sendable {
     }
 
     /// Reports TLS listeners whose keys or certificates cannot be loaded.
-    private func certificates(of node: NodeConfiguration) -> [HealthFinding] {
+    private func checkCertificates(of node: NodeConfiguration) -> [HealthFinding] {
         node.securityProtocols.filter(\.value.isEncrypted).keys.sorted().compactMap { listener in
             let problem: any Error
             do {
@@ -282,7 +282,7 @@ struct NodeInspector: Sendable {
     }
 
     /// Checks that the other controllers respond and that their cluster ID matches that of the log directories.
-    private func quorum(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
+    private func checkQuorum(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
         var findings: [HealthFinding] = []
         var silent: [String] = []
         let others = Self.controllers(of: node).filter { $0.id != node.nodeID }

@@ -68,7 +68,7 @@ struct MBeanSnapshot {
             if digits.count == 1 { digits += "0" }
             set(
                 Self.bean(row, Array(line.labels.dropLast())), "\(digits)thPercentile",
-                TextFormatting.java(Double(line.value) ?? 0))
+                TextFormatting.javaDoubleString(Double(line.value) ?? 0))
         }
     }
 
@@ -88,7 +88,7 @@ struct MBeanSnapshot {
             sums[bean] = total
             return
         }
-        set(bean, "Mean", TextFormatting.java(total > 0 ? (sums[bean] ?? 0) / total : 0))
+        set(bean, "Mean", TextFormatting.javaDoubleString(total > 0 ? (sums[bean] ?? 0) / total : 0))
         guard row.metricType == .timer else {
             set(bean, "Count", "\(Int64(total))")
             return
@@ -138,7 +138,7 @@ struct MBeanSnapshot {
 
     private static func number(_ text: String) -> String {
         if Int64(text) != nil { return text }
-        return Double(text).map(TextFormatting.java) ?? text
+        return Double(text).map(TextFormatting.javaDoubleString) ?? text
     }
 
     private mutating func addRates(
@@ -146,11 +146,11 @@ struct MBeanSnapshot {
     ) {
         if let startTime {
             let age = Double(page.wallTime.rawValue) / 1_000 - startTime
-            set(bean, "MeanRate", TextFormatting.java(age > 0 ? count / age : 0))
+            set(bean, "MeanRate", TextFormatting.javaDoubleString(age > 0 ? count / age : 0))
         }
         for (name, span) in Self.movingRates {
             guard let rate = history.rate(of: bean, over: span) else { continue }
-            set(bean, name, TextFormatting.java(rate))
+            set(bean, name, TextFormatting.javaDoubleString(rate))
         }
     }
 }

@@ -30,7 +30,7 @@ struct GroupLags: Sendable {
             snapshot.reachability[$0.id] == .reachable
         }
         var result = GroupLags()
-        for part in await onEach(reachable, { await committedOffsets(at: $0, probe) }) {
+        for part in await mapNodesConcurrently(reachable, { await committedOffsets(at: $0, probe) }) {
             // While a coordinator moves, two brokers can list the same group.
             let known = Set(result.groups.map(\.id))
             result.groups += part.groups.filter { !known.contains($0.id) }
@@ -44,7 +44,7 @@ struct GroupLags: Sendable {
                 (TopicPartition(topic.description.name, partition.partition), partition.leader)
             }, uniquingKeysWith: { $1 })
         let consumed = Set(result.groups.flatMap(\.committed.keys))
-        let ends = await onEach(reachable) { node in
+        let ends = await mapNodesConcurrently(reachable) { node in
             await highWatermarks(of: consumed.filter { leaders[$0] == node.id }, at: node, probe)
         }
         result.computeLags(Dictionary(ends.joined(), uniquingKeysWith: { $1 }))
@@ -68,7 +68,7 @@ struct GroupLags: Sendable {
     }
 
     /// Runs `body` for all nodes in parallel, and returns the results in the order of the node IDs.
-    private static func onEach<R: Sendable>(
+    private static func mapNodesConcurrently<R: Sendable>(
         _ nodes: [NodeDescription], _ body: @escaping @Sendable (NodeDescription) async -> R
     ) async -> [R] {
         await withTaskGroup(of: (BrokerID, R).self) { group in

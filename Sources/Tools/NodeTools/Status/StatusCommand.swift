@@ -60,7 +60,7 @@ package enum StatusCommand: Tool {
     ) async throws(ToolFailure) -> [String] {
         let outcome = await probe.confirmedResult()
         if case .unreachable(let failures) = outcome {
-            let finding = ClusterChecks.noServer(failures)
+            let finding = ClusterChecks.noResponseFinding(failures)
             let json = JSONOutputValue.object([
                 ("health", .text("unreachable")), ("problems", .list([finding.json])),
             ])

@@ -68,7 +68,7 @@ package struct StorageFormatter: Sendable {
         case dynamicVoter = "dynamic metadata voter directory"
     }
 
-    func purpose(of directory: String) -> DirectoryRole {
+    func directoryRole(of directory: String) -> DirectoryRole {
         guard directory == metadataDirectory else { return .data }
         guard !initialControllers.isEmpty else { return .metadata }
         return initialControllers.contains { $0.id == nodeID } ? .dynamicVoter : .dynamicMetadata
@@ -105,12 +105,12 @@ package struct StorageFormatter: Sendable {
         }
         var lines = ["Bootstrap metadata: \(bootstrapText)"]
         for directory in empty {
-            let purpose = purpose(of: directory)
+            let directoryRole = directoryRole(of: directory)
             lines.append(
-                "Formatting \(purpose.rawValue) \(directory) with metadata.version "
+                "Formatting \(directoryRole.rawValue) \(directory) with metadata.version "
                     + "\(MetadataVersionName.text(metadataVersion)).")
             do {
-                try format(directory, purpose, on: fileSystem, entropy: entropy, now: now)
+                try format(directory, directoryRole, on: fileSystem, entropy: entropy, now: now)
             } catch {
                 throw .failed("\(directory) cannot be formatted: \(error)")
             }
@@ -128,13 +128,13 @@ package struct StorageFormatter: Sendable {
 
     /// Formats one directory. `meta.properties` is written last, so its presence shows that formatting completed.
     private func format(
-        _ directory: String, _ purpose: DirectoryRole, on fileSystem: any FileSystem,
+        _ directory: String, _ directoryRole: DirectoryRole, on fileSystem: any FileSystem,
         entropy: any RandomSource, now: Timestamp
     ) throws {
         try fileSystem.createDirectory(directory, withParents: true)
         try SnapshotStore.writeBootstrap(bootstrap(now: now), in: directory, on: fileSystem)
         var id = DirectoryID(UUID.random { entropy.next() })
-        switch purpose {
+        switch directoryRole {
         case .data, .metadata: break
         case .dynamicVoter, .dynamicMetadata:
             if let own = initialControllers.first(where: { $0.id == nodeID }) {

@@ -42,17 +42,17 @@ struct MetadataShellSession {
         if history.count > Self.historyMax { history.removeFirst() }
         let rest = Array(words.dropFirst())
         switch command {
-        case "cat": return each(of: rest, command, defaultsToCurrentDirectory: false) { cat($0) }
+        case "cat": return forEachPath(of: rest, command, defaultsToCurrentDirectory: false) { cat($0) }
         case "cd": return changeDirectory(rest)
         case "exit", "quit": return CommandResult(shouldExit: true)
-        case "find": return each(of: rest, command) { find($0) }
+        case "find": return forEachPath(of: rest, command) { find($0) }
         case "help": return CommandResult(lines: Self.help)
         case "history": return showHistory(rest)
         case "ls": return list(rest)
         case "man": return man(rest)
         case "pwd": return CommandResult(lines: [Self.text(of: directory)])
         case "tree":
-            return each(of: rest, command) { CommandResult(lines: treeLines($0, depth: 0)) }
+            return forEachPath(of: rest, command) { CommandResult(lines: treeLines($0, depth: 0)) }
         default:
             return .failure("\(command): no such command. Try help.")
         }
@@ -102,7 +102,7 @@ struct MetadataShellSession {
     }
 
     /// Runs `body` on every path that the arguments expand to, and combines the results.
-    private func each(
+    private func forEachPath(
         of words: [String], _ command: String, defaultsToCurrentDirectory: Bool = true,
         _ body: ([String]) -> CommandResult
     ) -> CommandResult {
@@ -134,7 +134,7 @@ struct MetadataShellSession {
 
     private func list(_ words: [String]) -> CommandResult {
         let isAlone = words.count <= 1 && !(words.first ?? "").contains { "*?".contains($0) }
-        return each(of: words, "ls") { path in
+        return forEachPath(of: words, "ls") { path in
             guard let node = tree.node(at: path) else { return CommandResult() }
             guard node.isDirectory else { return CommandResult(lines: [Self.text(of: path)]) }
             return CommandResult(lines: (isAlone ? [] : ["\(Self.text(of: path)):"]) + node.names)

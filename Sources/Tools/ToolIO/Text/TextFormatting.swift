@@ -19,7 +19,7 @@ package enum TextFormatting {
     }
 
     /// Formats a number like Java's `Double.toString`, which uses an exponent from 1e7 upward and below 1e-3.
-    package static func java(_ value: Double) -> String {
+    package static func javaDoubleString(_ value: Double) -> String {
         let size = abs(value)
         guard size.isFinite, size != 0, size >= 1e7 || size < 1e-3 else { return "\(value)" }
         var exponent = 0
@@ -46,7 +46,7 @@ package enum TextFormatting {
     }
 
     /// Formats a table in which each cell is padded to its column's width and followed by a tab.
-    package static func tabbed(_ rows: [[String]]) -> [String] {
+    package static func tabSeparatedTable(_ rows: [[String]]) -> [String] {
         let columns = rows.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
             rows.map { column < $0.count ? $0[column].count : 0 }.max() ?? 0

@@ -11,7 +11,7 @@ extension ClusterChecks {
         var evidence: [String] = []
         var absent: Set<BrokerID> = []
         for node in snapshot.cluster.nodes {
-            guard let state = unavailability(of: node, snapshot) else { continue }
+            guard let state = unavailableReason(of: node, snapshot) else { continue }
             evidence.append("node \(node.id.rawValue) (\(node.address)) \(state)")
             absent.insert(node.id)
         }
@@ -36,7 +36,7 @@ extension ClusterChecks {
         ]
     }
 
-    private static func unavailability(of node: NodeDescription, _ snapshot: ClusterSnapshot)
+    private static func unavailableReason(of node: NodeDescription, _ snapshot: ClusterSnapshot)
         -> String?
     {
         if node.isFenced { return "is fenced" }
@@ -49,7 +49,7 @@ extension ClusterChecks {
     }
 
     /// Reports brokers that serve clients but are disconnected from a working quorum.
-    static func isolation(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkIsolatedBrokers(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         snapshot.isolatedBrokers.map { id in
             HealthFinding(
                 .error, "isolated-broker",
@@ -69,7 +69,7 @@ extension ClusterChecks {
     }
 
     /// Reports that no server responded.
-    package static func noServer(_ failures: [ProbeRound.Failure]) -> HealthFinding {
+    package static func noResponseFinding(_ failures: [ProbeRound.Failure]) -> HealthFinding {
         let isFrozen = failures.allSatisfy(\.error.isTimeout)
         return HealthFinding(
             .error, "no-broker",

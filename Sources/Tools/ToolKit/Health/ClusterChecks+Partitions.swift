@@ -27,7 +27,7 @@ extension ClusterChecks {
     // MARK: Leaderless
 
     /// Reports offline partitions, grouped by the unavailable brokers that are eligible to lead them.
-    static func leaderless(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkOfflinePartitions(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let serving = Set(snapshot.unfencedBrokers.map(\.id))
         var waitingFor: [[BrokerID]: [TopicPartition]] = [:]
         var withoutEligibleLeader: [TopicPartition] = []
@@ -84,7 +84,7 @@ extension ClusterChecks {
         }
     }
 
-    static func underReplicated(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkUnderReplicatedPartitions(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let known = Dictionary(uniqueKeysWithValues: snapshot.cluster.nodes.map { ($0.id, $0) })
         let failed = Set(snapshot.directories.filter(\.hasFailures).map(\.broker))
         var causes: [OutOfSyncReason: [TopicPartition]] = [:]
@@ -160,7 +160,7 @@ extension ClusterChecks {
 
     // MARK: Replication factors
 
-    static func replication(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkReplicationSettings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         // Count fenced brokers too, because a temporary outage does not justify a lower replication factor.
         let count = snapshot.cluster.nodes.count
         return excessiveReplicationConfigs(snapshot, count) + topicReplicationFindings(snapshot)
@@ -246,19 +246,19 @@ extension ClusterChecks {
     private static let lowSpaceWarningRatio = 0.10
     private static let lowSpaceErrorRatio = 0.03
 
-    static func disks(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkLogDirectories(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         snapshot.directories.flatMap { entry -> [HealthFinding] in
             let id = entry.broker.rawValue
             switch entry.result {
             // Another check reports a broker that does not respond.
             case .failure: return []
             case .success(let directories):
-                return directories.compactMap { disk($0, of: id) }
+                return directories.compactMap { checkLogDirectory($0, of: id) }
             }
         }
     }
 
-    private static func disk(_ directory: LogDirectoryDescription, of id: Int32) -> HealthFinding? {
+    private static func checkLogDirectory(_ directory: LogDirectoryDescription, of id: Int32) -> HealthFinding? {
         guard directory.error == .none else {
             return HealthFinding(
                 .error, "failed-directory", "A log directory of broker \(id) is offline.",

@@ -7,8 +7,8 @@ package enum ClusterChecks {
     /// Runs all checks and returns their findings, with causes before their consequences.
     package static func findings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let checks = [
-            quorumLoss, listeners, isolation, disks, quorum, unknownTopics, leaderless,
-            underReplicated, replication, clocks,
+            quorumLoss, checkListeners, checkIsolatedBrokers, checkLogDirectories, checkQuorum, unknownTopics, checkOfflinePartitions,
+            checkUnderReplicatedPartitions, checkReplicationSettings, checkClockSkew,
         ]
         return checks.flatMap { $0(snapshot) }
     }
@@ -28,7 +28,7 @@ package enum ClusterChecks {
     // MARK: Listeners
 
     /// Reports brokers that are fenced or that do not respond at their advertised address.
-    static func listeners(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkListeners(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         snapshot.cluster.nodes.compactMap { node in
             let id = node.id.rawValue
             let address = node.address.description
@@ -93,9 +93,9 @@ package enum ClusterChecks {
     private static let voterFetchTimeoutMs: Int64 = 10_000
 
     /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum that has none.
-    static func quorum(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkQuorum(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard !snapshot.isQuorumLost else { return [] }
-        let quorum: QuorumDescription
+        let checkQuorum: QuorumDescription
         switch snapshot.quorum {
         case .failure(let error):
             return [
@@ -104,21 +104,21 @@ package enum ClusterChecks {
                     evidence: error.description,
                     remedy: "use a principal that has the Describe permission on the cluster")
             ]
-        case .success(let described): quorum = described
+        case .success(let described): checkQuorum = described
         }
         // Fetch times come from the leader's clock, so compare them with each other and not with the local clock.
-        let now = quorum.voters.map(\.lastFetch.rawValue).max() ?? -1
-        let absent = quorum.voters.filter { voter in
-            voter.id != quorum.leaderID && now - voter.lastFetch.rawValue > voterFetchTimeoutMs
+        let now = checkQuorum.voters.map(\.lastFetch.rawValue).max() ?? -1
+        let absent = checkQuorum.voters.filter { voter in
+            voter.id != checkQuorum.leaderID && now - voter.lastFetch.rawValue > voterFetchTimeoutMs
         }
-        return voterFindings(quorum, absent)
+        return voterFindings(checkQuorum, absent)
     }
 
     private static func voterFindings(
-        _ quorum: QuorumDescription, _ absent: [QuorumReplica]
+        _ checkQuorum: QuorumDescription, _ absent: [QuorumReplica]
     ) -> [HealthFinding] {
         var findings: [HealthFinding] = []
-        let count = quorum.voters.count
+        let count = checkQuorum.voters.count
         let majority = count / 2 + 1
         let present = count - absent.count
         if !absent.isEmpty {
@@ -139,7 +139,7 @@ package enum ClusterChecks {
             findings.append(
                 HealthFinding(
                     .warning, "quorum-size", "The quorum is a single controller.",
-                    evidence: "voters: \(quorum.leaderID.rawValue)",
+                    evidence: "voters: \(checkQuorum.leaderID.rawValue)",
                     remedy: "run three controllers to tolerate one failure"))
         } else if count % 2 == 0 {
             findings.append(
@@ -159,10 +159,10 @@ package enum ClusterChecks {
     /// How far in the future a record timestamp may be before it is reported.
     private static let maxFutureTimestampSkew = Duration.minutes(1)
 
-    static func clocks(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkClockSkew(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         var findings: [HealthFinding] = []
-        if case .success(let quorum) = snapshot.quorum,
-            let leader = quorum.voters.first(where: { $0.id == quorum.leaderID }),
+        if case .success(let checkQuorum) = snapshot.quorum,
+            let leader = checkQuorum.voters.first(where: { $0.id == checkQuorum.leaderID }),
             leader.lastFetch.rawValue > 0
         {
             let skew = leader.lastFetch - snapshot.now
@@ -170,7 +170,7 @@ package enum ClusterChecks {
                 findings.append(
                     HealthFinding(
                         .warning, "clock-skew",
-                        "The clocks of controller \(quorum.leaderID.rawValue) and this machine differ.",
+                        "The clocks of controller \(checkQuorum.leaderID.rawValue) and this machine differ.",
                         evidence: "controller time \(leader.lastFetch.rawValue), local time "
                             + "\(snapshot.now.rawValue): \(skew.inMilliseconds) ms",
                         remedy: "synchronize both clocks with NTP"))

@@ -32,7 +32,7 @@ package actor ClusterProbe {
             case .snapshot(let snapshot): return snapshot
             case .rejected(let error): throw ToolFailure(error)
             case .unreachable(let failures):
-                throw .failed(ClusterChecks.noServer(failures).lines.joined(separator: "\n"))
+                throw .failed(ClusterChecks.noResponseFinding(failures).lines.joined(separator: "\n"))
             }
         }
     }
@@ -114,7 +114,7 @@ package actor ClusterProbe {
             let rejection = round.failures.first { !$0.error.isRetriable && !$0.error.isTimeout }
             return rejection.map { .rejected($0.error) } ?? .unreachable(round.failures)
         }
-        knownBrokers = round.required
+        knownBrokers = round.requiredAddresses
         guard !round.isControllers else {
             // Clients do not need to reach every controller, so only the quorum's state matters.
             if !snapshot.isQuorumLost { snapshot.reachability = [:] }
@@ -206,7 +206,7 @@ package actor ClusterProbe {
                     round.quorums[address] = result
                     outstanding.remove(address)
                 }
-                next = round.required
+                next = round.requiredAddresses
             }
             // Closing a connection fails its request, which lets the task group finish.
             for address in outstanding { await disconnect(address) }

@@ -22,20 +22,20 @@ extension HealthAssessment {
         self.init()
         switch outcome {
         case .rejected: break
-        case .unreachable(let failures): suspected = [ClusterChecks.noServer(failures)]
+        case .unreachable(let failures): suspected = [ClusterChecks.noResponseFinding(failures)]
         case .snapshot(let snapshot) where snapshot.isQuorumLost:
             // This finding names the unavailable nodes. The partition metadata is stale.
             suspected = ClusterChecks.quorumLoss(snapshot)
             isQuorumLost = true
         case .snapshot(let snapshot):
-            let brokers = ClusterChecks.listeners(snapshot)
+            let brokers = ClusterChecks.checkListeners(snapshot)
             suspected =
-                brokers.filter { $0.check != "fenced-broker" } + ClusterChecks.isolation(snapshot)
+                brokers.filter { $0.check != "fenced-broker" } + ClusterChecks.checkIsolatedBrokers(snapshot)
                 + ClusterChecks.excessiveReplicationConfigs(snapshot, snapshot.cluster.nodes.count)
             fenced = brokers.filter { $0.check == "fenced-broker" }
             unavailable =
-                ClusterChecks.leaderless(snapshot)
-                + ClusterChecks.underReplicated(snapshot).filter { $0.check == "below-min-isr" }
+                ClusterChecks.checkOfflinePartitions(snapshot)
+                + ClusterChecks.checkUnderReplicatedPartitions(snapshot).filter { $0.check == "below-min-isr" }
         }
     }
 }

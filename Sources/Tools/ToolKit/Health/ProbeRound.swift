@@ -59,7 +59,7 @@ package struct ProbeRound: Sendable {
     }
 
     /// The advertised addresses of the brokers that should be serving clients.
-    var required: [ServerAddress] {
+    var requiredAddresses: [ServerAddress] {
         (source?.cluster.nodes ?? []).filter { !$0.isFenced }.prefix(Self.brokersMax).map(\.address)
     }
 
@@ -68,14 +68,14 @@ package struct ProbeRound: Sendable {
     var isComplete: Bool {
         guard let source else { return false }
         if isControllers, leader(through: source.address) != nil { return true }
-        return required.allSatisfy { clusters[$0] != nil }
+        return requiredAddresses.allSatisfy { clusters[$0] != nil }
             && responsive.allSatisfy { quorums[$0.address] != nil }
     }
 
     /// True if a broker that should be serving failed, or if a server found no active controller.
     var hasFailures: Bool {
-        let required = required
-        return failures.contains { required.contains($0.address) }
+        let requiredAddresses = requiredAddresses
+        return failures.contains { requiredAddresses.contains($0.address) }
             || quorums.keys.contains(where: foundNoController)
     }
 
@@ -87,8 +87,8 @@ package struct ProbeRound: Sendable {
         var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
         snapshot.quorum = quorums[source.address] ?? .failure(.closed)
         for node in snapshot.unfencedBrokers {
-            let reach = reach(of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
-            snapshot.reachability[node.id] = reach
+            let reachability = reachability(of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
+            snapshot.reachability[node.id] = reachability
         }
         if !isControllers, leader(through: source.address) != nil, !snapshot.isQuorumLost {
             snapshot.isolatedBrokers = source.cluster.nodes.filter { foundNoController($0.address) }
@@ -107,7 +107,7 @@ package struct ProbeRound: Sendable {
         return error.indicatesNoController
     }
 
-    private func reach(
+    private func reachability(
         of node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> ClusterSnapshot.Reachability {
         switch clusters[node.address] {
@@ -135,6 +135,6 @@ package struct ProbeRound: Sendable {
         }
         // A bootstrap server responded. If no advertised address does, those addresses must be wrong.
         let responding = responsive.map(\.address)
-        return !snapshot.isQuorumLost && !required.contains(where: responding.contains)
+        return !snapshot.isQuorumLost && !requiredAddresses.contains(where: responding.contains)
     }
 }

@@ -14,7 +14,7 @@ final class ManualLoop: EventLoop, @unchecked Sendable {
     var armedCount: Int { timers.count }
 
     func post(_ work: @escaping @Sendable () -> Void) { work() }
-    func atEndOfTurn(_ work: @escaping () -> Void) { work() }
+    func atEndOfIteration(_ work: @escaping () -> Void) { work() }
 
     func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         nextTimer += 1

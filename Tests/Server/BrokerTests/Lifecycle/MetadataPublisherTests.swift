@@ -82,7 +82,7 @@ struct MetadataPublisherTests {
     }
 
     @Test func `a log is kept if its topic was created after the loaded metadata snapshot`() {
-        publisher.loaded([], endingAt: position(10))
+        publisher.loadSnapshot([], endingAt: position(10))
         #expect(shard.replicaManager.partitions[key] != nil)
         publisher.committed(topic, endingAt: position(12))
         publisher.registered(at: BrokerEpoch(13))
@@ -91,7 +91,7 @@ struct MetadataPublisherTests {
     }
 
     @Test func `an unknown topic's log is removed once the broker's registration is replayed`() {
-        publisher.loaded([], endingAt: position(10))
+        publisher.loadSnapshot([], endingAt: position(10))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(12))
         #expect(
@@ -178,7 +178,7 @@ struct MetadataPublisherTests {
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))
         #expect(shard.replicaManager.partitions[key] != nil)
-        publisher.loaded([], endingAt: position(9))
+        publisher.loadSnapshot([], endingAt: position(9))
         #expect(shard.replicaManager.partitions[key] == nil)
     }
 }

@@ -260,7 +260,7 @@ struct RaftDriverTests {
     func `committed records survive random crashes and power failures`(seed: UInt64) throws {
         var random = PRNG(seed: seed)
         let quorum = try VirtualQuorum(3)
-        quorum.syncLatency = .milliseconds(random.below(12))
+        quorum.syncLatency = .milliseconds(random.nextInt(12))
         for index in 0..<3 { try quorum.start(index) }
         var committed: [String] = []
         func check() {
@@ -272,17 +272,17 @@ struct RaftDriverTests {
             }
         }
         for step in 0..<250 {
-            quorum.loop.run(.milliseconds(random.below(40)))
+            quorum.loop.run(.milliseconds(random.nextInt(40)))
             if let leader = quorum.leader, let driver = quorum.members[leader].driver {
                 _ = driver.append(
                     [RecordingQuorumListener.record("\(step)")], versions: .newest,
                     in: driver.raft.term)
             }
-            quorum.loop.run(.milliseconds(random.below(5)))
+            quorum.loop.run(.milliseconds(random.nextInt(5)))
             check()
-            let index = random.below(3)
-            switch random.below(25) {
-            case 0: quorum.kill(index, losingPower: random.below(2) == 0)
+            let index = random.nextInt(3)
+            switch random.nextInt(25) {
+            case 0: quorum.kill(index, losingPower: random.nextInt(2) == 0)
             case 1: for index in 0..<3 { quorum.kill(index, losingPower: true) }
             case 2...5:
                 for index in 0..<3 where quorum.members[index].driver == nil {
@@ -291,7 +291,7 @@ struct RaftDriverTests {
             case 6:
                 guard let driver = quorum.members[index].driver else { break }
                 driver.retention = SnapshotRetention(
-                    bytesMax: Int64(random.below(3_000)), age: nil)
+                    bytesMax: Int64(random.nextInt(3_000)), age: nil)
                 quorum.takeSnapshot(index)
             default: break
             }

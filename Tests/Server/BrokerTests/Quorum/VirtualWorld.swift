@@ -16,7 +16,7 @@ final class VirtualLoop: EventLoop, @unchecked Sendable {
     var wallTime: Timestamp { Timestamp(1_700_000_000_000 + now.nanoseconds / 1_000_000) }
     var isCurrent: Bool { true }
     func post(_ work: @escaping @Sendable () -> Void) { posted.append(work) }
-    func atEndOfTurn(_ work: @escaping () -> Void) { endings.append(work) }
+    func atEndOfIteration(_ work: @escaping () -> Void) { endings.append(work) }
 
     func scheduleTimer(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
         nextTimer += 1

@@ -107,7 +107,7 @@ struct RaftSafetyChecker {
         }
     }
 
-    mutating func reported(_ report: Raft.Report) {
+    mutating func reported(_ report: Raft.DiagnosticEvent) {
         switch report {
         case .roleChanged(from: let from, to: let to, _): transitions.insert("\(from) \(to)")
         case .quorumLost: break

@@ -21,7 +21,7 @@ struct TestRaftNode {
     var formatted: VoterSet?
 
     /// Builds the `RaftLogState` for startup from the disk.
-    func shape() -> RaftLogState {
+    func makeLogState() -> RaftLogState {
         var log = RaftLogState(configuredVoters: configuration.staticVoters)
         if let formatted {
             log.reset(
@@ -81,7 +81,7 @@ struct TestRaftNode {
         disk.durable = disk.entries.count
         var effects: [Raft.Effect] = []
         var fresh = Raft(
-            configuration: configuration, stored: disk.election, log: shape(),
+            configuration: configuration, stored: disk.election, log: makeLogState(),
             hasLostLogData: disk.hasLostLogData, now: now, seed: seed)
         fresh.start(now: now, &effects)
         raft = fresh

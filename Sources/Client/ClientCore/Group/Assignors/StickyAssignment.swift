@@ -75,7 +75,7 @@ struct StickyAssignment {
             return first != second ? first < second : a < b
         }
         let loads = owned.map(\.count)
-        var share = BalancedQuota(of: loads.reduce(partitions.count, +), having: loads)
+        var share = BalancedAssignmentQuota(of: loads.reduce(partitions.count, +), having: loads)
         let far = ordered.filter { partition in
             let near = (subscribers[partition.topic] ?? []).filter {
                 members[$0].sharesRack(partition, racks)

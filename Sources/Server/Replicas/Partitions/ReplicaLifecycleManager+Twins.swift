@@ -12,7 +12,7 @@ internal import Telemetry
 /// Duplicates arise when a replica is reassigned away while its disk is offline and is later assigned back. It starts
 /// again on another disk, and the first disk still has the old log when it returns. The logs do not show which one
 /// holds the acknowledged records. The metadata does (KIP-858), so both logs wait for it.
-extension ReplicaPlacement {
+extension ReplicaLifecycleManager {
     /// Chooses one log for each replica and keeps the others as stray logs. Returns false and shuts the node down if
     /// only an operator can decide.
     package func resolveDuplicateLogs() -> Bool {
@@ -22,7 +22,7 @@ extension ReplicaPlacement {
         for key in duplicateLogs.map(\.key) {
             guard let logs = undecided[key] else { continue }
             guard let chosen = chooseLog(among: logs, by: context.image.partition(key)) else {
-                let fault = StartupLogLoader.fault(
+                let fault = StartupLogLoader.errorMessage(
                     ofDuplicates: logs[0].name, at: logs.map { $0.directory.path(of: $0.name) })
                 context.controlPlane?.run { $0.fail(fault) }
                 return false

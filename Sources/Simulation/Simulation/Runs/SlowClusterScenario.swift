@@ -6,11 +6,11 @@ internal import SimulatedIO
 ///
 /// The liveness check runs while the slowdown lasts. Every partition must accept writes with `acks=all` and with
 /// `acks=1`, the quorum must keep its leader, and the killed node must rejoin. Afterwards failover must be fast again.
-public final class SlowClusterRun {
+public final class SlowClusterScenario {
     /// How long the quorum must keep one leader, and the brokers must stay unfenced.
     static let stablePeriod = Duration.seconds(15)
     /// The time after the slowdown ends within which the timeouts must return to normal.
-    static let calmPeriod = Duration.seconds(10)
+    static let timeoutRecoveryPeriod = Duration.seconds(10)
     /// How long the election of a controller may take with normal timeouts.
     static let fastElectionMax = Duration.seconds(3)
 
@@ -102,7 +102,7 @@ public final class SlowClusterRun {
     private func recovers() -> Bool {
         cluster.heal()
         for node in cluster.nodes { node.disk.recover() }
-        cluster.time.advance(Self.calmPeriod)
+        cluster.time.advance(Self.timeoutRecoveryPeriod)
         guard let controller = cluster.controller else {
             return expect(false, "no controller was elected after the slowdown ended")
         }

@@ -2,7 +2,7 @@ package import LogStorage
 package import Model
 
 /// The periodic maintenance operations on one shard's open logs. All methods are called on that shard's loop.
-package protocol LogOwner: AnyObject, SendableMetatype {
+package protocol LogMaintainer: AnyObject, SendableMetatype {
     /// The number of the last checkpoint round that collected the logs' recovery points.
     var recoveryRound: Int { get set }
     /// Returns the offsets of the given checkpoint kind for every log, by directory.

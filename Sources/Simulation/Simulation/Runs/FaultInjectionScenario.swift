@@ -3,7 +3,7 @@ internal import SimulatedIO
 
 /// The general fault injection simulation for one seed. A cluster under load undergoes faults and admin operations, and
 /// must recover completely after all faults are healed.
-public final class FaultRun {
+public final class FaultInjectionScenario {
     /// The cluster size and duration of a run.
     public struct Size: Equatable, Sendable {
         /// The number of combined nodes, or nil to let the seed choose the topology.
@@ -37,7 +37,7 @@ public final class FaultRun {
     /// The workload whose topic has `retention.bytes=0`. Nil in most runs.
     private let zeroRetentionWorkload: Workload?
     private let size: Size
-    private let features: FaultRunFeatures
+    private let features: FaultInjectionFeatures
     private let faultInjector: FaultInjector
     private let adminWorkload: AdminWorkload
     /// The admin workload that changes the voter set. Nil in most runs.
@@ -52,8 +52,8 @@ public final class FaultRun {
     public init(seed: UInt64, _ size: Size = Size(), recordsTimeline: Bool = true) {
         var random = PRNG(seed: ~seed)
         self.size = size
-        var plan = Self.drawPlan(&random)
-        let features = FaultRunFeatures(of: seed)
+        var plan = Self.randomClusterSpec(&random)
+        let features = FaultInjectionFeatures(of: seed)
         self.features = features
         plan.settings += features.settings
         plan.fetchesFromFollowers = features.fetchesFromFollowers
@@ -113,7 +113,7 @@ public final class FaultRun {
 
     /// Returns the workloads that every run has.
     private static func baseWorkloads(
-        on cluster: SimulatedCluster, _ features: FaultRunFeatures
+        on cluster: SimulatedCluster, _ features: FaultInjectionFeatures
     ) -> [Workload] {
         // Use small segments, so that logs roll, truncations cross segment boundaries and recovery is partial.
         [
@@ -134,7 +134,7 @@ public final class FaultRun {
 
     /// Returns a workload whose topic is compacted continuously.
     private static func compactedWorkload(
-        on cluster: SimulatedCluster, _ features: FaultRunFeatures
+        on cluster: SimulatedCluster, _ features: FaultInjectionFeatures
     ) -> Workload {
         Workload(
             on: cluster, topic: "ledger", partitionCount: 2,
@@ -167,18 +167,18 @@ public final class FaultRun {
 
     /// Chooses a topology. Half of the seeds get three combined nodes, and the rest get more nodes or dedicated
     /// controllers.
-    private static func drawPlan(_ random: inout PRNG) -> ClusterSpec {
+    private static func randomClusterSpec(_ random: inout PRNG) -> ClusterSpec {
         var plan: ClusterSpec =
-            switch random.below(8) {
+            switch random.nextInt(8) {
             case 0...3: .combined(3)
             case 4: .combined(4)
             case 5, 6: .combined(5)
             default: .separate(controllers: 3, brokers: 3)
             }
-        plan.hasDynamicQuorum = random.below(2) == 0
+        plan.hasDynamicQuorum = random.nextInt(2) == 0
         // Create metadata snapshots and roll metadata segments within seconds instead of hours.
         plan.settings = [
-            "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.below(4))",
+            "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.nextInt(4))",
             "internal.metadata.log.segment.bytes=16384", "metadata.max.retention.bytes=65536",
             // Make ISRs shrink and recovery points advance within the duration of a run.
             "replica.lag.time.max.ms=1500", "log.flush.offset.checkpoint.interval.ms=1000",

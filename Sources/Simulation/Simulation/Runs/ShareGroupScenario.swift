@@ -6,7 +6,7 @@ internal import SimulatedIO
 /// acknowledged or archived.
 ///
 /// In half of the seeds, the group uses `read_committed` and a transactional producer writes to its topic.
-public final class ShareGroupRun {
+public final class ShareGroupScenario {
     /// The node to fail while a partition leader writes share state to the share coordinator.
     public enum FaultTarget: CaseIterable, Sendable {
         case leader

@@ -24,7 +24,7 @@ package struct FetchKey: Hashable, Sendable {
 }
 
 /// The fetch parameters for one partition, from a consumer or a follower.
-package struct FetchTarget: Sendable {
+package struct FetchPartitionParams: Sendable {
     package let key: FetchKey
     var fetchOffset: Offset
     var maxBytes: Int

@@ -8,7 +8,7 @@ internal import Records
 internal import WireMessages
 
 /// A client that produces single records with `acks=1` to a given node, whether or not that node is the leader.
-final class DirectProducer: @unchecked Sendable {
+final class TargetNodeProducer: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     private let host: SimulatedClientHost
     private var driver: ClientDriver?

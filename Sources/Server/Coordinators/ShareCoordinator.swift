@@ -14,7 +14,7 @@ internal import Wire
 
 /// The share coordinator for one partition of `__share_group_state` during one leader epoch. It drives the
 /// `ShareCoordinatorShard` state machine and executes its effects. Confined to the partition's loop.
-final class ShareStateCoordinator: Coordinator {
+final class ShareCoordinator: Coordinator {
     let key: PartitionKey
     unowned let coordinatorManager: CoordinatorManager
     var context: ShardContext { coordinatorManager.context }
@@ -55,7 +55,7 @@ final class ShareStateCoordinator: Coordinator {
     }
 
     private func activate(_ bytes: Int, _ took: Duration) {
-        coordinatorManager.shareState.metrics.loaded(took: took)
+        coordinatorManager.shareState.metrics.recordLoadTime(took: took)
         context.node.log.info(
             "shareStateLoaded",
             [
@@ -128,7 +128,7 @@ final class ShareStateCoordinator: Coordinator {
         switch append(changes) {
         case .success(let end):
             stateMachine.appended(changes, upTo: end)
-            coordinatorManager.shareState.metrics.wrote(changes.count)
+            coordinatorManager.shareState.metrics.recordWrite(changes.count)
             for change in changes {
                 runtime.commits.recordWrite(change.key.coordinatorKey, upTo: end)
             }
@@ -137,7 +137,7 @@ final class ShareStateCoordinator: Coordinator {
             runtime.commits.wait(for: end) { [weak self] error in
                 guard let self else { return }
                 let now = self.context.loop.now
-                self.coordinatorManager.shareState.metrics.committed(after: now - began, at: now)
+                self.coordinatorManager.shareState.metrics.recordCommitLatency(after: now - began, at: now)
                 self.runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error)
             }
         case .failure(let error):

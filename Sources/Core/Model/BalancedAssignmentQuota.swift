@@ -1,5 +1,5 @@
 /// The quotas for distributing items evenly among members, so that no two members differ by more than one item.
-public struct BalancedQuota: Equatable, Sendable {
+public struct BalancedAssignmentQuota: Equatable, Sendable {
     private let each: Int
     /// The number of members that may still receive one item more than `each`.
     private var extra: Int

@@ -3,7 +3,7 @@ internal import Model
 internal import Telemetry
 
 /// A summary of the partitions whose leadership one metadata update moved away from one broker.
-struct LeaderMoves {
+struct LeaderChangeSummary {
     /// The maximum number of partitions that a log line lists by name.
     static let listedMax = 10
 
@@ -17,11 +17,11 @@ struct LeaderMoves {
     init(from: BrokerID?) { self.from = from }
 
     /// Groups the leader changes in `delta` by previous leader, in ascending order. New partitions are not included.
-    static func all(in delta: MetadataDelta, _ image: MetadataImage) -> [LeaderMoves] {
-        var moves: [BrokerID: LeaderMoves] = [:]
+    static func all(in delta: MetadataDelta, _ image: MetadataImage) -> [LeaderChangeSummary] {
+        var moves: [BrokerID: LeaderChangeSummary] = [:]
         delta.forEachPartition(in: image) { change in
             guard let before = change.before, before.leader != change.after.leader else { return }
-            moves[before.leader ?? .none, default: LeaderMoves(from: before.leader)].add(
+            moves[before.leader ?? .none, default: LeaderChangeSummary(from: before.leader)].add(
                 TopicPartition(change.topic, change.key.partition), of: change.key.topicID,
                 to: change.after.leader)
         }

@@ -6,7 +6,7 @@ import Testing
 @testable import Platform
 
 @Suite("Event loops that share threads")
-struct LoopTeamTests {
+struct EventLoopThreadSharingTests {
     private let (first, second): (RunningLoop, RunningLoop)
 
     init() throws {
@@ -93,8 +93,8 @@ struct LoopTeamTests {
         let (chains, steps) = (32, 2_000)
         @Sendable func step(_ chain: Int, _ left: Int, _ random: PRNG) {
             var random = random
-            let next = random.below(loops.count)
-            let isUrgent = random.below(4) == 0
+            let next = random.nextInt(loops.count)
+            let isUrgent = random.nextInt(4) == 0
             let work: @Sendable () -> Void = { [random] in
                 counts[next].value += 1
                 if left == 0 { done.put(chain) } else { step(chain, left - 1, random) }

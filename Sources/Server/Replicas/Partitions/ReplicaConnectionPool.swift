@@ -5,7 +5,7 @@ internal import Ports
 internal import ServerCore
 
 /// A pool of connections to other replicas, one per broker, opened on first use. Confined to one event loop.
-final class ReplicaConnections {
+final class ReplicaConnectionPool {
     private let context: ShardContext
     private var peers: [BrokerID: PeerConnection] = [:]
 
@@ -25,7 +25,7 @@ final class ReplicaConnections {
             clientID: "broker-\(context.nodeID.rawValue)-repair-\(context.index)",
             loop: context.loop,
             transport: context.node.world.transport,
-            security: context.node.interBrokerSecurity.expecting(replica))
+            security: context.node.interBrokerSecurity.withExpectedNodeID(replica))
         peers[replica] = peer
         return peer
     }

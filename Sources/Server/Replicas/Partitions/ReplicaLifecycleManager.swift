@@ -8,7 +8,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// Opens and removes a shard's replicas as the metadata assigns them, and chooses their log directories.
-package final class ReplicaPlacement: LogReceiver {
+package final class ReplicaLifecycleManager: LoadedLogListener {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
     /// Logs whose name was found in several directories at startup. They stay here until the metadata is known.
@@ -140,7 +140,7 @@ package final class ReplicaPlacement: LogReceiver {
         }
         // The last in-sync replica waits for its lost log instead of starting empty.
         guard assignedDirectory != .lost || !state.isr.contains(context.nodeID) else { return nil }
-        return replicaManager.storage.place(TopicPartition(topic, key.partition))
+        return replicaManager.storage.chooseLogDirectory(TopicPartition(topic, key.partition))
     }
 
     /// Creates a replica that is new on this broker. Its directory is created by the first append.

@@ -1,7 +1,7 @@
 package import Model
 
 /// A listener for the logs that `StartupLogLoader` finds for one shard. All methods are called on that shard's loop.
-package protocol LogReceiver: AnyObject, SendableMetatype {
+package protocol LoadedLogListener: AnyObject, SendableMetatype {
     /// Takes ownership of an opened log.
     func adopt(_ found: LoadedLog)
     /// Records the marker of a move between log directories.

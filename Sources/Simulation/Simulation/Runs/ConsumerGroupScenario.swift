@@ -4,7 +4,7 @@ internal import SimulatedIO
 
 /// The consumer group simulation for one seed. Members join, leave and crash while brokers are killed and paused. After
 /// all faults are healed, all partitions must be assigned and fully consumed within a bounded time.
-public final class ConsumerGroupRun {
+public final class ConsumerGroupScenario {
     /// The rebalance protocol that the members use.
     public enum Kind: String, CaseIterable, Sendable {
         /// Every member revokes all its partitions on each rebalance.
@@ -21,7 +21,7 @@ public final class ConsumerGroupRun {
 
         /// The rebalance protocols that a seed can select. `streams` was added later and is excluded, so existing seeds
         /// keep their histories.
-        static let drawn = allCases.filter { $0 != .streams }
+        static let selectableBySeed = allCases.filter { $0 != .streams }
     }
 
     static let faultTime = Duration.seconds(30)
@@ -46,7 +46,7 @@ public final class ConsumerGroupRun {
     ///   - kind: The members' protocol, or nil to derive it from the seed.
     ///   - recordsTimeline: Whether to record the timeline.
     public init(seed: UInt64, _ kind: Kind? = nil, recordsTimeline: Bool = true) {
-        let kind = kind ?? Kind.drawn[Int(seed % UInt64(Kind.drawn.count))]
+        let kind = kind ?? Kind.selectableBySeed[Int(seed % UInt64(Kind.selectableBySeed.count))]
         self.kind = kind
         var plan = ClusterSpec.combined(3)
         plan.settings = [

@@ -1,8 +1,8 @@
 internal import Model
 
-/// The optional features and faults of a `FaultRun`. Every third seed chooses most of them with a separate random
+/// The optional features and faults of a `FaultInjectionScenario`. Every third seed chooses most of them with a separate random
 /// generator, so adding a feature does not change the histories of the other seeds.
-struct FaultRunFeatures {
+struct FaultInjectionFeatures {
     /// If true, random bits flip on disk and the log scrubber runs continuously.
     private(set) var flipsBits = false
     /// If true, the simulation includes a compacted topic.
@@ -42,16 +42,16 @@ struct FaultRunFeatures {
             return
         }
         var random = PRNG(seed: seed &* 0x9e37_79b9_7f4a_7c15)
-        flipsBits = random.below(2) == 0
-        compacts = random.below(2) == 0
-        hasTwoDirectories = random.below(2) == 0
-        reassigns = random.below(3) == 0
-        losesPowerAfterTruncation = random.below(2) == 0
-        if random.below(2) == 0 { paddingBytes = 1_200 }
-        hasRetention = random.below(2) == 0
-        fetchesFromFollowers = random.below(3) == 0
-        hasZeroRetention = hasRetention && random.below(2) == 0
-        failsCheckpoints = random.below(2) > 0
+        flipsBits = random.nextInt(2) == 0
+        compacts = random.nextInt(2) == 0
+        hasTwoDirectories = random.nextInt(2) == 0
+        reassigns = random.nextInt(3) == 0
+        losesPowerAfterTruncation = random.nextInt(2) == 0
+        if random.nextInt(2) == 0 { paddingBytes = 1_200 }
+        hasRetention = random.nextInt(2) == 0
+        fetchesFromFollowers = random.nextInt(3) == 0
+        hasZeroRetention = hasRetention && random.nextInt(2) == 0
+        failsCheckpoints = random.nextInt(2) > 0
     }
 
     /// The `server.properties` lines that the enabled features require.

@@ -6,7 +6,7 @@ internal import Model
 /// CreateTopics, DeleteTopics and CreatePartitions are not idempotent: the retry of a successful request fails, for
 /// example with TOPIC_ALREADY_EXISTS. The protocol does not identify the request that made a change, so a concurrent
 /// identical change by another client is indistinguishable from an earlier attempt.
-struct TopicChange {
+struct TopicOperationRetryState {
     enum Kind {
         case create
         case delete

@@ -9,7 +9,7 @@ internal import WireMessages
 
 /// The transaction components of one loop: the coordinators of the `__transaction_state` partitions that it leads,
 /// their marker sender, and the routing of requests to the coordinator of any transactional ID.
-package final class ShardTransactions {
+package final class TransactionCoordinatorManager {
     private unowned let coordinatorManager: CoordinatorManager
     private var context: ShardContext { coordinatorManager.context }
     private(set) var coordinators: [PartitionKey: TransactionCoordinator] = [:]
@@ -122,7 +122,7 @@ extension CoordinatorManager {
                 }
             } _: { stateMachine, ticket, time in
                 verifyOnly
-                    ? stateMachine.verify(request, ticket)
+                    ? stateMachine.verifyPartitions(request, ticket)
                     : stateMachine.addPartitions(request, ticket, time: time)
             }
         }

@@ -5,7 +5,7 @@ internal import SimulatedIO
 /// The transaction simulation for one seed. Producers crash and are replaced under the same transactional id while
 /// brokers are killed, paused and isolated. After all faults are healed, each producer must commit a transaction to all
 /// partitions, and all committed records must be read.
-public final class TransactionRun {
+public final class TransactionScenario {
     static let faultTime = Duration.seconds(20)
     static let convergenceTimeout = Duration.seconds(60)
     static let producerCount = 4

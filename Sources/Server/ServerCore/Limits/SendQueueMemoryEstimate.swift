@@ -5,11 +5,11 @@ public import Ports
 ///
 /// The estimate differs from the number of unsent bytes. Records that are sent from files hold no memory, a small
 /// response holds a whole buffer, and a partly sent response holds all of its memory.
-public struct UnreadResponses: Sendable {
+public struct SendQueueMemoryEstimate: Sendable {
     /// The memory of a response in addition to its bytes: unused buffer capacity and object headers.
     static let responseOverhead = 512
     /// The memory overhead in bytes of each chunk of a response in the send queue.
-    static let pieceOverhead = 128
+    static let chunkOverhead = 128
 
     /// Groups of consecutive responses, oldest first, with the stream position at which each group ends.
     private var older: [(end: Int, memory: Int)] = []
@@ -24,7 +24,7 @@ public struct UnreadResponses: Sendable {
 
     /// Returns the estimated memory in bytes that the chunks of one response hold.
     public static func memory(of pieces: [OutgoingChunk]) -> Int {
-        var total = responseOverhead + pieces.count * pieceOverhead
+        var total = responseOverhead + pieces.count * chunkOverhead
         var index = 0
         while index < pieces.count {
             if case .bytes(let bytes) = pieces[index] { total += bytes.count }

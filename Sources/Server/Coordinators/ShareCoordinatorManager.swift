@@ -7,10 +7,10 @@ internal import ShareState
 internal import WireMessages
 
 /// The share coordinators of one loop: one for each partition of `__share_group_state` that the loop leads.
-final class ShardShareCoordinators {
+final class ShareCoordinatorManager {
     private unowned let coordinatorManager: CoordinatorManager
     private var context: ShardContext { coordinatorManager.context }
-    private(set) var coordinators: [PartitionKey: ShareStateCoordinator] = [:]
+    private(set) var coordinators: [PartitionKey: ShareCoordinator] = [:]
     let metrics: ShareStateMetrics
 
     init(_ coordinatorManager: CoordinatorManager) {
@@ -21,13 +21,13 @@ final class ShardShareCoordinators {
     /// Recomputes the share coordinator gauges. Called once a second.
     func updateGauges() { metrics.updateGauges(inOrder) }
 
-    private var inOrder: [ShareStateCoordinator] {
+    private var inOrder: [ShareCoordinator] {
         coordinators.values.sorted { $0.key.partition < $1.key.partition }
     }
 
     func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
         leadershipEnded(partition)
-        let coordinator = ShareStateCoordinator(
+        let coordinator = ShareCoordinator(
             partition, epoch: epoch, coordinatorManager: coordinatorManager)
         coordinators[partition.key] = coordinator
         coordinator.begin(at: partition)
