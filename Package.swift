@@ -10,14 +10,14 @@ enum Optimization {
     case speed
     /// The default. It compiles faster than `speed`, and no other module compiles its functions again.
     case size
-    /// No optimization, for tools that send a few requests and print the result.
+    /// No optimization, for code that runs once per command or configuration change.
     case buildTime
 
     var flags: [String] {
         switch self {
         case .speed: ["-cross-module-optimization"]
-        case .size: ["-Osize", "-disable-cmo"]
-        case .buildTime: ["-Onone", "-assert-config", "Release"]
+        case .size: ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
+        case .buildTime: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
     }
 }
@@ -116,7 +116,7 @@ let formats: [Target] = [
     module(
         "SASL", in: "Formats",
         uses: ["Bytes", "Model", "TextFormats", "Wire", "WireMessages", "Cryptography"]),
-    module("Configuration", in: "Formats", uses: ["Model", "TextFormats"]),
+    module("Configuration", in: "Formats", uses: ["Model", "TextFormats"], optimize: .buildTime),
     module("Telemetry", in: "Formats", uses: ["Bytes", "Model", "TextFormats"], optimize: .speed),
 ]
 
@@ -286,7 +286,7 @@ let tools: [Target] = [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "InternalRecords", "Compression",
             "Records", "Cryptography", "Configuration", "Metadata", "LogStorage", "Platform",
             "Networking", "ToolIO", "ToolKit",
-        ]),
+        ], optimize: .buildTime),
     module(
         "NodeTools", in: "Tools",
         uses: [

@@ -82,7 +82,9 @@ public final class Consumer: Sendable {
 
     /// Like `poll`, but returns one non-empty array per fetched chunk. Decoding stops at a corrupt batch; if records
     /// precede that batch, they are returned and the next poll throws.
-    fileprivate func pollRecordsByChunk(timeout: Duration) async throws(ClientError) -> [[ConsumerRecord]] {
+    fileprivate func pollRecordsByChunk(timeout: Duration) async throws(ClientError)
+        -> [[ConsumerRecord]]
+    {
         let chunks = try await pollChunks(timeout: timeout)
         var runs: [[ConsumerRecord]] = []
         for (index, chunk) in chunks.enumerated() {

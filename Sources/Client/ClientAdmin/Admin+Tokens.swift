@@ -107,7 +107,9 @@ extension Admin {
     }
 
     /// Splits a principal such as `User:ann` into its type and name.
-    private static func splitPrincipal(_ principal: Identifier) -> (type: Identifier, name: Identifier) {
+    private static func splitPrincipal(_ principal: Identifier) -> (
+        type: Identifier, name: Identifier
+    ) {
         (principal.principalType, principal.principalName)
     }
 

@@ -40,7 +40,8 @@ extension Admin {
         var changes: [Identifier: TopicOperationRetryState] = [:]
         let tracked = validateOnly ? [] : topics.map(\.name)
         try await retrying("creating topics") { limit throws(ClientError) -> Void in
-            let remaining = try await loadInitialTopicStates(.create, of: tracked, in: &changes, within: limit)
+            let remaining = try await loadInitialTopicStates(
+                .create, of: tracked, in: &changes, within: limit)
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(
                 request, to: .controller, versions: versions, within: remaining)
@@ -68,7 +69,10 @@ extension Admin {
         guard changes.isEmpty, !names.isEmpty else { return limit }
         let start = await now()
         let fetchTopicStates = try await fetchTopicStates(of: names, within: limit)
-        for name in names { changes[name] = TopicOperationRetryState(kind, before: fetchTopicStates[name] ?? .unknown) }
+        for name in names {
+            changes[name] = TopicOperationRetryState(
+                kind, before: fetchTopicStates[name] ?? .unknown)
+        }
         return max(limit - (await now() - start), .milliseconds(1))
     }
 
@@ -92,7 +96,9 @@ extension Admin {
         var fetchTopicStates: [Identifier: TopicOperationRetryState.TopicState] = [:]
         for topic in response.message.topics {
             guard let name = topic.name else { continue }
-            if topic.errorCode == .none { fetchTopicStates[name] = .partitions(topic.partitions.count) }
+            if topic.errorCode == .none {
+                fetchTopicStates[name] = .partitions(topic.partitions.count)
+            }
             if topic.errorCode == .unknownTopicOrPartition { fetchTopicStates[name] = .absent }
         }
         return fetchTopicStates
@@ -140,7 +146,8 @@ extension Admin {
         var changes: [Identifier: TopicOperationRetryState] =
             names.isEmpty ? ["": TopicOperationRetryState(.delete, before: .unknown)] : [:]
         let missing = try await retrying(operation) { limit throws(ClientError) -> ClientError? in
-            let remaining = try await loadInitialTopicStates(.delete, of: names, in: &changes, within: limit)
+            let remaining = try await loadInitialTopicStates(
+                .delete, of: names, in: &changes, within: limit)
             var request = request
             request.timeoutMs = Self.serverTimeout(remaining)
             let response = try await send(

@@ -126,7 +126,9 @@ extension ClientStateMachine {
 
     /// Sets whether a listener handles `rebalanced` effects. If so, partition revocation waits for
     /// `rebalanceListenerFinished`.
-    public mutating func setHasRebalanceListener(_ isListening: Bool) { group?.isListening = isListening }
+    public mutating func setHasRebalanceListener(_ isListening: Bool) {
+        group?.isListening = isListening
+    }
 
     /// Records that the rebalance listener has handled the last event.
     public mutating func rebalanceListenerFinished() {

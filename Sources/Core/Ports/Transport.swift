@@ -154,8 +154,8 @@ public protocol ConnectionHandler: AnyObject {
     /// Called with the received frames, in order and without their length prefix. The frames are slices of the read
     /// buffer, so use `detached()` to retain a small one for long.
     func received(_ frames: [SharedBytes], on connection: any Connection)
-    /// Called when a frame longer than `Framing.largeFrameThreshold` has started to arrive but is incomplete. No more of it is
-    /// read while reading is paused with `setReading`.
+    /// Called when a frame longer than `Framing.largeFrameThreshold` has started to arrive but is incomplete. No more
+    /// of it is read while reading is paused with `setReading`.
     func frameStarted(frameOf byteCount: Int, on connection: any Connection)
     /// Called when the kernel has accepted all data that `send` had to queue.
     func drained(_ connection: any Connection)

@@ -33,13 +33,19 @@ public enum GroupOverrides {
                 allowed: "unset, because dead-letter queues are not supported yet")
         }
         guard let number = Int(value) else { return value }
-        if let boundSettingName = boundSettingName("min", of: name), number < broker.int(boundSettingName) {
+        if let boundSettingName = boundSettingName("min", of: name),
+            number < broker.int(boundSettingName)
+        {
             throw ConfigError(
-                name, value: value, allowed: "at least \(boundSettingName), \(broker.int(boundSettingName))")
+                name, value: value,
+                allowed: "at least \(boundSettingName), \(broker.int(boundSettingName))")
         }
-        if let boundSettingName = boundSettingName("max", of: name), number > broker.int(boundSettingName) {
+        if let boundSettingName = boundSettingName("max", of: name),
+            number > broker.int(boundSettingName)
+        {
             throw ConfigError(
-                name, value: value, allowed: "at most \(boundSettingName), \(broker.int(boundSettingName))")
+                name, value: value,
+                allowed: "at most \(boundSettingName), \(broker.int(boundSettingName))")
         }
         return value
     }
@@ -90,8 +96,12 @@ public enum GroupOverrides {
 
     private static func capped(_ name: String, _ text: String, _ broker: BrokerSettings) -> String {
         guard var number = Int(text) else { return text }
-        if let boundSettingName = boundSettingName("min", of: name) { number = max(number, broker.int(boundSettingName)) }
-        if let boundSettingName = boundSettingName("max", of: name) { number = min(number, broker.int(boundSettingName)) }
+        if let boundSettingName = boundSettingName("min", of: name) {
+            number = max(number, broker.int(boundSettingName))
+        }
+        if let boundSettingName = boundSettingName("max", of: name) {
+            number = min(number, broker.int(boundSettingName))
+        }
         return String(number)
     }
 

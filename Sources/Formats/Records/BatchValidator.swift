@@ -81,7 +81,8 @@ public enum BatchValidator {
             let size = Int(length) + RecordBatchHeader.lengthPrefix
             guard size <= payload.count else { return error }
             let computed = payload.crc32c(RecordBatchHeader.FieldOffset.attributes..<size)
-            return rebuildIfNeeded == computed ? error : .crcMismatch(stored: rebuildIfNeeded, computed: computed)
+            return rebuildIfNeeded == computed
+                ? error : .crcMismatch(stored: rebuildIfNeeded, computed: computed)
         case .truncated, .tooSmall, .unsupportedMagic, .crcMismatch, .malformedRecord,
             .trailingBytes, .compression, .malformedControlRecord:
             return error

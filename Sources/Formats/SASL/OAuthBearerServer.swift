@@ -16,7 +16,9 @@ struct OAuthBearerServer: Sendable {
         _ message: SharedBytes, _ context: SASLServerContext
     ) throws(ServerAuthenticationError) -> SASLServerExchange.Step {
         if let pendingError { throw pendingError }
-        guard let text = message.utf8, let (authorizationID, token) = Self.parseInitialResponse(of: text) else {
+        guard let text = message.utf8,
+            let (authorizationID, token) = Self.parseInitialResponse(of: text)
+        else {
             throw ServerAuthenticationError(
                 cause: "the client sent a malformed OAUTHBEARER message")
         }
@@ -42,7 +44,9 @@ struct OAuthBearerServer: Sendable {
     }
 
     /// Parses `n,a=ann,^Aauth=Bearer token^A^A`. Pairs other than `auth` are SASL extensions and are ignored.
-    private static func parseInitialResponse(of text: String) -> (authorizationID: String, token: Substring)? {
+    private static func parseInitialResponse(of text: String) -> (
+        authorizationID: String, token: Substring
+    )? {
         let fields = text.split(separator: separator, omittingEmptySubsequences: false)
         guard fields.count >= 4, fields.suffix(2).allSatisfy(\.isEmpty) else { return nil }
         let header = fields[0].split(separator: ",", omittingEmptySubsequences: false)

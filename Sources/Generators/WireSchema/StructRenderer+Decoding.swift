@@ -30,7 +30,9 @@ extension StructRenderer {
     }
 
     /// Returns an expression that selects the nullable or the non-nullable read, depending on the version.
-    private func readExpressionForVersion(_ field: Field, _ nullable: String, _ plain: String) -> String {
+    private func readExpressionForVersion(_ field: Field, _ nullable: String, _ plain: String)
+        -> String
+    {
         switch nullability(field) {
         case "true": nullable
         case "false": plain

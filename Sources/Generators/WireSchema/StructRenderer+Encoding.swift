@@ -26,7 +26,8 @@ extension StructRenderer {
             code.when(test) { encode(field, isTagged: false, to: "writer", &$0) }
             guard rejectsValue else { return }
             // Do not reject the value in versions where the field is tagged. The tagged section writes it later.
-            let absent = field.tag.flatMap { absenceCondition($0.versions).map { " && \($0)" } } ?? ""
+            let absent =
+                field.tag.flatMap { absenceCondition($0.versions).map { " && \($0)" } } ?? ""
             if field.tag != nil, absent.isEmpty { return }
             code.otherwise("else if \(differsFromDefault(field))\(absent)", rejection)
         } else if rejectsValue, let test = absenceCondition(field.versions) {

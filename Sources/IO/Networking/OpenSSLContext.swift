@@ -210,7 +210,8 @@ private struct KeyStoreSource {
             (isPEM, self.password) = (false, password)
             guard !bytes.starts(with: Array("-----BEGIN".utf8)) else {
                 throw TLSError(
-                    "\(path) is in PEM format. Set ssl.keystore.type or ssl.truststore.type to PEM.")
+                    "\(path) is in PEM format. Set ssl.keystore.type or ssl.truststore.type to PEM."
+                )
             }
             guard !Self.oldFormats.contains(Array(bytes.prefix(4))) else {
                 throw TLSError(

@@ -80,7 +80,9 @@ extension TCPConnection {
     }
 
     private func readOnce() {
-        guard let raw = socket?.raw else { preconditionFailure("the open connection has no socket") }
+        guard let raw = socket?.raw else {
+            preconditionFailure("the open connection has no socket")
+        }
         // SAFETY: `prepare` returns pointers into the unshared parts of buffers that the reader and the loop own. The
         // kernel writes only within those parts.
         let parts = unsafe network.parts

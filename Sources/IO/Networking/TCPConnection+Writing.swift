@@ -114,7 +114,9 @@ extension TCPConnection {
     }
 
     private func sendBytes() -> Int {
-        guard let raw = socket?.raw else { preconditionFailure("the open connection has no socket") }
+        guard let raw = socket?.raw else {
+            preconditionFailure("the open connection has no socket")
+        }
         // SAFETY: the queue holds the blocks until `advance`; the kernel only reads.
         let parts = unsafe network.parts
         let (count, size, moreFollows) = unsafe queue.gather(

@@ -18,8 +18,8 @@ struct ClosableReferenceCount: ~Copyable, Sendable {
         return before < Self.closed
     }
 
-    /// Releases a reference. It must be called even if `tryAcquire` returned false. Returns true if the caller must release
-    /// the resource.
+    /// Releases a reference. It must be called even if `tryAcquire` returned false. Returns true if the caller must
+    /// release the resource.
     func release() -> Bool {
         let after = state.wrappingSubtract(1, ordering: .acquiringAndReleasing).newValue
         return after == Self.closed && claimCleanup()

@@ -10,12 +10,13 @@ internal import Synchronization
 /// once, after waking. Tasks and timers scheduled for "now" during an iteration run in the next one, so every iteration
 /// terminates. A trap in a task terminates the process, because a loop with corrupt state must not serve requests.
 ///
-/// **Loops can share threads (`sharesThreads`).** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
-/// that task on its own thread while acting as the target loop. This is cheaper than switching between two threads. If
-/// the sender has more work, it wakes the target and both loops run in parallel.
+/// **Loops can share threads (`sharesThreads`).** If a loop posts a task to a sleeping loop and is otherwise idle, it
+/// runs that task on its own thread while acting as the target loop. This is cheaper than switching between two
+/// threads. If the sender has more work, it wakes the target and both loops run in parallel.
 public final class EpollLoop: EventLoop, @unchecked Sendable {
     // SAFETY: only the thread that holds the `iterationLock` lock accesses the mutable state below (asserted by
-    // `preconditionOnLoop`). The exceptions are `taskQueue`, `owner` and `thread`, which have their own synchronization.
+    // `preconditionOnLoop`). The exceptions are `taskQueue`, `owner` and `thread`, which have their own
+    // synchronization.
 
     /// The maximum number of rounds of end-of-iteration tasks before the loop polls for events again. These tasks can
     /// schedule further end-of-iteration tasks.
@@ -58,8 +59,8 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
 
     /// Creates a loop without starting it. Tasks can be posted before it starts.
     ///
-    /// - Parameter sharesThreads: Whether this loop and other loops created with this flag may run each other's tasks. A
-    ///   slow task on one of them can then delay the others.
+    /// - Parameter sharesThreads: Whether this loop and other loops created with this flag may run each other's tasks.
+    ///   A slow task on one of them can then delay the others.
     public init(name: String, sharesThreads: Bool = false) throws(Errno) {
         self.name = name
         self.sharesThreads = sharesThreads

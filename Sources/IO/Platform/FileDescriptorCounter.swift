@@ -20,7 +20,8 @@ public enum FileDescriptorCounter {
         return pressureAtCurrentLimit
     }
 
-    /// The descriptor availability under the kernel's current limit. Unlike `pressure`, it also detects a lowered limit.
+    /// The descriptor availability under the kernel's current limit. Unlike `pressure`, it also detects a lowered
+    /// limit.
     public static var pressureAtCurrentLimit: FileDescriptorPressure {
         // A negative result means that there is no limit.
         let result = Int(martlet_descriptor_limit())

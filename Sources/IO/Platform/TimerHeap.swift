@@ -58,9 +58,11 @@ struct TimerHeap {
         remove(at: slots[slot].heapIndex)
     }
 
-    /// Removes and returns the earliest timer's task if it has expired and its sequence number is below `nextSequenceNumber`.
+    /// Removes and returns the earliest timer's task if it has expired and its sequence number is below
+    /// `nextSequenceNumber`.
     mutating func popDue(at now: Instant, before nextSequenceNumber: UInt64) -> LoopTask? {
-        guard let first = heap.first, first.deadline <= now, first.sequence < nextSequenceNumber else {
+        guard let first = heap.first, first.deadline <= now, first.sequence < nextSequenceNumber
+        else {
             return nil
         }
         return remove(at: 0)

@@ -48,7 +48,9 @@ final class EndOffsetClient {
             let backoff = Self.backoffMin.doubled(failures, upTo: Self.backoffMax)
             self.context.loop.scheduleTimer(at: self.context.loop.now + backoff) { [weak self] in
                 guard let self else { return done(all) }
-                self.fetchEndOffsets(retriable, failures: failures + 1) { done(all.merging($0) { $1 }) }
+                self.fetchEndOffsets(retriable, failures: failures + 1) {
+                    done(all.merging($0) { $1 })
+                }
             }
         }
         let leaders = byLeader.sorted { $0.key < $1.key }
@@ -82,12 +84,13 @@ final class EndOffsetClient {
         _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
     ) {
         let items = partitions.map { key in
-            PartitionQuery<OffsetLookup.PartitionLookup, OffsetLookup.PartitionLookupResult>.KeyedQuery(
-                key: key,
-                query: .init(
-                    index: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest,
-                    currentLeaderEpoch: .none, reader: .consumer(readCommitted: false, at: nil),
-                    version: Self.versions.upperBound))
+            PartitionQuery<OffsetLookup.PartitionLookup, OffsetLookup.PartitionLookupResult>
+                .KeyedQuery(
+                    key: key,
+                    query: .init(
+                        index: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest,
+                        currentLeaderEpoch: .none, reader: .consumer(readCommitted: false, at: nil),
+                        version: Self.versions.upperBound))
         }
         PartitionQuery.run(on: coordinatorManager.replicaManager, items, readsHighWatermark: true) {
             query in

@@ -137,7 +137,8 @@ final class ShareCoordinator: Coordinator {
             runtime.commits.wait(for: end) { [weak self] error in
                 guard let self else { return }
                 let now = self.context.loop.now
-                self.coordinatorManager.shareState.metrics.recordCommitLatency(after: now - began, at: now)
+                self.coordinatorManager.shareState.metrics.recordCommitLatency(
+                    after: now - began, at: now)
                 self.runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error)
             }
         case .failure(let error):

@@ -28,7 +28,9 @@ final class ShareStateMetrics {
 
     func recordWrite(_ count: Int) { writes.add(Int64(count)) }
 
-    func recordCommitLatency(after time: Duration, at now: Instant) { writeTime.record(time, at: now) }
+    func recordCommitLatency(after time: Duration, at now: Instant) {
+        writeTime.record(time, at: now)
+    }
 
     /// Recomputes the gauges. Called once a second.
     func updateGauges(_ coordinators: [ShareCoordinator]) {

@@ -151,7 +151,8 @@ package final class ClientConnection: ConnectionHandler {
             isStartingLastRequest = index == frames.count - 1
             startRequest(frame)
             isExpensive =
-                connection.loop.clock.nanoseconds - startedAt.nanoseconds >= Self.requestTimeSliceNanoseconds
+                connection.loop.clock.nanoseconds - startedAt.nanoseconds
+                >= Self.requestTimeSliceNanoseconds
         }
         updateFlowControl()
     }

@@ -29,7 +29,9 @@ final class ShareMetrics {
     }
 
     func recordAcknowledgement(_ acknowledgement: ShareAcknowledgement) {
-        acknowledgement.forEachCount { type, updateGauges in acknowledgements[type]?.add(updateGauges) }
+        acknowledgement.forEachCount { type, updateGauges in
+            acknowledgements[type]?.add(updateGauges)
+        }
     }
 
     func lockTimedOut() { timeouts.add() }

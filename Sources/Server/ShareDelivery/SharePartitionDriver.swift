@@ -384,11 +384,16 @@ final class SharePartitionDriver {
     /// Wakes the next parked fetch if records are available and no other fetch holds the `ShareWakeupToken`.
     private func wake() {
         guard !queue.isEmpty, !isEnded, isAcquirable else { return }
-        if let activeWakeupToken, context.loop.now - activeWakeupToken.at < Self.wakeupTokenTimeout { return }
+        if let activeWakeupToken, context.loop.now - activeWakeupToken.at < Self.wakeupTokenTimeout
+        {
+            return
+        }
         guard let next = queue.next(after: changeCount) else { return }
         wakeupTokenCount += 1
         activeWakeupToken = (wakeupTokenCount, context.loop.now)
-        next.fire(ShareWakeupToken(partition: LoopBound(self, on: context.loop), number: wakeupTokenCount))
+        next.fire(
+            ShareWakeupToken(partition: LoopBound(self, on: context.loop), number: wakeupTokenCount)
+        )
     }
 
     func wakeupTokenReleased(_ number: UInt64) {

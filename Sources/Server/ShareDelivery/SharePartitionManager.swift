@@ -124,7 +124,9 @@ package final class SharePartitionManager {
         return driver
     }
 
-    private func sortedByPartition(_ some: [PartitionKey: SharePartitionDriver]?) -> [SharePartitionDriver] {
+    private func sortedByPartition(_ some: [PartitionKey: SharePartitionDriver]?)
+        -> [SharePartitionDriver]
+    {
         (some ?? [:]).values.sorted { $0.partition.name < $1.partition.name }
     }
 
@@ -164,7 +166,9 @@ package final class SharePartitionManager {
     package func settingsChanged(of group: Identifier? = nil) {
         if let group { settings[group] = nil } else { settings = [:] }
         for group in group.map({ [$0] }) ?? groups.keys.sorted() {
-            for driver in sortedByPartition(groups[group]) { driver.settingsChanged(settings(of: group)) }
+            for driver in sortedByPartition(groups[group]) {
+                driver.settingsChanged(settings(of: group))
+            }
         }
     }
 

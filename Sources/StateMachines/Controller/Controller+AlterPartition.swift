@@ -47,7 +47,8 @@ extension Controller {
         for alteration in alterations {
             results.append(
                 ISRChangeResult(
-                    key: alteration.key, outcome: applyISRChange(alteration, by: leader, in: &draft)))
+                    key: alteration.key, outcome: applyISRChange(alteration, by: leader, in: &draft)
+                ))
         }
         return ControllerResult(draft.records, results)
     }

@@ -86,7 +86,8 @@ extension Controller {
             draft.records, elections == 0 ? .nothing : .electedUncleanly(elections: elections))
     }
 
-    private mutating func electPreferredLeaders(now: Instant) -> ControllerResult<TimerTaskOutcome> {
+    private mutating func electPreferredLeaders(now: Instant) -> ControllerResult<TimerTaskOutcome>
+    {
         var draft = draft
         let before = draft.image
         before.forEachPartition { topic, key, partition in

@@ -72,7 +72,8 @@ extension Controller {
         let key = PartitionKey(topic.id, name.partition)
         var change = draft.change(of: partition, key, in: name.topic)
         if let target = request.target {
-            try startReassignment(target, of: partition, mayChangeFactor: mayChangeFactor, &change, draft)
+            try startReassignment(
+                target, of: partition, mayChangeFactor: mayChangeFactor, &change, draft)
         } else {
             try cancelReassignment(partition, name, &change, draft)
         }

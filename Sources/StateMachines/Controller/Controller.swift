@@ -6,9 +6,9 @@ public import Model
 /// The state machine of an active or standby controller. It corresponds to Kafka's `QuorumController`.
 ///
 /// **Decide, check, append, accept.** An operation returns records and a response without changing the image. The
-/// driver validates the records with `check`, appends them to the metadata log and passes them to `applyAppendedRecords`. That
-/// updates the uncommitted image, so the next operation sees them. The driver sends the response once the high
-/// watermark has passed the records.
+/// driver validates the records with `check`, appends them to the metadata log and passes them to
+/// `applyAppendedRecords`. That updates the uncommitted image, so the next operation sees them. The driver sends the
+/// response once the high watermark has passed the records.
 ///
 /// **Committed state.** Every controller also replays the committed log. A standby can therefore become active as soon
 /// as it is elected. A controller that loses leadership reverts to the committed image, wherever the log is truncated.

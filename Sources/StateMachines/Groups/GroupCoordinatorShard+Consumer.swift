@@ -200,7 +200,10 @@ extension GroupCoordinatorShard {
             consumers.sessions.cancelRebalanceTimeout(
                 GroupMemberKey(group: group.id, member: member.id))
             context.write(
-                [ConsumerGroupRecordFactory.currentAssignmentRecord(group.id, member.afterTemporaryLeave())],
+                [
+                    ConsumerGroupRecordFactory.currentAssignmentRecord(
+                        group.id, member.afterTemporaryLeave())
+                ],
                 then: .reply(ticket, .heartbeat(reply)))
             return
         }
@@ -222,7 +225,9 @@ extension GroupCoordinatorShard {
             return
         }
         var draft = ConsumerGroupDraft(group)
-        for member in removed { draft.add(ConsumerGroupRecordFactory.memberTombstones(group.id, member)) }
+        for member in removed {
+            draft.add(ConsumerGroupRecordFactory.memberTombstones(group.id, member))
+        }
         draft.removeUnusedPatterns()
         draft.bumpEpoch(image, &context)
         let last = removed.last ?? ""

@@ -24,7 +24,9 @@ extension GroupCoordinatorShard {
         shares.taskStarted(task, context)
         var states = group.states
         states.beginInitializing(missing, image)
-        return (.share(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states)), task)
+        return (
+            .share(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states)), task
+        )
     }
 
     /// Handles the share coordinators' responses to a request to initialize or delete share state.
@@ -65,7 +67,9 @@ extension GroupCoordinatorShard {
         }
         var draft = ShareGroupDraft(group)
         let states = group.states.applyingOutcome(by: task, failures)
-        if states != group.states { draft.add(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states)) }
+        if states != group.states {
+            draft.add(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states))
+        }
         draft.bumpEpochIfChanged(image, &context)
         reportRebalance(draft.group, .topicsChanged, "", &context)
         completeTask(task, failures, draft.records, &context)
@@ -143,7 +147,8 @@ extension GroupCoordinatorShard {
             purpose: .groupDeletion(ticket), number: shares.nextTaskNumber())
         shares.taskStarted(task, context)
         context.write(
-            [.share(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states))], then: .shareStates(task))
+            [.share(ShareGroupRecordFactory.statePartitionMetadataRecord(group.id, states))],
+            then: .shareStates(task))
     }
 
     private mutating func writeShareGroupTombstones(
@@ -165,7 +170,8 @@ extension GroupCoordinatorShard {
             var states = group.states
             states.remove(topics)
             guard states != group.states else { continue }
-            context.write([.share(ShareGroupRecordFactory.statePartitionMetadataRecord(id, states))])
+            context.write([.share(ShareGroupRecordFactory.statePartitionMetadataRecord(id, states))]
+            )
         }
     }
 }

@@ -213,7 +213,11 @@ extension GroupCoordinatorShard {
         }
         streams.sessions.cancelRebalanceTimeout(GroupMemberKey(group: group.id, member: member.id))
         context.write(
-            [.streams(StreamsGroupRecordFactory.currentAssignmentRecord(group.id, member.afterTemporaryLeave()))],
+            [
+                .streams(
+                    StreamsGroupRecordFactory.currentAssignmentRecord(
+                        group.id, member.afterTemporaryLeave()))
+            ],
             then: .reply(ticket, .streams(reply)))
     }
 

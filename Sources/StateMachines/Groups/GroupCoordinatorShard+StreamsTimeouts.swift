@@ -94,7 +94,8 @@ extension GroupCoordinatorShard {
                 topics?.contains(where: group.topics.contains) != false
             else { continue }
             streams.invalidateTopology(of: id)
-            guard !group.members.isEmpty, let plan = streams.configuredTopology(of: id, image, at: context.now),
+            guard !group.members.isEmpty,
+                let plan = streams.configuredTopology(of: id, image, at: context.now),
                 plan.validatedEpoch != group.validatedEpoch
                     || group.hash(of: image) != group.metadataHash
             else { continue }

@@ -41,11 +41,14 @@ extension SharePartition {
         guard !inFlightBatches.isEmpty else { throw .notAcquired }
         guard range.upperBound <= endOffset else { throw .unknownRecords }
         var index = inFlightBatches.index(from: max(range.lowerBound, startOffset))
-        guard index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound else {
+        guard index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound
+        else {
             throw .notAcquired
         }
-        while index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound {
-            guard case .acquired(let lock) = inFlightBatches.all[index].state, lock.member == member else {
+        while index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound
+        {
+            guard case .acquired(let lock) = inFlightBatches.all[index].state, lock.member == member
+            else {
                 throw .notAcquired
             }
             index += 1

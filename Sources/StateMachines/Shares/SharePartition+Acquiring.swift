@@ -60,7 +60,9 @@ extension SharePartition {
         var from = range.lowerBound
         while from < range.upperBound, acquisition.hasCapacity {
             let index = inFlightBatches.index(from: from)
-            guard index < inFlightBatches.all.count, inFlightBatches.all[index].first < range.upperBound else { return }
+            guard index < inFlightBatches.all.count,
+                inFlightBatches.all[index].first < range.upperBound
+            else { return }
             let run = inFlightBatches.all[index]
             from = max(from, run.first)
             let end = min(run.end, range.upperBound)
@@ -105,7 +107,8 @@ extension SharePartition {
         let capacity = min(Int64(settings.inFlightMax), Self.inFlightRecordsMax) - inFlight
         guard capacity > 0, !acquisition.hasSuspects else { return acquisition.close() }
         var count = min(
-            range.upperBound - range.lowerBound, acquisition.capacity, Self.inFlightRecordsMax - inFlight)
+            range.upperBound - range.lowerBound, acquisition.capacity,
+            Self.inFlightRecordsMax - inFlight)
         if acquisition.isStrict { count = min(count, capacity) }
         let end = range.lowerBound + count
         if inFlightBatches.isEmpty { startOffset = range.lowerBound }

@@ -70,7 +70,9 @@ extension SharePartition {
 
     func assertInvariants() {
         assert(startOffset <= endOffset, "the start offset must not exceed the end offset")
-        assert((startOffset == endOffset) == inFlightBatches.isEmpty, "in-flight records must be tracked")
+        assert(
+            (startOffset == endOffset) == inFlightBatches.isEmpty,
+            "in-flight records must be tracked")
         assert(inFlightBatches.all.first.map { !$0.isFinished && $0.first == startOffset } ?? true)
         assert(inFlightBatches.all.last.map { $0.end <= endOffset } ?? true)
         assert(inFlightBatches.areInOrder, "in-flight batches must be sorted and merged")

@@ -93,8 +93,11 @@ public struct SharePartition: Sendable {
     public var nextOffset: Offset {
         mutating get {
             var index = inFlightBatches.index(from: searchFrom)
-            while index < inFlightBatches.all.count, !inFlightBatches.all[index].isAvailable { index += 1 }
-            searchFrom = index < inFlightBatches.all.count ? inFlightBatches.all[index].first : endOffset
+            while index < inFlightBatches.all.count, !inFlightBatches.all[index].isAvailable {
+                index += 1
+            }
+            searchFrom =
+                index < inFlightBatches.all.count ? inFlightBatches.all[index].first : endOffset
             return searchFrom
         }
     }

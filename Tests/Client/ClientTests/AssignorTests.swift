@@ -206,7 +206,8 @@ struct AssignorTests {
     @Test func `decoding random bytes as a subscription or assignment never traps`() {
         var random = PRNG(seed: 11)
         for _ in 0..<3_000 {
-            let bytes = (0..<random.nextInt(60)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            let bytes = (0..<random.nextInt(60)).map { _ in UInt8(truncatingIfNeeded: random.next())
+            }
             for assignor in [Assignor.sticky, .cooperativeSticky] {
                 do {
                     _ = try ConsumerProtocol.member(

@@ -61,7 +61,9 @@ struct ClientAuthenticationTests {
         #expect(harness.callResults[id] == .some(nil))
     }
 
-    @Test func `an authentication failure fails the request immediately and reports the reason`() throws {
+    @Test func `an authentication failure fails the request immediately and reports the reason`()
+        throws
+    {
         var harness = ClientTestHarness(ClientTestHarness.Cluster(), configuration: Self.ann)
         let id = try sendCall(&harness)
         var rejection = SaslHandshakeResponse()

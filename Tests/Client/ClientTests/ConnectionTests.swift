@@ -62,7 +62,8 @@ struct ConnectionTests {
         #expect(harness.connectCount < 40, "connection attempts must back off")
     }
 
-    @Test func `a request fails as unresponsive when the server accepts connections but hangs`() throws
+    @Test func `a request fails as unresponsive when the server accepts connections but hangs`()
+        throws
     {
         var cluster = ClientTestHarness.Cluster()
         cluster.hanging = [1]
@@ -179,7 +180,8 @@ struct ConnectionTests {
             harness.callResults[id] == .unsupportedVersion(api: "DescribeCluster", peer: "h:9001"))
     }
 
-    @Test func `a request fails immediately when a broker client connects to a controller listener`()
+    @Test
+    func `a request fails immediately when a broker client connects to a controller listener`()
         throws
     {
         var cluster = ClientTestHarness.Cluster()
@@ -210,7 +212,8 @@ struct ConnectionTests {
     }
 
     /// A killed container's address disappears: connection attempts get no TCP reset, and DNS lookups are slow too.
-    @Test func `the client tries another bootstrap server when a connection attempt stalls`() throws {
+    @Test func `the client tries another bootstrap server when a connection attempt stalls`() throws
+    {
         for missing: Set<BrokerID> in [[1, 2], [1, 3], [2, 3]] {
             var cluster = ClientTestHarness.Cluster()
             cluster.stalled = missing

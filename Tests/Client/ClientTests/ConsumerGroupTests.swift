@@ -24,7 +24,8 @@ struct ConsumerGroupTests {
         return harness
     }
 
-    @Test func `a member's first heartbeat has all fields and later ones only the changed fields`() throws
+    @Test func `a member's first heartbeat has all fields and later ones only the changed fields`()
+        throws
     {
         var harness = try makeHarness { $0.remoteAssignor = "range" }
         let join = try harness.respondToConsumerGroupHeartbeat(epoch: 4, assigned: [0, 1])

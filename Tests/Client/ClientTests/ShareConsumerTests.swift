@@ -205,7 +205,8 @@ struct ShareConsumerTests {
 
     // MARK: Acknowledging
 
-    @Test func `a share consumer in explicit mode sends each record's acknowledgement type`() throws {
+    @Test func `a share consumer in explicit mode sends each record's acknowledgement type`() throws
+    {
         var harness = ClientTestHarness.share { $0.acknowledgementMode = .explicit }
         try harness.joinAndPoll()
         try harness.respondToShareFetch(

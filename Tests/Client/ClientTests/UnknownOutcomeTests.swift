@@ -52,7 +52,8 @@ struct UnknownOutcomeTests {
 
     /// Returns whether the last of `codes` is attributed to an earlier attempt.
     private func isAttributed(
-        _ kind: TopicOperationRetryState.Kind, before: TopicOperationRetryState.TopicState, _ codes: [ErrorCode],
+        _ kind: TopicOperationRetryState.Kind, before: TopicOperationRetryState.TopicState,
+        _ codes: [ErrorCode],
         afterLostResponse: Bool = false
     ) -> Bool {
         var change = TopicOperationRetryState(kind, before: before)

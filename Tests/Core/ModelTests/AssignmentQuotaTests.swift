@@ -7,7 +7,8 @@ struct AssignmentQuotaTests {
     @Test func `a balanced assignment counts the items that members already have`() {
         #expect(taken([3, 1, 2], of: BalancedAssignmentQuota(of: 7, having: [3, 0, 0])) == [1])
         // Five items among three members: only the first two may receive a second item.
-        #expect(taken([1, 1, 1], of: BalancedAssignmentQuota(of: 5, having: [0, 0, 0])) == [1, 1])
+        #expect(
+            taken([1, 1, 1], of: BalancedAssignmentQuota(of: 5, having: [0, 0, 0])) == [1, 1])
         #expect(taken([4, 2, 1], of: BalancedAssignmentQuota(of: 4, having: [4, 0])) == [1])
     }
 

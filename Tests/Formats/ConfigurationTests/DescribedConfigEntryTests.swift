@@ -28,8 +28,7 @@ struct DescribedConfigEntryTests {
         #expect(found.value == nil && found.synonyms.isEmpty && found.source == .defaultConfig)
     }
 
-    @Test func `a topic config lists synonyms only if the matching broker config is set`() throws
-    {
+    @Test func `a topic config lists synonyms only if the matching broker config is set`() throws {
         var settings = BrokerSettings(fromFile: ["log.retention.hours": "2"])
         #expect(try entry("retention.ms", in: settings.topicEntries([:])).value == "7200000")
         #expect(try synonyms("retention.ms", in: settings.topicEntries([:])) == [])

@@ -172,7 +172,8 @@ struct NodeConfigurationTests {
                 == ["CONTROLLER://kafka-1.brokers:19093", "OTHER://here:9094"])
     }
 
-    @Test func `an explicit controller address is advertised instead of the voter address`() throws {
+    @Test func `an explicit controller address is advertised instead of the voter address`() throws
+    {
         let bound = try parse("listeners=PLAINTEXT://:9092,CONTROLLER://fd00::7:9093")
         #expect(bound.advertisedControllerListeners.map(\.host) == ["fd00::7"])
         let advertised = try parse("advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://b:1")

@@ -97,7 +97,8 @@ struct SchemaEncoder {
         _ type: FieldType, _ field: Field, isCompact: Bool, to out: inout ByteWriter
     ) {
         switch type {
-        case .bool: out.bool(isPlain ? field.defaultValue == .bool(true) : generator.nextInt(2) == 1)
+        case .bool:
+            out.bool(isPlain ? field.defaultValue == .bool(true) : generator.nextInt(2) == 1)
         case .int8: out.int8(integer(field))
         case .int16: out.int16(integer(field))
         case .uint16: out.uint16(integer(field))

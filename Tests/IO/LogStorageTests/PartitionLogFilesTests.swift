@@ -268,7 +268,8 @@ struct PartitionLogFilesTests {
         #expect(try test.readAll().map(\.baseOffset) == [0])
     }
 
-    @Test func `checking a segment deletion's progress does not block while it syncs files`() throws {
+    @Test func `checking a segment deletion's progress does not block while it syncs files`() throws
+    {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
         var pollCount = 0

@@ -35,7 +35,8 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.recoveryReport.hasLostSyncedData)
     }
 
-    @Test func `a log truncation becomes durable only through a sync that starts after it`() throws {
+    @Test func `a log truncation becomes durable only through a sync that starts after it`() throws
+    {
         var test = try makeTest()
         let earlier = try #require(test.log.prepareFlush())
         try test.log.truncate(to: 8, now: 0)

@@ -109,7 +109,8 @@ struct SegmentCorruptionTests {
         #expect(test.log.scan(from: 0, below: 9) == nil)
     }
 
-    @Test func `an integrity scan does not check leader epochs below the log start offset`() throws {
+    @Test func `an integrity scan does not check leader epochs below the log start offset`() throws
+    {
         let test = try written()
         try test.log.advanceLogStart(to: 14)
         #expect(try damage(test, from: 10).1 == nil)
@@ -249,7 +250,9 @@ struct SegmentCorruptionTests {
         #expect(throws: LogError.self) { try repair(test, scan, from: whole) }
     }
 
-    @Test func `a segment repair fails when the other replica has compacted the missing records`() throws {
+    @Test func `a segment repair fails when the other replica has compacted the missing records`()
+        throws
+    {
         let (test, whole) = try compacted()
         let start = try whole.headers()[0].sizeInBytes
         try flip(3, of: start + 10, "log", whole)
@@ -257,7 +260,8 @@ struct SegmentCorruptionTests {
         #expect(throws: LogError.self) { try repair(whole, scan, from: test) }
     }
 
-    @Test func `a segment repair rejects corrupt or empty data from a replica and requests it again`()
+    @Test
+    func `a segment repair rejects corrupt or empty data from a replica and requests it again`()
         throws
     {
         let test = try written()

@@ -43,7 +43,8 @@ struct SnapshotStoreTests {
         #expect(try reader.read(at: 5, count: 1).isEmpty)
     }
 
-    @Test func `the snapshot store deletes older snapshots and never lists incomplete ones`() throws {
+    @Test func `the snapshot store deletes older snapshots and never lists incomplete ones`() throws
+    {
         let (system, store) = try makeStore()
         for offset in [100, 5, 20] as [Int64] {
             var writer = try store.create(id(offset, 1))

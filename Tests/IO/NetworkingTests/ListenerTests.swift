@@ -7,7 +7,8 @@ import Testing
 
 @Suite("TCPListener under descriptor exhaustion")
 struct ListenerTests {
-    @Test func `a listener rejects and reports connections only while file descriptors are exhausted`()
+    @Test
+    func `a listener rejects and reports connections only while file descriptors are exhausted`()
         async
     {
         // Run in a child process so that the descriptor limit can be lowered.

@@ -109,7 +109,8 @@ struct SendingTests {
         #expect(error.description.contains("corrupt"))
     }
 
-    @Test func `verification of sent file data starts at a batch boundary and handles large batches`()
+    @Test
+    func `verification of sent file data starts at a batch boundary and handles large batches`()
         throws
     {
         let content = (0..<100).map { UInt8($0 / 10) }
@@ -219,7 +220,8 @@ struct SendingTests {
         #expect((slow.receive(content.count) == content) as Bool)
     }
 
-    @Test(arguments: [false, true]) func `sending a file region fails if the file is shorter than the region`(
+    @Test(arguments: [false, true])
+    func `sending a file region fails if the file is shorter than the region`(
         isClosed: Bool
     )
         throws

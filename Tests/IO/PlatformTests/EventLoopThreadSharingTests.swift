@@ -35,8 +35,7 @@ struct EventLoopThreadSharingTests {
         throw BlockingTestQueue<R>.TimedOut()
     }
 
-    @Test func `an event loop runs a task for a sleeping event loop on its own thread`() throws
-    {
+    @Test func `an event loop runs a task for a sleeping event loop on its own thread`() throws {
         let (helper, helped) = (first.loop, second.loop)
         #expect(try runOnSleepingLoop { helped.isCurrent && !helper.isCurrent })
         #expect(try first.run { helper.isCurrent && !helped.isCurrent })

@@ -22,7 +22,8 @@ struct LinuxFileTests {
         var expected: [UInt8] = []
         var parts: [SharedBytes] = []
         for _ in 0..<3000 {
-            let part = (0..<random.nextInt(40)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            let part = (0..<random.nextInt(40)).map { _ in UInt8(truncatingIfNeeded: random.next())
+            }
             expected += part
             parts.append(SharedBytes(part))
         }
@@ -61,7 +62,9 @@ struct LinuxFileTests {
         #expect(TestSystemCalls.allocatedBytes(file.path) >= 1 << 20)
     }
 
-    @Test func `a file range is reported as cached after a write but not after its eviction`() throws {
+    @Test func `a file range is reported as cached after a write but not after its eviction`()
+        throws
+    {
         let file = try make()
         let mebibyte = SharedBytes([UInt8](repeating: 5, count: 1 << 20))
         try file.write([mebibyte], at: 0)

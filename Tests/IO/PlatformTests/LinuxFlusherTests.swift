@@ -38,8 +38,9 @@ struct LinuxFlusherTests {
         func close() {}
     }
 
-    @Test(arguments: [1, 3, 100]) func `a file sync completes on the requesting event loop`(count: Int) throws
-    {
+    @Test(arguments: [1, 3, 100]) func `a file sync completes on the requesting event loop`(
+        count: Int
+    ) throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let files = try make(count)
@@ -83,7 +84,9 @@ struct LinuxFlusherTests {
         #expect(!FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2100 << 20 })
     }
 
-    @Test(arguments: [1, 100]) func `the flusher syncs new files together with their directories`(count: Int)
+    @Test(arguments: [1, 100]) func `the flusher syncs new files together with their directories`(
+        count: Int
+    )
         throws
     {
         let loop = try RunningLoop()

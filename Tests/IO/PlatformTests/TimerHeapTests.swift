@@ -31,7 +31,8 @@ struct TimerHeapTests {
                 let now = Int64(random.nextInt(100))
                 model.sort { ($0.deadline, $0.order) < ($1.deadline, $1.order) }
                 let expected = model.first.flatMap { $0.deadline <= now ? $0 : nil }
-                let work = heap.popDue(at: Instant(nanoseconds: now), before: heap.nextSequenceNumber)
+                let work = heap.popDue(
+                    at: Instant(nanoseconds: now), before: heap.nextSequenceNumber)
                 #expect((work == nil) == (expected == nil))
                 if let work, let expected {
                     work()

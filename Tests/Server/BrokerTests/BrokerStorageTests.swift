@@ -53,8 +53,7 @@ struct BrokerStorageTests {
         #expect(storage.chooseLogDirectory() == nil)
     }
 
-    @Test func `a removed log's entries are cleared only by a checkpoint started after removal`()
-    {
+    @Test func `a removed log's entries are cleared only by a checkpoint started after removal`() {
         let directory = storage.directories[0]
         let (first, next) = (TopicPartition("first", 0), TopicPartition("next", 0))
         let before = directory.beginCheckpointRound()

@@ -182,7 +182,8 @@ struct ConnectionBackpressureTests {
         #expect(!second.isClosed)
     }
 
-    @Test func `a client that identifies as a node bypasses the memory budget only for small frames`() {
+    @Test
+    func `a client that identifies as a node bypasses the memory budget only for small frames`() {
         let (transport, connection) = connect()
         connection.identity.software = ClientSoftware(
             name: PeerAPIVersions.softwareName, version: "1")

@@ -284,7 +284,8 @@ struct FailoverHandlingTests {
         #expect(clients.map(\.isClosed) == [true, true, false, false, false])
     }
 
-    @Test func `a forced metadata refresh closes no connection if the setting is disabled`() throws {
+    @Test func `a forced metadata refresh closes no connection if the setting is disabled`() throws
+    {
         let replica = try VirtualReplica(0, ["failover.client.disconnect.enable=false"])
         try replica.shard.applyTopic(named: "local", local, isr: [1, 2])
         let client = TestClient(of: replica.shard)

@@ -28,7 +28,8 @@ struct FetchPartitionResultTests {
     }
 
     /// A consumer that receives records but no complete batch concludes that the batch is too large ever to be fetched.
-    @Test func `fetched records are cut to the size limit, or dropped if the first batch does not fit`()
+    @Test
+    func `fetched records are cut to the size limit, or dropped if the first batch does not fit`()
         throws
     {
         let (first, second) = (try batch(1), try batch(9))

@@ -98,8 +98,9 @@ struct FetchSessionTests {
     }
 
     @Test(arguments: [0, 1, 715_827_881, 0x7fff_ffff, .max] as [UInt64])
-    func `a fetch session ID is positive and identifies the shard that holds the session`(random: UInt64)
-    {
+    func `a fetch session ID is positive and identifies the shard that holds the session`(
+        random: UInt64
+    ) {
         for index in 0..<3 {
             var cache = FetchSessionCache(slots: 1, shardIndex: index, shardCount: 3)
             var next = random

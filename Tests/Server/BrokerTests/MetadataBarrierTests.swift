@@ -12,7 +12,8 @@ final class MetadataBarrierTests {
     private lazy var barrier = MetadataBarrier(
         loop: loop, logEndOffset: { Offset(6) }, appliedOffset: { [unowned self] in applied })
 
-    @Test func `the metadata barrier releases a request when the last appended record is applied`() {
+    @Test func `the metadata barrier releases a request when the last appended record is applied`()
+    {
         barrier.wait { self.isReleased = true }
         barrier.release()
         #expect(!isReleased)

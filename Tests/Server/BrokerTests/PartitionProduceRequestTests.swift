@@ -14,8 +14,9 @@ struct ProducePartTests {
     }
 
     @Test(arguments: [(CompressionCodec.none, 1), (.gzip, 64), (.zstd, 64)])
-    func `the estimated cost of a compressed batch is 64 times its size`(codec: CompressionCodec, factor: Int) throws
-    {
+    func `the estimated cost of a compressed batch is 64 times its size`(
+        codec: CompressionCodec, factor: Int
+    ) throws {
         var options = RecordBatchBuilder.Options()
         options.compression = codec
         options.isTransactional = true

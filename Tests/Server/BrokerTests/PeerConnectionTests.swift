@@ -114,7 +114,8 @@ struct PeerConnectionTests {
             ])
     }
 
-    @Test func `a peer connection uses the highest common version and fails only unsupported APIs`() {
+    @Test func `a peer connection uses the highest common version and fails only unsupported APIs`()
+    {
         server.offered = [(.allocateProducerIds, 0...0), (.fetch, 4...16)]
         var versions: PeerAPIVersions?
         connection.negotiated = { versions = $0 }

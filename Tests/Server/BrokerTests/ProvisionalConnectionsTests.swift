@@ -63,7 +63,9 @@ struct ProvisionalConnectionsTests {
         #expect(impostor.isClosed)
     }
 
-    @Test func `a connection over the limit times out unless it sends an inter-broker request`() throws {
+    @Test func `a connection over the limit times out unless it sends an inter-broker request`()
+        throws
+    {
         let (follower, announced) = (try connect(as: "broker-2"), try connect(as: "broker-3"))
         var fetch = FetchRequest()
         fetch.replicaID = 2
@@ -75,7 +77,9 @@ struct ProvisionalConnectionsTests {
         #expect(announced.isClosed && !follower.isClosed)
     }
 
-    @Test func `a connection flood evicts idle connections but not one identified as a broker`() throws {
+    @Test func `a connection flood evicts idle connections but not one identified as a broker`()
+        throws
+    {
         let broker = try connect(as: "broker-2")
         let flood = try (0..<5).map { _ in try connect() }
         #expect(flood.map(\.isClosed) == [true, true, true, true, false])

@@ -17,7 +17,8 @@ struct ReplicationQuotaTests {
         #expect(!quota.isExceeded(at: at(0), rate: .max))
     }
 
-    @Test func `a replication quota is exhausted after one second's worth of bytes and then refills`() {
+    @Test
+    func `a replication quota is exhausted after one second's worth of bytes and then refills`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         quota.record(999, at: at(0))
         #expect(!quota.isExceeded(at: at(0), rate: 1000))

@@ -27,7 +27,8 @@ struct RetriableErrorTrackerTests {
             reportedErrors(.notEnoughReplicas, gap) == [.notEnoughReplicas, .notEnoughReplicas])
     }
 
-    @Test mutating func `a batch sent after the producer saw a retriable error gets a sequence error`() {
+    @Test
+    mutating func `a batch sent after the producer saw a retriable error gets a sequence error`() {
         let gap = ErrorCode.outOfOrderSequenceNumber
         #expect(reportedErrors(.notLeaderOrFollower) == [.notLeaderOrFollower])
         // At most five batches are in flight, so the producer sent the sixth after it received the error.

@@ -48,7 +48,8 @@ struct DiskTests {
             }
             let isAppended = random.nextInt(4) > 0
             let start = isAppended ? expected.count : random.nextInt(expected.count + 50)
-            let bytes = Array(repeating: UInt8(truncatingIfNeeded: round), count: random.nextInt(64))
+            let bytes = Array(
+                repeating: UInt8(truncatingIfNeeded: round), count: random.nextInt(64))
             let end = start + bytes.count
             if !bytes.isEmpty, end > expected.count {
                 expected += Array(repeating: 0, count: end - expected.count)

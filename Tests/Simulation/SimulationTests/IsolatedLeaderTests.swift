@@ -13,7 +13,9 @@ struct IsolatedLeaderTests {
     }
 
     @Test(arguments: 700...703 as ClosedRange<UInt64>)
-    func `clients move to the new leader when the old leader is isolated from the cluster`(seed: UInt64) {
+    func `clients move to the new leader when the old leader is isolated from the cluster`(
+        seed: UInt64
+    ) {
         check(seed, seed == 703 ? .separate(controllers: 3, brokers: 3) : .combined(3)).finish()
     }
 

@@ -171,7 +171,9 @@ struct SimulatedClusterTests {
     }
 
     /// The newer log is the only complete copy, and its directory is now dead.
-    @Test func `a replica with only a stale log is not elected while its newer log is offline`() throws {
+    @Test func `a replica with only a stale log is not elected while its newer log is offline`()
+        throws
+    {
         var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
         plan.directoryCount = 3
         let fixture = ScenarioFixture(4, plan)

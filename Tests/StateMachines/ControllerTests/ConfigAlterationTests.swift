@@ -52,7 +52,9 @@ struct ConfigAlterationTests {
         #expect(same.records.isEmpty)
     }
 
-    @Test func `unknown broker configs can be set and deleted, up to the count and size limits`() throws {
+    @Test func `unknown broker configs can be set and deleted, up to the count and size limits`()
+        throws
+    {
         var cluster = try cluster()
         for resource in [one, clusterDefault] {
             #expect(alter(&cluster, resource, [.init("plugin.key", .set, "3")]) == nil)
@@ -68,7 +70,9 @@ struct ConfigAlterationTests {
         #expect(alter(&cluster, one, many) == .invalidConfig)
     }
 
-    @Test func `setting a per-broker config as the cluster default fails with a helpful message`() throws {
+    @Test func `setting a per-broker config as the cluster default fails with a helpful message`()
+        throws
+    {
         var cluster = try cluster()
         let result = cluster.controller.alterConfigs(
             [ConfigAlteration(clusterDefault, [.init("ssl.keystore.location", .set, "/k")])],

@@ -17,7 +17,9 @@ struct ControllerAclTests {
         return rules
     }
 
-    @Test func `a duplicated ACL is created once, and an ACL matching two filters is deleted once`() throws {
+    @Test func `a duplicated ACL is created once, and an ACL matching two filters is deleted once`()
+        throws
+    {
         var cluster = ControllerFixture()
         let added = try cluster.controller.createAcls([reading, prefixed, reading])
         #expect(added.records.count == 2)

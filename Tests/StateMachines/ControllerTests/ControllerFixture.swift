@@ -42,7 +42,8 @@ struct ControllerFixture {
         let position = MetadataPosition(
             lastOffset: nextOffset - 1, term: 1, timestamp: 0)
         do {
-            controller.applyAppendedRecords(try controller.check(records), endingAt: position, now: now)
+            controller.applyAppendedRecords(
+                try controller.check(records), endingAt: position, now: now)
         } catch {
             preconditionFailure("generated records must pass validation: \(error)")
         }

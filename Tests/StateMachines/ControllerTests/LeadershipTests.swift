@@ -171,7 +171,8 @@ struct RandomFailureTests {
                 incarnation += 1
             default:
                 try cluster.heartbeat(
-                    broker, offline: [ControllerFixture.directory(broker, UInt64(random.nextInt(2)))])
+                    broker,
+                    offline: [ControllerFixture.directory(broker, UInt64(random.nextInt(2)))])
             }
             #expect(cluster.violations == [])
         }

@@ -79,7 +79,8 @@ struct RegistrationTests {
         #expect(rejection { try cluster.register(cluster.request(1, incarnation: 2)) } == nil)
     }
 
-    @Test func `a restarted broker can register while its old process is in controlled shutdown`() throws
+    @Test func `a restarted broker can register while its old process is in controlled shutdown`()
+        throws
     {
         var cluster = ControllerFixture()
         try cluster.start([1, 2])
@@ -205,7 +206,9 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `a killed broker stays an eligible leader only for topics that fsync before acknowledging`()
+    @Test
+    func
+        `a killed broker stays an eligible leader only for topics that fsync before acknowledging`()
         throws
     {
         var cluster = ControllerFixture(elr: true)
@@ -224,7 +227,9 @@ struct RegistrationTests {
 
     /// The controller's own static config must have no effect.
     @Test(arguments: ["true", "false"])
-    func `a killed broker's leader eligibility follows its flush config, not the controller's`(ownFile: String)
+    func `a killed broker's leader eligibility follows its flush config, not the controller's`(
+        ownFile: String
+    )
         throws
     {
         var cluster = ControllerFixture(fileSettings: ["log.flush.before.ack": ownFile], elr: true)
@@ -261,7 +266,8 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `a cleanly stopped broker stays an eligible leader for topics that skip fsync`() throws
+    @Test func `a cleanly stopped broker stays an eligible leader for topics that skip fsync`()
+        throws
     {
         var cluster = ControllerFixture(elr: true)
         try cluster.start([1, 2, 3])

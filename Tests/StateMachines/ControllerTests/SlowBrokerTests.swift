@@ -11,7 +11,9 @@ struct SlowBrokerTests {
         cluster.image.broker(1)?.isFenced == true
     }
 
-    @Test func `a broker session does not expire while its heartbeat response waits for a commit`() throws {
+    @Test func `a broker session does not expire while its heartbeat response waits for a commit`()
+        throws
+    {
         var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.controller.heartbeatResponseDelayed(to: 1)
@@ -33,7 +35,10 @@ struct SlowBrokerTests {
         #expect(isFenced(cluster))
     }
 
-    @Test func `a broker's session timeout grows after a late heartbeat and shrinks after timely ones`() throws {
+    @Test
+    func `a broker's session timeout grows after a late heartbeat and shrinks after timely ones`()
+        throws
+    {
         var cluster = ControllerFixture()
         try cluster.start([1])
         _ = try cluster.advanceTime(.seconds(3))

@@ -67,7 +67,8 @@ struct ConfiguredTopologyTests {
         #expect(plan.problem?.kind == .missingSourceTopics)
     }
 
-    @Test func `a repartition topic without a partition count inherits that of its copartitioned topic`()
+    @Test
+    func `a repartition topic without a partition count inherits that of its copartitioned topic`()
         throws
     {
         func parts(fixed: Int32) -> [Topology.Part] {

@@ -51,7 +51,8 @@ struct ConsumerGroupTests {
     }
 
     @Test
-    func `a higher member epoch is fenced, but the previous epoch is accepted after a lost response`()
+    func
+        `a higher member epoch is fenced, but the previous epoch is accepted after a lost response`()
         throws
     {
         let fixture = try fixture()
@@ -227,7 +228,10 @@ struct ConsumerGroupTests {
         #expect(fixture.shard.describeConsumer("g")?.state == "Stable")
     }
 
-    @Test func `a topic's partitions are divided among members that subscribe by name and by regex`() throws {
+    @Test
+    func `a topic's partitions are divided among members that subscribe by name and by regex`()
+        throws
+    {
         let fixture = try fixture()
         var (one, two) = (FakeConsumer(id: "one"), FakeConsumer(id: "two"))
         fixture.sendHeartbeat(&one)

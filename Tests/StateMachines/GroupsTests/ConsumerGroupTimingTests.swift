@@ -16,7 +16,9 @@ struct ConsumerGroupTimingTests {
 
     // MARK: Assignment interval (KIP-1263)
 
-    @Test func `members that join within the assignment interval heartbeat faster and are assigned together`()
+    @Test
+    func
+        `members that join within the assignment interval heartbeat faster and are assigned together`()
         throws
     {
         let fixture = try fixture()

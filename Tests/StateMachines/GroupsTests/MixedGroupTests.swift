@@ -316,7 +316,8 @@ struct MixedGroupTests {
         #expect(fixed.error == .fencedInstanceId)
     }
 
-    @Test func `a classic group is not upgraded if the policy forbids it or an assignment has user data`()
+    @Test
+    func `a classic group is not upgraded if the policy forbids it or an assignment has user data`()
         throws
     {
         let fixture = try fixture()

@@ -36,7 +36,9 @@ struct OffloadedAssignmentTests {
         }
     }
 
-    @Test func `an offloaded assignment starts after the epoch bump is written and applies on completion`()
+    @Test
+    func
+        `an offloaded assignment starts after the epoch bump is written and applies on completion`()
         throws
     {
         let fixture = try fixture()
@@ -73,7 +75,9 @@ struct OffloadedAssignmentTests {
         #expect(members.map(\.owned.count) == [3, 3])
     }
 
-    @Test func `partitions of a member that left during an offloaded assignment are reassigned by the next`()
+    @Test
+    func
+        `partitions of a member that left during an offloaded assignment are reassigned by the next`()
         throws
     {
         let fixture = try fixture()
@@ -98,7 +102,9 @@ struct OffloadedAssignmentTests {
         #expect(state(fixture) == "Stable")
     }
 
-    @Test func `a member that unsubscribes during an offloaded assignment gets no partitions of that topic`()
+    @Test
+    func
+        `a member that unsubscribes during an offloaded assignment gets no partitions of that topic`()
         throws
     {
         let fixture = try fixture()
@@ -123,7 +129,9 @@ struct OffloadedAssignmentTests {
         #expect(members.map(\.owned.count) == [6, 2])
     }
 
-    @Test func `a static member that rejoins during an offloaded assignment is assigned under its new ID`()
+    @Test
+    func
+        `a static member that rejoins during an offloaded assignment is assigned under its new ID`()
         throws
     {
         let fixture = try fixture()

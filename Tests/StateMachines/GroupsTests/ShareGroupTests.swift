@@ -232,7 +232,9 @@ struct ShareGroupTests {
         #expect(clock == .zero || one.epoch > epochs[2])
     }
 
-    @Test func `a new share group starts at epoch 1 regardless of the clock and of other groups`() throws {
+    @Test func `a new share group starts at epoch 1 regardless of the clock and of other groups`()
+        throws
+    {
         let fixture = try fixture()
         fixture.clockOffset = .seconds(1_800_000_000)
         #expect(fixture.shareConsumer("one").epoch < 5)
@@ -252,7 +254,8 @@ struct ShareGroupTests {
         #expect(deleted.initialEpoch(of: "large", at: time) == 0)
     }
 
-    @Test func `the coordinator retains the epochs of only a limited number of deleted share groups`() {
+    @Test
+    func `the coordinator retains the epochs of only a limited number of deleted share groups`() {
         var deleted = DeletedShareGroups()
         for number in 0...2 * DeletedShareGroups.rememberedMin {
             deleted.add("\(number)", lastEpoch: 7)

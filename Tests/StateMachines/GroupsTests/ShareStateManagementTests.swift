@@ -163,7 +163,10 @@ struct ShareStateManagementTests {
         #expect(fixture.shareCoordinator.states["s"]?.mapValues(\.start)[try key("t", 1)] == 7)
     }
 
-    @Test func `admin changes to a share group are rejected while a share state request is in flight`() throws {
+    @Test
+    func `admin changes to a share group are rejected while a share state request is in flight`()
+        throws
+    {
         fixture.shareCoordinator.isPaused = true
         var one = FakeShareConsumer(id: "one")
         fixture.sendHeartbeat(&one)

@@ -112,7 +112,9 @@ struct StreamsGroupTests {
         #expect(other.error == .fencedInstanceId)
     }
 
-    @Test func `a streams group fences a wrong member epoch but resends the tasks for the previous epoch`()
+    @Test
+    func
+        `a streams group fences a wrong member epoch but resends the tasks for the previous epoch`()
         throws
     {
         let fixture = try fixture()
@@ -310,7 +312,10 @@ struct StreamsGroupTests {
         #expect(found.first?.active.first?.partitions.count == 2)
     }
 
-    @Test func `a new coordinator resends the streams endpoints and keeps the endpoint epoch small`() throws {
+    @Test
+    func `a new coordinator resends the streams endpoints and keeps the endpoint epoch small`()
+        throws
+    {
         let fixture = try fixture()
         var threads = [FakeStreamsThread("one"), FakeStreamsThread("two")]
         threads[0].endpoint = StreamsEndpoint(host: "h", port: 1)

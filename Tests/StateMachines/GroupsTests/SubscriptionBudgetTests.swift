@@ -6,7 +6,10 @@ import Testing
 
 @Suite("Subscriptions in classic member metadata")
 struct SubscriptionBudgetTests {
-    @Test func `decoding classic member subscriptions is limited by their total number of array elements`() {
+    @Test
+    func
+        `decoding classic member subscriptions is limited by their total number of array elements`()
+    {
         // Version 0, the topics "a" and "b", and no user data.
         let metadata: SharedBytes = [0, 0, 0, 0, 0, 2, 0, 1, 97, 0, 1, 98, 255, 255, 255, 255]
         var budget = 3

@@ -5,7 +5,10 @@ import Testing
 
 @Suite("A classic group with a rebalance timeout of zero")
 struct ZeroRebalanceTimeoutTests {
-    @Test func `a classic group with a zero rebalance timeout does not busy-loop while awaiting a rejoin`() {
+    @Test
+    func
+        `a classic group with a zero rebalance timeout does not busy-loop while awaiting a rejoin`()
+    {
         let now = Instant.zero
         var group = ClassicGroup(id: "g")
         var turn = GroupEventContext(

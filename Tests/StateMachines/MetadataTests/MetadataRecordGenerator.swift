@@ -84,7 +84,9 @@ struct MetadataRecordGenerator {
         record.fenced = Int8(random.nextInt(3) - 1)
         record.inControlledShutdown = Int8(random.nextInt(2))
         if random.nextInt(2) == 0 { record.logDirs = [uuid(), uuid()] }
-        if random.nextInt(2) == 0 { record.cordonedLogDirs = random.nextInt(2) == 0 ? [] : [uuid()] }
+        if random.nextInt(2) == 0 {
+            record.cordonedLogDirs = random.nextInt(2) == 0 ? [] : [uuid()]
+        }
         return .brokerRegistrationChange(record)
     }
 

@@ -136,7 +136,8 @@ struct ProducerStateTableModelTests {
         }
         return dataBatch(
             id, epoch: epoch, at: end, sequence: sequence, count: count,
-            isTransactional: random.nextInt(2) == 0 || log.openSince(id) != nil && random.nextInt(4) > 0
+            isTransactional: random.nextInt(2) == 0
+                || log.openSince(id) != nil && random.nextInt(4) > 0
         )
     }
 

@@ -46,7 +46,11 @@ struct RandomizedRaftTests {
             if faults, random.nextInt(20) == 0 {
                 cluster.network.append(cluster.network[at])
             } else if faults, random.nextInt(30) == 0 {
-                if random.nextInt(2) == 0 { cluster.network.remove(at: at) } else { cluster.fail(at) }
+                if random.nextInt(2) == 0 {
+                    cluster.network.remove(at: at)
+                } else {
+                    cluster.fail(at)
+                }
                 return
             }
             cluster.deliver(at)

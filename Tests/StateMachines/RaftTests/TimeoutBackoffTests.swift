@@ -16,14 +16,16 @@ struct TimeoutBackoffTests {
         }
     }
 
-    @Test func `the Raft timeout backoff doubles from the third failed election on, up to a limit`() {
+    @Test func `the Raft timeout backoff doubles from the third failed election on, up to a limit`()
+    {
         var backoff = TimeoutBackoff()
         #expect(
             fail(&backoff, count: 11, every: .seconds(20))
                 == [0, 0, 300, 600, 1_200, 2_400, 4_800, 9_600, 19_200, 30_000, 30_000])
     }
 
-    @Test func `the Raft timeout backoff stays short after several elections in quick succession`() {
+    @Test func `the Raft timeout backoff stays short after several elections in quick succession`()
+    {
         var backoff = TimeoutBackoff()
         #expect(fail(&backoff, count: 11, every: .milliseconds(100)).last == 500)
     }
@@ -48,7 +50,9 @@ struct TimeoutBackoffTests {
     }
 
     @Test(arguments: [false, true])
-    func `a Raft request timeout doubles only if the timed-out request was transmitted`(isTransmitted: Bool) {
+    func `a Raft request timeout doubles only if the timed-out request was transmitted`(
+        isTransmitted: Bool
+    ) {
         var requests = PeerRequestManager()
         let peer = Raft.Peer.replica(BrokerID(2))
         _ = requests.requestSent(.features, to: peer, now: .zero, timeout: .seconds(1))

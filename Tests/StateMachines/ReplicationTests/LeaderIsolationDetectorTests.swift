@@ -21,19 +21,26 @@ struct LeaderIsolationTests {
         }
     }
 
-    @Test func `a partition leader is not reported as isolated while its controller lease is valid`() {
+    @Test
+    func `a partition leader is not reported as isolated while its controller lease is valid`() {
         var leader = Leader()
         leader.run(milliseconds: 10_000, hasLease: true)
         #expect(leader.detector.status.isEmpty)
     }
 
-    @Test func `a partition leader whose lease expired is not reported as isolated while followers fetch`() {
+    @Test
+    func
+        `a partition leader whose lease expired is not reported as isolated while followers fetch`()
+    {
         var leader = Leader()
         leader.run(milliseconds: 60_000, hasLease: false, fetching: [2, 3])
         #expect(leader.detector.status.isEmpty)
     }
 
-    @Test func `a leader whose lease expired reports a follower as unreachable once its fetches time out`() {
+    @Test
+    func
+        `a leader whose lease expired reports a follower as unreachable once its fetches time out`()
+    {
         var leader = Leader()
         leader.run(milliseconds: 1_000, hasLease: false, fetching: [3])
         #expect(leader.detector.status.isEmpty)
@@ -43,7 +50,10 @@ struct LeaderIsolationTests {
         #expect(leader.detector.status.isEmpty)
     }
 
-    @Test func `a follower that stops fetching counts as disconnected only if its connection closed recently`() {
+    @Test
+    func
+        `a follower that stops fetching counts as disconnected only if its connection closed recently`()
+    {
         var leader = Leader()
         leader.detector.followerDisconnected(2, now: leader.now)
         leader.run(milliseconds: 10_000, hasLease: true)
@@ -53,7 +63,10 @@ struct LeaderIsolationTests {
         #expect(leader.detector.status.disconnected == [3])
     }
 
-    @Test func `the leader isolation timeout doubles after each false alarm and resets after a stable minute`() {
+    @Test
+    func
+        `the leader isolation timeout doubles after each false alarm and resets after a stable minute`()
+    {
         var leader = Leader()
         for expected in [2, 3, 3] {
             leader.run(milliseconds: 4_000, hasLease: false)
@@ -67,7 +80,8 @@ struct LeaderIsolationTests {
         #expect(leader.detector.timeout == .seconds(1))
     }
 
-    @Test func `the leader isolation timeout does not increase if the leader was really replaced`() {
+    @Test func `the leader isolation timeout does not increase if the leader was really replaced`()
+    {
         var leader = Leader()
         leader.run(milliseconds: 4_000, hasLease: false)
         leader.successors = []

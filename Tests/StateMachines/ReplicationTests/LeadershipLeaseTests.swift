@@ -31,7 +31,8 @@ struct LeadershipLeaseTests {
         #expect(!lease().isHeld(at: ms(0)))
     }
 
-    @Test func `the leadership lease is measured from when the last acknowledged heartbeat was sent`() {
+    @Test
+    func `the leadership lease is measured from when the last acknowledged heartbeat was sent`() {
         let it = held()
         #expect(it.isHeld(at: ms(1_999)))
         #expect(!it.isHeld(at: ms(2_000)))
@@ -43,14 +44,17 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(600))
     }
 
-    @Test func `the leadership lease is shortened to allow for a deposed controller that still responds`() {
+    @Test
+    func `the leadership lease is shortened to allow for a deposed controller that still responds`()
+    {
         // The deposed controller responds for 1.5 s. Its successor is elected after 1 s and fences 0.5 s later.
         var it = lease(idleMax: .milliseconds(1_500))
         it.heartbeatSucceeded(sentAt: ms(0))
         #expect(it.expiry == ms(400))
     }
 
-    @Test func `the leadership lease ends half a grace period after the heartbeat connection fails`() {
+    @Test
+    func `the leadership lease ends half a grace period after the heartbeat connection fails`() {
         var it = held()
         it.connectionLost(at: ms(1_050))
         #expect(it.expiry == ms(1_200))
@@ -68,8 +72,8 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_650))
     }
 
-    @Test func `the leadership lease lasts for the activation grace period if the controller is down`()
-    {
+    @Test
+    func `the leadership lease lasts for the activation grace period if the controller is down`() {
         var it = held()
         it.connectionLost(at: ms(1_050))
         it.controllerIsDown()
@@ -78,7 +82,10 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_550))
     }
 
-    @Test func `a disconnect or controller change never extends the leadership lease past its granted expiry`() {
+    @Test
+    func
+        `a disconnect or controller change never extends the leadership lease past its granted expiry`()
+    {
         var it = held()
         it.connectionLost(at: ms(1_900))
         it.controllerIsDown()

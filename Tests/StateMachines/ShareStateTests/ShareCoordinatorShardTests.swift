@@ -247,5 +247,7 @@ struct ShareStateKeyTests {
         "", "g", "g:3", "g:x:3", "g:AAAAAAAAAAcAAAAAAAAABw:x", ":AAAAAAAAAAcAAAAAAAAABw:3",
         " :AAAAAAAAAAcAAAAAAAAABw:3", "g:AAAAAAAAAAcAAAAAAAAABw:",
     ])
-    func `a malformed share partition key parses to nil`(_ text: Identifier) { #expect(ShareStateKey(text) == nil) }
+    func `a malformed share partition key parses to nil`(_ text: Identifier) {
+        #expect(ShareStateKey(text) == nil)
+    }
 }

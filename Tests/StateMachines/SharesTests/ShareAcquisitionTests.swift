@@ -16,7 +16,9 @@ struct ShareAcquisitionTests {
     }
 
     @Test
-    func `a record_limit share fetch stops at the limit, and the next fetch continues in that batch`() {
+    func
+        `a record_limit share fetch stops at the limit, and the next fetch continues in that batch`()
+    {
         let fixture = SharePartitionFixture(log: [10, 25])
         #expect(fixture.fetch("a", 4, strict: true) == ["0-3×1"])
         #expect(fixture.fetch("b", 8, strict: true) == ["4-11×1"])

@@ -159,7 +159,8 @@ struct TransactionalProducerTests {
                 == .error(.producerFenced))
     }
 
-    @Test func `confirming ownership of a transactional ID rewrites its state, unless it is completing`()
+    @Test
+    func `confirming ownership of a transactional ID rewrites its state, unless it is completing`()
     {
         let fixture = TransactionCoordinatorFixture()
         #expect(fixture.shard.confirmOwnership("t", RequestTicket(0), .error(.none)) == nil)

@@ -32,7 +32,8 @@ struct SuggestionTests {
         ("--de", "--delete or --describe"), ("--replica-factor", "--replication-factor"),
         ("--brokerlist", "--bootstrap-server"), ("--factor", "--replication-factor"),
     ])
-    func `the error for a mistyped flag suggests similar flags`(_ word: String, _ expected: String) {
+    func `the error for a mistyped flag suggests similar flags`(_ word: String, _ expected: String)
+    {
         #expect(
             usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
     }

@@ -183,14 +183,16 @@ struct ContainerCompatibilityTests {
         #expect(!prefixed.ignoresClientAuth(on: "CLIENT_SIDE", prefixed.settings))
     }
 
-    @Test func `environment variables do not override a file in Bitnami's config directory`() throws {
+    @Test func `environment variables do not override a file in Bitnami's config directory`() throws
+    {
         let file = try ContainerConfiguration.validated(bitnami(client: "SASL_PLAINTEXT"))
         let configuration = try ContainerConfiguration.validated(
             bitnami, files: ["/bitnami/kafka/config/server.properties": file.properties.text])
         #expect(configuration.properties == file.properties)
     }
 
-    @Test func `listener and SASL mechanism names in variables keep underscores and dashes`() throws {
+    @Test func `listener and SASL mechanism names in variables keep underscores and dashes`() throws
+    {
         let jaas = "x.ScramLoginModule required;"
         let properties = try ContainerConfiguration.validated(
             bitnami + [
@@ -204,7 +206,10 @@ struct ContainerCompatibilityTests {
 
     // MARK: ZooKeeper
 
-    @Test func `a broker configured for ZooKeeper runs as one KRaft node with a loopback controller`() throws {
+    @Test
+    func `a broker configured for ZooKeeper runs as one KRaft node with a loopback controller`()
+        throws
+    {
         let configuration = try ContainerConfiguration.validated(zooKeeper)
         let node = try configuration.node
         #expect(node.brokerListeners.map(\.port) == [29092, 9092])
@@ -212,7 +217,9 @@ struct ContainerCompatibilityTests {
         #expect(configuration.notices.contains { $0.contains("single-node cluster") })
     }
 
-    @Test func `a container's automatic controller listener does not make ANONYMOUS a super user`() throws {
+    @Test func `a container's automatic controller listener does not make ANONYMOUS a super user`()
+        throws
+    {
         let node = try ContainerConfiguration.validated(
             zooKeeper + [
                 "KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer",
@@ -224,7 +231,8 @@ struct ContainerCompatibilityTests {
         #expect(node.controllerListeners.map(\.securityProtocol) == [.saslPlaintext])
     }
 
-    @Test func `a container without a controller quorum rejects settings that need several brokers`() {
+    @Test
+    func `a container without a controller quorum rejects settings that need several brokers`() {
         for more in [
             ["KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"], ["KAFKA_MIN_INSYNC_REPLICAS": "2"],
             ["KAFKA_DEFAULT_REPLICATION_FACTOR": "2"], ["KAFKA_CREATE_TOPICS": "a:1:2"],

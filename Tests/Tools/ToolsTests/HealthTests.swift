@@ -52,7 +52,9 @@ struct ProbeRoundTests {
         #expect(try findings(Self.round()) == [])
     }
 
-    @Test func `the probe reports a lost quorum as one finding that names the unavailable nodes`() throws {
+    @Test func `the probe reports a lost quorum as one finding that names the unavailable nodes`()
+        throws
+    {
         let round = Self.round(
             failures: [2: Self.connectionError, 3: Self.timeout], quorum: .failure(Self.timeout))
         let found = try findings(round)
@@ -80,7 +82,8 @@ struct ProbeRoundTests {
     }
 
     @Test
-    func `the probe blames an unreachable broker's advertised address only if it still fetches metadata`()
+    func
+        `the probe blames an unreachable broker's advertised address only if it still fetches metadata`()
         throws
     {
         let fetching = Self.round(failures: [2: Self.connectionError])
@@ -102,7 +105,9 @@ struct ProbeRoundTests {
         #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
     }
 
-    @Test func `the probe does not report quorum loss if DescribeQuorum is denied or unsupported`() throws {
+    @Test func `the probe does not report quorum loss if DescribeQuorum is denied or unsupported`()
+        throws
+    {
         let errors: [ClientError] = [
             .rejected(.clusterAuthorizationFailed, message: nil),
             .unsupportedVersion(api: "DescribeQuorum", peer: "h"),
@@ -115,7 +120,8 @@ struct ProbeRoundTests {
             try findings(Self.round(failures: [3: Self.timeout])).map(\.check) == ["silent-broker"])
     }
 
-    @Test func `the probe reports a broker that cannot reach the controller and ignores its metadata`()
+    @Test
+    func `the probe reports a broker that cannot reach the controller and ignores its metadata`()
         throws
     {
         var round = Self.round(
@@ -125,7 +131,8 @@ struct ProbeRoundTests {
         #expect(try findings(round).map(\.check) == ["isolated-broker", "fenced-broker"])
     }
 
-    @Test func `the probe waits for a response from an unfenced broker but not from a fenced one`() {
+    @Test func `the probe waits for a response from an unfenced broker but not from a fenced one`()
+    {
         for isFenced in [false, true] {
             var round = Self.round(fenced: isFenced ? [3] : [])
             round.clusters[Self.address(3)] = nil
@@ -138,7 +145,8 @@ struct ProbeRoundTests {
         let snapshot = DoctorTests.snapshot {
             $0.topics = [DoctorTests.topic(isr: [1, 2], minInSync: 3)]
         }
-        let report = DoctorReport(findings: ClusterChecks.checkUnderReplicatedPartitions(snapshot), examined: [])
+        let report = DoctorReport(
+            findings: ClusterChecks.checkUnderReplicatedPartitions(snapshot), examined: [])
         #expect(report.lines[0].hasSuffix("[under-replicated]"))
         #expect(report.lines[3].hasSuffix("[below-min-isr]"))
     }
@@ -181,7 +189,8 @@ struct HealthTrackerTests {
     }
 
     @Test
-    func `the health monitor reports unavailable partitions immediately and fenced brokers after a delay`()
+    func
+        `the health monitor reports unavailable partitions immediately and fenced brokers after a delay`()
     {
         var tracker = HealthTracker(started: .zero)
         #expect(record(HealthAssessment(unavailable: [finding]), at: 0, in: &tracker).count == 3)
@@ -207,7 +216,8 @@ struct StatusReportTests {
         StatusReport(snapshot: DoctorTests.snapshot(change), groups: GroupLags())
     }
 
-    @Test func `martlet status counts a dead leader's partition as unavailable after quorum loss`() {
+    @Test func `martlet status counts a dead leader's partition as unavailable after quorum loss`()
+    {
         let lost = report {
             $0.quorum = .failure(ProbeRoundTests.timeout)
             $0.reachability[1] = .down(reason: "refused")
@@ -267,7 +277,8 @@ struct StatusReportTests {
 
 @Suite("The events of martlet up")
 struct ClusterChangeTrackerTests {
-    @Test func `martlet up prints the new controller, fenced node and new leader once per failover`() {
+    @Test
+    func `martlet up prints the new controller, fenced node and new leader once per failover`() {
         var changes = ClusterChangeTracker()
         #expect(changes.record(DoctorTests.snapshot()) == [])
         let failedOver = DoctorTests.snapshot {

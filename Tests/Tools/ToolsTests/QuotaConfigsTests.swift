@@ -17,7 +17,9 @@ struct QuotaConfigsTests {
         }
     }
 
-    @Test func `the configs tool pairs quota entity names with entity types in argument order`() throws {
+    @Test func `the configs tool pairs quota entity names with entity types in argument order`()
+        throws
+    {
         #expect(
             try subject(
                 "--entity-type", "users", "--entity-name", "ann", "--entity-type", "clients",

@@ -28,7 +28,8 @@ struct ReplicaComparisonTests {
         Fingerprint(offset, 5, [nil, SharedBytes(utf8: value)])
     }
 
-    @Test func `replica verification fetches from the least advanced replicas until it is complete`() {
+    @Test
+    func `replica verification fetches from the least advanced replicas until it is complete`() {
         var it = comparison(4..<20)
         #expect(it.pendingFetches.map(\.from) == [4, 4])
         #expect(it.add([batch(4...9), batch(10...12)], of: 1, upTo: 13) == nil)

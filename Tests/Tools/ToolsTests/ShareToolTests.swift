@@ -157,7 +157,8 @@ struct ShareToolTests {
                 """)
         let arguments = try Arguments(
             [], flags: ConsoleShareConsumer.flags.filter { !$0.isRequired })
-        let settings = try ShareConfiguration.fromArguments("group", else: "x", arguments, properties)
+        let settings = try ShareConfiguration.fromArguments(
+            "group", else: "x", arguments, properties)
         #expect(settings.groupID == "mail")
         #expect(settings.maxPollRecords == 7)
         #expect(settings.acquireMode == .recordLimit)
@@ -178,7 +179,9 @@ struct StreamsResetTests {
                 ["--application-id", "app"] + words, flags: StreamsApplicationReset.flags))
     }
 
-    @Test func `a Streams reset removes active members only with --force and never in a dry run`() throws {
+    @Test func `a Streams reset removes active members only with --force and never in a dry run`()
+        throws
+    {
         let group = GroupToolTests.group([GroupToolTests.member("m-1", [])])
         let output = ToolOutput(isImmediate: true, sink: { _ in }, errorSink: { _ in })
         func removed(_ plan: StreamsResetPlan) throws -> [MemberToRemove] {

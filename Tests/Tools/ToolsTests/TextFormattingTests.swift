@@ -17,7 +17,9 @@ struct FormatTests {
 
     @Test func `table columns are padded to the widest cell and end with a tab`() {
         #expect(
-            TextFormatting.tabSeparatedTable([["a", "bb"], ["ccc", "d"]]) == ["a  \tbb\t", "ccc\td \t"])
+            TextFormatting.tabSeparatedTable([["a", "bb"], ["ccc", "d"]]) == [
+                "a  \tbb\t", "ccc\td \t",
+            ])
     }
 
     @Test func `timestamps are formatted as in Kafka's performance tools`() {

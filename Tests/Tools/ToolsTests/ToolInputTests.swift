@@ -58,7 +58,8 @@ struct ToolInputTests {
         }
     }
 
-    @Test func `the console producer keeps the records that precede an invalid input line`() throws {
+    @Test func `the console producer keeps the records that precede an invalid input line`() throws
+    {
         var format = LineFormat()
         format.parsesKey = true
         var reader = LineReader(format, topic: "t")

@@ -219,7 +219,9 @@ extension ClientDriver {
     }
 
     /// Sets whether partition revocation waits for `rebalanceListenerFinished`.
-    public func setHasRebalanceListener(_ isListening: Bool) { core.setHasRebalanceListener(isListening) }
+    public func setHasRebalanceListener(_ isListening: Bool) {
+        core.setHasRebalanceListener(isListening)
+    }
 
     /// Records that the rebalance listener has handled the last event.
     public func rebalanceListenerFinished() {

@@ -145,7 +145,8 @@ extension ConsumerStateMachine {
                     of: cursors[index], network: &network, metadata: &metadata, now: now)
             else { continue }
             guard
-                let node = selectReadReplica(of: index, leader: view.leader, metadata: &metadata, now: now),
+                let node = selectReadReplica(
+                    of: index, leader: view.leader, metadata: &metadata, now: now),
                 fetches[node] == nil
             else { continue }
             if byNode[node] == nil { nodes.append(node) }
@@ -242,7 +243,8 @@ extension ConsumerStateMachine {
         return request
     }
 
-    private func forgottenTopics(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest.ForgottenTopic]
+    private func forgottenTopics(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest
+        .ForgottenTopic]
     {
         var topics: [FetchRequest.ForgottenTopic] = []
         for entry in entries {

@@ -112,7 +112,9 @@ struct PartitionPosition: Sendable {
 
     /// Returns true if the partition is fetchable and has fewer than `limit` bytes buffered.
     func isFetchable(below limit: Int) -> Bool {
-        guard case .fetching = state, !isPaused, !isPendingRevocation, !isAwaitingListener else { return false }
+        guard case .fetching = state, !isPaused, !isPendingRevocation, !isAwaitingListener else {
+            return false
+        }
         return bufferedBytes < limit
     }
 

@@ -285,7 +285,9 @@ extension MembershipStateMachine {
             isChanged = topics.names(metadata) != rebalance.matched
         }
         if !rebalance.members.isEmpty, !isChanged {
-            isChanged = partitionCounts(metadata) != rebalance.partitionCounts || racks(metadata) != rebalance.racks
+            isChanged =
+                partitionCounts(metadata) != rebalance.partitionCounts
+                || racks(metadata) != rebalance.racks
         }
         if isChanged { rebalance.isStale = true }
     }

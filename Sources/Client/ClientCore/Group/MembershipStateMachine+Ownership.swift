@@ -63,7 +63,8 @@ extension MembershipStateMachine {
         let partitionsToRevoke = partitionsToRevoke(current)
         consumer.suspendForRevocation(partitionsToRevoke)
         if partitionsToRevoke.isEmpty { current.stage = .settling }
-        if current.stage == .finishing, current.isFinal || consumer.hasProcessedRecords(of: partitionsToRevoke)
+        if current.stage == .finishing,
+            current.isFinal || consumer.hasProcessedRecords(of: partitionsToRevoke)
         {
             commitBeforeRevocation(partitionsToRevoke, consumer, isFinal: current.isFinal, now: now)
             current.stage = .committing

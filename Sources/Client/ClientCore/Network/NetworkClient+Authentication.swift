@@ -16,8 +16,10 @@ extension NetworkClient {
         do throws(ClientAuthenticationError) {
             var authenticator = try SASLClientAuthenticator(
                 credentials, clientID: configuration.clientID,
-                offered: connections[index].versions[.saslAuthenticate], nonce: nonce, now: wallTime)
-            let frame = try authenticator.begin(correlationID: connections[index].takeCorrelationID())
+                offered: connections[index].versions[.saslAuthenticate], nonce: nonce, now: wallTime
+            )
+            let frame = try authenticator.begin(
+                correlationID: connections[index].takeCorrelationID())
             send(frame, of: authenticator, .saslHandshake, index, on: id, now: now)
         } catch {
             handleAuthenticationFailure(index, error, now: now)
@@ -44,7 +46,8 @@ extension NetworkClient {
             preconditionFailure("a SASL response arrived without an authentication in progress")
         }
         do throws(ClientAuthenticationError) {
-            let step = try authenticator.received(frame, next: connections[index].takeCorrelationID())
+            let step = try authenticator.received(
+                frame, next: connections[index].takeCorrelationID())
             switch step {
             case .send(let next):
                 send(next, of: authenticator, .saslAuthenticate, index, on: id, now: now)

@@ -22,7 +22,8 @@ extension NetworkClient {
                 connections[index].state = .idle(notBefore: now)
             } else if let index = reusableBootstrapConnection(node.address, as: node.id) {
                 indexByPeer[connections[index].peer] = nil
-                let replacement = NodeConnection(peer: connections[index].peer, address: node.address)
+                let replacement = NodeConnection(
+                    peer: connections[index].peer, address: node.address)
                 connections[index].peer = .node(node.id)
                 indexByPeer[.node(node.id)] = index
                 add(replacement)
@@ -32,7 +33,9 @@ extension NetworkClient {
         }
         let known = Set(nodes.map(\.id))
         for index in connections.indices {
-            guard case .node(let id) = connections[index].peer, !known.contains(id) else { continue }
+            guard case .node(let id) = connections[index].peer, !known.contains(id) else {
+                continue
+            }
             connections[index].isRemovedFromMetadata = true
         }
     }
@@ -92,10 +95,14 @@ extension NetworkClient {
     }
 
     /// Returns a peer's address, for error messages.
-    func address(of peer: Peer) -> ServerAddress? { indexByPeer[peer].map { connections[$0].address } }
+    func address(of peer: Peer) -> ServerAddress? {
+        indexByPeer[peer].map { connections[$0].address }
+    }
 
     /// Returns the number of queued and in-flight requests to `node`.
-    func load(of node: BrokerID) -> Int { indexByPeer[.node(node)].map { connections[$0].load } ?? 0 }
+    func load(of node: BrokerID) -> Int {
+        indexByPeer[.node(node)].map { connections[$0].load } ?? 0
+    }
 
     /// Returns the connection to `node` if it is ready and not throttled.
     func readyConnection(of node: BrokerID) -> ConnectionID? {
@@ -155,7 +162,8 @@ extension NetworkClient {
         }
         let connecting = candidates.first { index in
             connections[index].connection != nil && !connections[index].isReady
-                && !connections[index].isSlow(now: now, slowResponseThreshold: slowResponseThreshold)
+                && !connections[index].isSlow(
+                    now: now, slowResponseThreshold: slowResponseThreshold)
         }
         if let connecting { return connections[connecting].peer }
         let startable = candidates.filter { index in

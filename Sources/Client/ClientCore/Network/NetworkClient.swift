@@ -108,11 +108,13 @@ extension NetworkClient {
     }
 
     private mutating func send(
-        _ item: NodeConnection.QueuedRequest, on connection: ConnectionID, nodeConnection index: Int,
+        _ item: NodeConnection.QueuedRequest, on connection: ConnectionID,
+        nodeConnection index: Int,
         now: Instant
     ) {
         let key = item.request.apiKey
-        guard let version = connections[index].versions.latestUsableVersion(for: item.request) else {
+        guard let version = connections[index].versions.latestUsableVersion(for: item.request)
+        else {
             let error = ClientError.unsupportedVersion(
                 api: key.description, peer: connections[index].address.description)
             events.append(.failed(item.purpose, error, wasSent: false))
@@ -331,6 +333,8 @@ extension NetworkClient {
 
     /// Closes all connections and fails their requests.
     mutating func close(now: Instant) {
-        for index in connections.indices { disconnect(index, because: "the client is closed", now: now) }
+        for index in connections.indices {
+            disconnect(index, because: "the client is closed", now: now)
+        }
     }
 }

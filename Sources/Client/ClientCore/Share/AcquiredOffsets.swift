@@ -93,7 +93,8 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
     var hasRenewals: Bool { items.contains { $0.mark == .acknowledged(.renew) } }
 
     /// Merges acquired offset ranges into acknowledgement batches, in ascending order and without overlaps.
-    static func mergeIntoBatches(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch] {
+    static func mergeIntoBatches(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch]
+    {
         var mergeIntoBatches: [AcknowledgementBatch] = []
         for item in items.sorted(by: { $0.first < $1.first }) {
             guard let type = item.mark.wireType else { continue }
@@ -106,7 +107,8 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
                     continue
                 }
             }
-            mergeIntoBatches.append(AcknowledgementBatch(first: item.first, last: item.last, type: type))
+            mergeIntoBatches.append(
+                AcknowledgementBatch(first: item.first, last: item.last, type: type))
         }
         return mergeIntoBatches
     }
@@ -114,7 +116,8 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
     /// Returns the acknowledgement result for the delivered records, or nil if there are none. Gaps and corrupt ranges
     /// are omitted.
     func outcome(_ failure: ClientError?) -> AcknowledgementOutcome? {
-        let ranges = Self.mergeIntoBatches(items.lazy.filter { $0.record != nil }).compactMap { run in
+        let ranges = Self.mergeIntoBatches(items.lazy.filter { $0.record != nil }).compactMap {
+            run in
             AcknowledgeType(rawValue: run.type).map {
                 AcknowledgedRange(offsets: run.first...run.last, type: $0)
             }

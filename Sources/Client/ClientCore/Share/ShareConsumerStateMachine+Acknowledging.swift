@@ -99,7 +99,9 @@ extension ShareConsumerStateMachine {
         return taken
     }
 
-    private mutating func trackDelivered(_ items: ArraySlice<AcquiredOffsets>, of source: AcquisitionSource) {
+    private mutating func trackDelivered(
+        _ items: ArraySlice<AcquiredOffsets>, of source: AcquisitionSource
+    ) {
         if let index = delivered.firstIndex(where: { $0.source == source }) {
             delivered[index].add(items)
         } else {

@@ -197,7 +197,9 @@ extension ShareConsumerStateMachine {
     ) -> [ShareFetchRequest.FetchTopic] {
         var entries: [TopicIDPartition: Runs] = [:]
         for partition in added { entries[partition] = [] }
-        for entry in groupByPartition(acknowledgements) { entries[entry.partition] = entry.groupByPartition }
+        for entry in groupByPartition(acknowledgements) {
+            entries[entry.partition] = entry.groupByPartition
+        }
         var topics: [ShareFetchRequest.FetchTopic] = []
         for (key, groupByPartition) in entries.sorted(by: { $0.key < $1.key }) {
             var partition = ShareFetchRequest.FetchPartition()

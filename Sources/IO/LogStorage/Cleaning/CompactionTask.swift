@@ -154,7 +154,8 @@ struct CompactionTask: SegmentRewriteTask {
         }
         outcome.keys = map.count
         outcome.cleanedUpTo = max(plan.firstDirty, map.latestOffset.next)
-        groups = Self.groupSegmentsBySize(plan.sources, upTo: outcome.cleanedUpTo, plan.configuration)
+        groups = Self.groupSegmentsBySize(
+            plan.sources, upTo: outcome.cleanedUpTo, plan.configuration)
         transactions = CleanedTransactionMetadata(aborted: plan.aborted)
         phase = .filtering(group: 0, source: groups.first?.lowerBound ?? 0, position: 0)
         return .inProgress(bytes: 0)

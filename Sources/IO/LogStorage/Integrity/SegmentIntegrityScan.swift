@@ -106,7 +106,9 @@ public struct SegmentIntegrityScan: Sendable {
             RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
         if let verifyBatch = scanner.batchError { return corrupt("\(verifyBatch)") }
         guard position >= size else { return .inProgress(bytes: position - begin) }
-        if let corruption = offsets.checkNoEntriesRemain(at: nextOffset) ?? times.checkNoEntriesRemain(at: nextOffset) {
+        if let corruption = offsets.checkNoEntriesRemain(at: nextOffset)
+            ?? times.checkNoEntriesRemain(at: nextOffset)
+        {
             return .corrupt(corruption)
         }
         if isSealed, transactions.hasMismatch {

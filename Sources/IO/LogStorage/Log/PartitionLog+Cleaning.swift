@@ -25,9 +25,12 @@ extension PartitionLog {
                 segment.nextOffset < minCheckpointedRecoveryPoint
             else { break }
             if segment.nextOffset > first {
-                guard try !isWithinMinCompactionLag(segment, rules.minCompactionLag, now) else { break }
+                guard try !isWithinMinCompactionLag(segment, rules.minCompactionLag, now) else {
+                    break
+                }
                 dirty += Int64(segment.size)
-                compactionDelay = max(compactionDelay, try self.compactionDelay(segment, rules.maxCompactionLag, now))
+                compactionDelay = max(
+                    compactionDelay, try self.compactionDelay(segment, rules.maxCompactionLag, now))
             } else {
                 clean += Int64(segment.size)
             }
@@ -51,7 +54,8 @@ extension PartitionLog {
     private func compactionDelay(
         _ segment: Segment, _ lag: Duration?, _ now: Timestamp
     ) throws(LogError) -> Duration {
-        guard let lag, let first = try segment.withTemporarilyOpenFiles(segment.rollingTimestamp) else { return .zero }
+        guard let lag, let first = try segment.withTemporarilyOpenFiles(segment.rollingTimestamp)
+        else { return .zero }
         let (age, overflow) = now.rawValue.subtractingReportingOverflow(first.rawValue)
         guard !overflow, age > lag.inMilliseconds else { return .zero }
         return .milliseconds(age) - lag

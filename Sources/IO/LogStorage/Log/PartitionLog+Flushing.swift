@@ -48,7 +48,8 @@ extension PartitionLog {
     @discardableResult
     public func flushCompleted(_ makeFlushRequest: FlushRequest) -> Bool {
         guard makeFlushRequest.generation == flushState.generation else { return false }
-        flushState.directorySynced = max(flushState.directorySynced, makeFlushRequest.directoryChanges)
+        flushState.directorySynced = max(
+            flushState.directorySynced, makeFlushRequest.directoryChanges)
         flushState.parentSynced = max(flushState.parentSynced, makeFlushRequest.parentChanges)
         flushState.removeSynced(makeFlushRequest)
         flushState.isTruncationUnsynced = false

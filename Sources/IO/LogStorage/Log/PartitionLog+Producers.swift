@@ -155,7 +155,8 @@ extension PartitionLog {
                 snapshot: bytes, at: offset, expiration: configuration.producerExpiration,
                 now: now)
         } catch {
-            recoveryReport.firstCorruption = recoveryReport.firstCorruption ?? "\(file.path): \(error)"
+            recoveryReport.firstCorruption =
+                recoveryReport.firstCorruption ?? "\(file.path): \(error)"
             return nil
         }
     }

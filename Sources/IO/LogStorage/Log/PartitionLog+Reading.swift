@@ -45,7 +45,8 @@ extension PartitionLog {
         let cut: (position: Int, next: Offset?) =
             end <= start
             ? (start, offset)
-            : try segment.readEndPosition(from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch)
+            : try segment.readEndPosition(
+                from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch)
         if cut.position == end, bound < segment.nextOffset {
             segment.hints.record(bound...bound, at: end)
         }

@@ -68,7 +68,8 @@ extension PartitionLog {
         if checked.bytesToTruncate > 0 {
             try segment.truncateFile(to: segment.size)
             recoveryReport.truncatedBytes += checked.bytesToTruncate
-            recoveryReport.firstCorruption = recoveryReport.firstCorruption ?? checked.batchError.map { "\($0)" }
+            recoveryReport.firstCorruption =
+                recoveryReport.firstCorruption ?? checked.batchError.map { "\($0)" }
         }
         guard let next else { return true }
         let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)

@@ -5,8 +5,8 @@ internal import Records
 
 /// An iterator over the batches of a segment file, which reads either headers or complete batches.
 ///
-/// The scanner buffers one window of the file at a time. Invalid bytes or a partial batch end the scan and set `batchError`.
-/// The scanner does not throw for them, because recovery and reads handle them differently.
+/// The scanner buffers one window of the file at a time. Invalid bytes or a partial batch end the scan and set
+/// `batchError`. The scanner does not throw for them, because recovery and reads handle them differently.
 struct BatchScanner {
     let file: any File
     /// The byte position of the next batch.

@@ -12,7 +12,9 @@ extension Segment {
         if offset <= baseOffset { return 0 }
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let start = try offsetIndex.floor(offset: offset)?.position ?? 0
-        if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset) { return found }
+        if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset) {
+            return found
+        }
         // The index entry is wrong (written by another program, or a write was lost). The log file is authoritative, so
         // scan it from the start.
         guard start != 0, let found = try scanForOffset(from: 0, to: offset) else { return size }

@@ -73,7 +73,9 @@ extension Segment {
         do throws(LogError) {
             try offsetIndex.loadChecked()
             try timeIndex.loadChecked()
-            guard offsetIndex.last?.position ?? 0 <= size, try recoverTailState() else { return false }
+            guard offsetIndex.last?.position ?? 0 <= size, try recoverTailState() else {
+                return false
+            }
             try transactionIndex.preload(for: baseOffset..<nextOffset)
         } catch {
             guard Self.isIndexError(error) else { throw error }
@@ -93,7 +95,9 @@ extension Segment {
             try file(), from: offsetIndex.last?.position ?? 0, to: size,
             window: LogLimits.headerWindow)
         while let header = try scanner.header() {
-            guard header.baseOffset >= nextOffset, canConvertToRelativeOffset(header) else { return false }
+            guard header.baseOffset >= nextOffset, canConvertToRelativeOffset(header) else {
+                return false
+            }
             nextOffset = header.nextOffset
             updateMaxTimestamp(of: header)
             scanner.skip(header)
@@ -134,7 +138,8 @@ extension Segment {
         }
         let bytesToTruncate = fileSize - size
         if bytesToTruncate > 0 { try LegacyMessageDetector.rejectIfPresent(in: file, at: size) }
-        return VerificationResult(bytesToTruncate: bytesToTruncate, batchError: fault ?? scanner.batchError)
+        return VerificationResult(
+            bytesToTruncate: bytesToTruncate, batchError: fault ?? scanner.batchError)
     }
 
     /// Keeps the corrupt batch at which recovery stopped, if all of it lies below `synced` and so cannot be a torn
@@ -223,7 +228,9 @@ extension Segment {
         var scanner = BatchScanner(
             try file(), from: 0, to: end, window: LogLimits.scanWindow)
         while let header = try scanner.header() {
-            guard header.baseOffset >= nextOffset, header.baseOffset < limit, canConvertToRelativeOffset(header) else {
+            guard header.baseOffset >= nextOffset, header.baseOffset < limit,
+                canConvertToRelativeOffset(header)
+            else {
                 break
             }
             updateIndexes(for: header, interval)

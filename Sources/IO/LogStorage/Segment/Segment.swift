@@ -259,7 +259,9 @@ final class Segment {
 
     /// Runs `body`, then releases the files if they were closed before. A pass over all segments uses this to avoid
     /// accumulating file descriptors.
-    func withTemporarilyOpenFiles<Found>(_ body: () throws(LogError) -> Found) throws(LogError) -> Found {
+    func withTemporarilyOpenFiles<Found>(_ body: () throws(LogError) -> Found) throws(LogError)
+        -> Found
+    {
         let wasClosed = openFile == nil
         defer { if wasClosed { release() } }
         return try body()

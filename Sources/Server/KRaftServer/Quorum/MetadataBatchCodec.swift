@@ -126,7 +126,9 @@ enum MetadataBatchCodec {
 
     /// Summarizes the offsets, epochs and voter changes of `batches` for the Raft state machine. Verifies that the
     /// offsets are contiguous, because the CRC does not cover the base offset.
-    static func summarize(of batches: [RecordBatchView]) throws(MetadataBatchError) -> AppendedBatches? {
+    static func summarize(of batches: [RecordBatchView]) throws(MetadataBatchError)
+        -> AppendedBatches?
+    {
         guard let first = batches.first, let last = batches.last else { return nil }
         var epochs: [OffsetAndEpoch] = []
         var voters: [VoterHistory.Entry<VoterSet>] = []
@@ -143,9 +145,15 @@ enum MetadataBatchCodec {
             for encodeControlBatch in try decodeControlRecords(of: batch) {
                 switch encodeControlBatch.type {
                 case .kraftVoters:
-                    voters.append(.init(offset: encodeControlBatch.offset, value: try voterSet(encodeControlBatch)))
+                    voters.append(
+                        .init(
+                            offset: encodeControlBatch.offset,
+                            value: try voterSet(encodeControlBatch)))
                 case .kraftVersion:
-                    versions.append(.init(offset: encodeControlBatch.offset, value: try version(encodeControlBatch)))
+                    versions.append(
+                        .init(
+                            offset: encodeControlBatch.offset,
+                            value: try version(encodeControlBatch)))
                 default: break
                 }
             }
@@ -184,7 +192,8 @@ enum MetadataBatchCodec {
 // MARK: - Control records
 
 extension MetadataBatchCodec {
-    static func voterSet(_ encodeControlBatch: ControlRecord) throws(MetadataBatchError) -> VoterSet {
+    static func voterSet(_ encodeControlBatch: ControlRecord) throws(MetadataBatchError) -> VoterSet
+    {
         let record: VotersRecord = try body(of: encodeControlBatch)
         var voters: [VoterSet.Voter] = []
         for voter in record.voters {

@@ -112,7 +112,8 @@ extension MetadataSnapshot {
             controls.append((.kraftVoters, MetadataBatchCodec.value(voters)))
         }
         var batches = [
-            MetadataBatchCodec.encodeControlBatch(controls, from: .zero, term: term, timestamp: timestamp)
+            MetadataBatchCodec.encodeControlBatch(
+                controls, from: .zero, term: term, timestamp: timestamp)
         ]
         let base = Offset(Int64(controls.count))
         let versions = versions

@@ -79,7 +79,8 @@ extension RaftDriver {
 
     /// Returns true if the log matches the end of `snapshot`. A replica that crashed while installing the leader's
     /// snapshot may have a log that ends earlier, or that has uncommitted records at that offset.
-    private static func logMatchesSnapshot(_ snapshot: OffsetAndEpoch, in log: PartitionLog) -> Bool {
+    private static func logMatchesSnapshot(_ snapshot: OffsetAndEpoch, in log: PartitionLog) -> Bool
+    {
         guard snapshot.offset <= log.logEndOffset else { return false }
         // The epoch is nil if the log starts exactly at the snapshot's end.
         let epoch = log.epoch(at: snapshot.offset - 1)

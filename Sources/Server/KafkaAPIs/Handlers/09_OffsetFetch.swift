@@ -27,7 +27,9 @@ enum OffsetFetchHandler {
         let version = context.version
         let access = scope.access
         // An entry that lists its partitions has a result in proportion to its own size.
-        let groups = scope.droppingExcessDuplicates(wire.groups) { $0.topics == nil ? $0.groupID : nil }
+        let groups = scope.droppingExcessDuplicates(wire.groups) {
+            $0.topics == nil ? $0.groupID : nil
+        }
         let requests =
             version >= OffsetFetchRequest.groupsFrom
             ? groups.map {

@@ -61,7 +61,9 @@ enum OffsetForLeaderEpochHandler {
             result.error = replicaManager.missingPartitionResult(of: key).error
             return result
         }
-        if let rejection = partition.validateEpochAndRole(currentLeaderEpoch: lookup.currentLeaderEpoch) {
+        if let rejection = partition.validateEpochAndRole(
+            currentLeaderEpoch: lookup.currentLeaderEpoch)
+        {
             result.error = rejection.error
             return result
         }

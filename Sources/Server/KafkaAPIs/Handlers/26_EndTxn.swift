@@ -39,7 +39,8 @@ enum EndTxnHandler {
             request.id, onRejection: { respond(.error($0)) }
         ) {
             $0.handle(request.id, respond) { stateMachine, newProducerID, ticket, time in
-                stateMachine.endTransaction(request, newProducerID: newProducerID, ticket, time: time)
+                stateMachine.endTransaction(
+                    request, newProducerID: newProducerID, ticket, time: time)
             }
         }
     }

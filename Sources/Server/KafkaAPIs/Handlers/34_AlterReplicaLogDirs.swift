@@ -43,7 +43,9 @@ enum AlterReplicaLogDirsHandler {
             return (move.name, .unknownTopicOrPartition)
         } handler: { replicaManager, key, move in
             let error = replicaManager.move(key, to: move.target)
-            if error == .replicaNotAvailable { setPreferredLogDirectory(move, in: replicaManager.storage) }
+            if error == .replicaNotAvailable {
+                setPreferredLogDirectory(move, in: replicaManager.storage)
+            }
             return (move.name, error)
         } finish: { results in
             context.respond(response(results))

@@ -81,7 +81,8 @@ enum ControllerAPIs {
         },
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {
-        adminEntry(key, versions, by: { _ in handler }, localResponse: localResponse, forward: forward)
+        adminEntry(
+            key, versions, by: { _ in handler }, localResponse: localResponse, forward: forward)
     }
 
     /// Returns the API table entry for an admin API whose handler needs the request scope, for example for the

@@ -44,7 +44,8 @@ package final class BrokerStorage: Sendable {
     }
 
     /// Records the directory in which the replica `name` is to be created when it is assigned to this broker (KIP-113).
-    package func setPreferredLogDirectory(_ directory: LogDirectoryHandle, for name: TopicPartition) {
+    package func setPreferredLogDirectory(_ directory: LogDirectoryHandle, for name: TopicPartition)
+    {
         preferred.withLock { preferred in
             if preferred.count >= Self.preferredMax { preferred = [:] }
             preferred[name] = directory
@@ -62,16 +63,23 @@ package final class BrokerStorage: Sendable {
     }
 
     /// Counts a replica in `directory` that was not assigned by `chooseLogDirectory()`.
-    package func addReplica(_ directory: LogDirectoryHandle) { adjustReplicaCount(directory, by: 1) }
+    package func addReplica(_ directory: LogDirectoryHandle) {
+        adjustReplicaCount(directory, by: 1)
+    }
 
     /// Decrements the replica count of `directory`.
-    package func removeReplica(_ directory: LogDirectoryHandle) { adjustReplicaCount(directory, by: -1) }
+    package func removeReplica(_ directory: LogDirectoryHandle) {
+        adjustReplicaCount(directory, by: -1)
+    }
 
     private func adjustReplicaCount(_ directory: LogDirectoryHandle, by difference: Int) {
-        guard let chooseLogDirectory = directories.firstIndex(where: { $0 === directory }) else { return }
+        guard let chooseLogDirectory = directories.firstIndex(where: { $0 === directory }) else {
+            return
+        }
         counts.withLock { counts in
             counts[chooseLogDirectory] += difference
-            precondition(counts[chooseLogDirectory] >= 0, "a directory's replica count must not be negative")
+            precondition(
+                counts[chooseLogDirectory] >= 0, "a directory's replica count must not be negative")
         }
     }
 }

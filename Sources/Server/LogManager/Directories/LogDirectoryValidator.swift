@@ -45,7 +45,8 @@ struct LogDirectoryValidator {
             for taken in directories { taken.directory.release() }
             let first = failures.first
             throw StartError(
-                first.map { LogDirectory.errorMessage(for: $0.error, at: $0.path) } ?? "log.dirs is empty"
+                first.map { LogDirectory.errorMessage(for: $0.error, at: $0.path) }
+                    ?? "log.dirs is empty"
             )
         }
         return directories

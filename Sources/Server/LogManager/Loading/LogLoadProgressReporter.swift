@@ -39,7 +39,8 @@ package final class LogLoadProgressReporter {
         for (index, (path, left)) in progress.enumerated() {
             logs[index].set(Int64(left.logs))
             for (gauge, count) in zip(segments[index], left.segments) { gauge.set(Int64(count)) }
-            guard checkCount % Self.checksPerLogMessage == Self.checksPerLogMessage - 1, !left.isEmpty
+            guard checkCount % Self.checksPerLogMessage == Self.checksPerLogMessage - 1,
+                !left.isEmpty
             else {
                 continue
             }

@@ -77,7 +77,9 @@ package final class StartupLogLoader: Sendable {
         do throws(LogError) {
             try preserveBrokerEpoch(of: open)
             let contents = try open.directory.takeContents()
-            for errorMessage in contents.checkpointErrors { log.warn("checkpointCorrupt", ["cause": errorMessage]) }
+            for errorMessage in contents.checkpointErrors {
+                log.warn("checkpointCorrupt", ["cause": errorMessage])
+            }
             for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
             markOrphanedCheckpoints(contents, open.handle)
             // Post the move markers now, so that the shards have them before they apply metadata.
@@ -224,14 +226,18 @@ package final class StartupLogLoader: Sendable {
                 let lacksTopicID = paths.contains { open.directory.topicID(ofLogAt: $0) == nil }
                 state.withLock { state in
                     state.duplicateLogs.insert(name)
-                    if lacksTopicID { state.errorMessage = Self.errorMessage(ofDuplicates: name, at: paths) }
+                    if lacksTopicID {
+                        state.errorMessage = Self.errorMessage(ofDuplicates: name, at: paths)
+                    }
                 }
             }
         }
     }
 
     /// Returns the error message for duplicate logs that an operator must resolve.
-    package static func errorMessage(ofDuplicates name: TopicPartition, at paths: [String]) -> String {
+    package static func errorMessage(ofDuplicates name: TopicPartition, at paths: [String])
+        -> String
+    {
         "\(name) has duplicate logs in \(paths.joined(separator: " and in ")). Keep the complete "
             + "one, which is usually in the directory that did not fail, and move the other away."
     }

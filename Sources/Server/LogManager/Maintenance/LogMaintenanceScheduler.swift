@@ -26,7 +26,9 @@ package final class LogMaintenanceScheduler {
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
-    package init(node: Node, shards: [LoopBound<any LogMaintainer>], directories: [LockedLogDirectory]) {
+    package init(
+        node: Node, shards: [LoopBound<any LogMaintainer>], directories: [LockedLogDirectory]
+    ) {
         self.node = node
         self.shards = shards
         self.directories = directories
@@ -158,7 +160,8 @@ package final class LogMaintenanceScheduler {
     ) {
         collectionCount += 1
         let number = collectionCount
-        let collectOffsets = CheckpointOffsetCollector(missing: shards.count) { [weak self] result in
+        let collectOffsets = CheckpointOffsetCollector(missing: shards.count) {
+            [weak self] result in
             guard let self, !self.isStopped else { return }
             for kind in kinds { newestCollection[kind] = max(newestCollection[kind] ?? 0, number) }
             body(self, CollectedOffsets(number: number, offsets: result.offsets))
@@ -248,13 +251,16 @@ package final class LogMaintenanceScheduler {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
         guard isStarted else { return release(done) }
-        let closing = CheckpointOffsetCollector(missing: shards.count) { [weak self] failDirectory in
+        let closing = CheckpointOffsetCollector(missing: shards.count) {
+            [weak self] failDirectory in
             self?.finish(epoch, failDirectory, done)
         }
         let bound = LoopBound(closing, on: loop)
         for shard in shards {
             shard.post { shard in
-                shard.closeLogs { offsets, failDirectory in bound.run { $0.add(offsets, failDirectory) } }
+                shard.closeLogs { offsets, failDirectory in
+                    bound.run { $0.add(offsets, failDirectory) }
+                }
             }
         }
     }

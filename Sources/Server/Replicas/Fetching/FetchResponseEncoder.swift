@@ -61,7 +61,9 @@ package struct FetchResponseEncoder: ~Copyable {
         return try renderer.frame.finish()
     }
 
-    private mutating func writeHeader(_ error: ErrorCode, _ sessionID: Int32, _ throttleTime: Duration) {
+    private mutating func writeHeader(
+        _ error: ErrorCode, _ sessionID: Int32, _ throttleTime: Duration
+    ) {
         frame.writer.int32(Int32(clamping: throttleTime.inMilliseconds))
         if version >= 7 {
             frame.writer.int16(error.rawValue)
@@ -102,7 +104,9 @@ package struct FetchResponseEncoder: ~Copyable {
         if isFlexible { writePartitionTaggedFields(result) }
     }
 
-    private mutating func writeAbortedTransactions(_ list: [FetchPartitionResult.AbortedTransaction]?) {
+    private mutating func writeAbortedTransactions(
+        _ list: [FetchPartitionResult.AbortedTransaction]?
+    ) {
         guard let list else {
             if isFlexible { frame.writer.unsignedVarint(0) } else { frame.writer.int32(-1) }
             return

@@ -84,7 +84,9 @@ extension Partition {
         do throws(LogError) {
             try log.endCompaction()
             let copy =
-                if let copied { try prepareFutureLogForReuse(copied) } else { try emptyCopy(in: target) }
+                if let copied { try prepareFutureLogForReuse(copied) } else {
+                    try emptyCopy(in: target)
+                }
             let futureReplica = FutureReplica(copy, in: target, of: self, resync)
             future = futureReplica
             replicaManager.storage.addReplica(target)

@@ -105,10 +105,12 @@ extension Partition {
     ///   - allowsOversizedBatch: True if the first batch is returned even when it exceeds `limit` (KIP-74).
     ///   - isFirstRead: True for the request's first read, false for a read after it has waited.
     func read(
-        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int, allowsOversizedBatch: Bool,
+        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int,
+        allowsOversizedBatch: Bool,
         isFirstRead: Bool
     ) -> FetchPartitionResult {
-        let validateEpochAndRole = validateEpochAndRole(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
+        let validateEpochAndRole = validateEpochAndRole(
+            currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let validateEpochAndRole { return validateEpochAndRole }
         // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
@@ -117,7 +119,8 @@ extension Partition {
             return result
         }
         if case .follower(let id, let epoch) = reader, isFirstRead,
-            let validateEpochAndRole = updateFollowerFetchState(fetch: target, by: id, brokerEpoch: epoch)
+            let validateEpochAndRole = updateFollowerFetchState(
+                fetch: target, by: id, brokerEpoch: epoch)
         {
             return validateEpochAndRole
         }
@@ -151,7 +154,9 @@ extension Partition {
             result.hasMore = slice.end < end
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
-            guard let outgoingChunks = try outgoingChunks(of: slice) else { return .failure(.kafkaStorageError) }
+            guard let outgoingChunks = try outgoingChunks(of: slice) else {
+                return .failure(.kafkaStorageError)
+            }
             result.records = outgoingChunks
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {
                 context.node.leaderQuota.record(slice.count, at: context.loop.now)
@@ -203,7 +208,8 @@ extension Partition {
     /// it.
     package func outgoingChunks(of slice: LogSlice) throws(LogError) -> [OutgoingChunk]? {
         guard !slice.isEmpty else { return [] }
-        guard slice.count > Self.copiedRecordSetBytesMax || replicaManager.mayCopy(slice.count) else {
+        guard slice.count > Self.copiedRecordSetBytesMax || replicaManager.mayCopy(slice.count)
+        else {
             return slice.outgoingChunk(crcCheck(from: slice.start.offset)).map { [$0] } ?? []
         }
         if let epoch = leader?.leaderEpoch,
@@ -213,7 +219,9 @@ extension Partition {
             return [.bytes(bytes)]
         }
         let check = crcCheck(from: slice.start.offset)
-        guard slice.count <= Self.copiedRecordSetBytesMax else { return slice.outgoingChunk(check).map { [$0] } ?? [] }
+        guard slice.count <= Self.copiedRecordSetBytesMax else {
+            return slice.outgoingChunk(check).map { [$0] } ?? []
+        }
         let bytes = try slice.load()
         guard let whole = check.validPrefixLength(bytes) else { return nil }
         slice.markVerified(whole)

@@ -30,7 +30,8 @@ extension RecordAppender {
     }
 
     private func scheduleQueue(of key: PartitionKey) {
-        context.timeSliceScheduler.enqueue(isExpensive: true) { [unowned self] in appendQueued(key) }
+        context.timeSliceScheduler.enqueue(isExpensive: true) { [unowned self] in appendQueued(key)
+        }
     }
 
     /// Appends a partition's queued records until it reaches a large batch or has used a quarter of the append work

@@ -97,10 +97,14 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
             let first = results.count
             while results.count < queries.count {
                 let position = results.count
-                guard isScheduled && position == first || !replicaManager.context.timeSliceScheduler.isSliceOver
+                guard
+                    isScheduled && position == first
+                        || !replicaManager.context.timeSliceScheduler.isSliceOver
                 else {
                     replicaManager.context.metrics.network.limitReached(.turnTime)
-                    return replicaManager.context.timeSliceScheduler.enqueue(isExpensive: position > 0) {
+                    return replicaManager.context.timeSliceScheduler.enqueue(
+                        isExpensive: position > 0
+                    ) {
                         self.advance(isScheduled: true)
                     }
                 }

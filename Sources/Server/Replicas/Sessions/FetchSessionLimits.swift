@@ -21,7 +21,8 @@ enum FetchSessionLimits {
 extension FetchSessionManager {
     /// Whether a session may cache `added` in addition to `cached`. Increments the request limit metric if it may not.
     func sessionMayCache(
-        _ added: [FetchPartitionParams], besides cached: ArraySlice<FetchPartitionParams>, isFollower: Bool
+        _ added: [FetchPartitionParams], besides cached: ArraySlice<FetchPartitionParams>,
+        isFollower: Bool
     ) -> Bool {
         func isUnknown(_ target: FetchPartitionParams) -> Bool {
             context.topic(target.key.topic)?.partition(target.key.partition) == nil

@@ -109,7 +109,8 @@ package final class FetchSessionManager: SessionWatchListener {
     }
 
     private func advance(
-        _ request: FetchRequest, _ requested: [FetchPartitionParams], version: Int16, by reader: FetchClient
+        _ request: FetchRequest, _ requested: [FetchPartitionParams], version: Int16,
+        by reader: FetchClient
     ) -> FetchSessionLookup {
         let id = request.sessionID
         guard let session = sessions[id] else { return .rejected(.fetchSessionIdNotFound) }
@@ -194,7 +195,8 @@ package final class FetchSessionManager: SessionWatchListener {
         context.metrics.sessions.set(Int64(sessions.count))
     }
 
-    private static func targets(of request: FetchRequest, version: Int16) -> [FetchPartitionParams] {
+    private static func targets(of request: FetchRequest, version: Int16) -> [FetchPartitionParams]
+    {
         var targets: [FetchPartitionParams] = []
         for topic in request.topics {
             let reference: TopicReference =

@@ -59,7 +59,9 @@ public final class NetworkMetrics {
         }
         let counter = registry.counter(
             MetricCatalog.requests, Self.name(api, isFollower), "\(version)")
-        if api == .fetch { registry.addToSeries(counter, MetricCatalog.requests, "\(api)", "\(version)") }
+        if api == .fetch {
+            registry.addToSeries(counter, MetricCatalog.requests, "\(api)", "\(version)")
+        }
         requests[key] = counter
         counter.add()
     }

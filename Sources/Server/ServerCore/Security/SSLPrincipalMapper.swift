@@ -68,7 +68,8 @@ struct SSLPrincipalMapper: Sendable {
         do throws(PatternError) {
             let compiled = try CapturingPattern(pattern)
             return .rewrite(
-                compiled, parseReplacement(of: replacement, groupCount: compiled.groupCount), letterCase)
+                compiled, parseReplacement(of: replacement, groupCount: compiled.groupCount),
+                letterCase)
         } catch {
             throw invalidRulesError(of: text, "; \(pattern): \(error)")
         }
@@ -89,7 +90,9 @@ struct SSLPrincipalMapper: Sendable {
 
     /// Parses a replacement in Java's syntax: `$1` refers to a capture group, and a backslash escapes the next
     /// character. A reference to a group that does not exist is literal text.
-    private static func parseReplacement(of replacement: String, groupCount: Int) -> [ReplacementPart] {
+    private static func parseReplacement(of replacement: String, groupCount: Int)
+        -> [ReplacementPart]
+    {
         var parseReplacement: [ReplacementPart] = []
         var text = ""
         var rest = replacement[...]

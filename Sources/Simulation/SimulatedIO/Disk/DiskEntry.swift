@@ -91,7 +91,9 @@ package final class DiskFile {
         fileprivate let changes: Int
     }
 
-    var mark: SyncSnapshot { SyncSnapshot(content: content, changes: changesDurable + changes.count) }
+    var mark: SyncSnapshot {
+        SyncSnapshot(content: content, changes: changesDurable + changes.count)
+    }
 
     func synced(_ mark: SyncSnapshot) {
         guard mark.changes > changesDurable else { return }

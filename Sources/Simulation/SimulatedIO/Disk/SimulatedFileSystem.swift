@@ -21,7 +21,9 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
             throw FileError(
                 .failed, operation: operation, path: path, reason: "the process has ended")
         }
-        if disk.deadDirectories.containsPathOrAncestor(path) { throw inputOutputError(operation, path) }
+        if disk.deadDirectories.containsPathOrAncestor(path) {
+            throw inputOutputError(operation, path)
+        }
         if let fault = disk.replacementFault, fault.applies(operation, path) {
             throw fault.step == .sync
                 ? inputOutputError(operation, path) : noSpace(operation, path)
@@ -131,7 +133,9 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     }
 
     func failIfDiskFails(_ operation: String, _ path: String) throws(FileError) {
-        guard disk.failsSyncs || disk.failingDirectories.containsPathOrAncestor(path) else { return }
+        guard disk.failsSyncs || disk.failingDirectories.containsPathOrAncestor(path) else {
+            return
+        }
         throw inputOutputError(operation, path)
     }
 

@@ -175,7 +175,8 @@ public final class ProduceConsumeHistory {
             return value
         }
         report(
-            .onlyWhatWasSent, "\(topicPartition)@\(offset.rawValue): \(text) was never produced there")
+            .onlyWhatWasSent,
+            "\(topicPartition)@\(offset.rawValue): \(text) was never produced there")
         return nil
     }
 

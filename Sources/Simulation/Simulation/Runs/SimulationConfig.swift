@@ -8,7 +8,9 @@ public struct SimulationConfig: Equatable, Sendable {
     /// Creates the parameters of a simulation run for `seed`.
     ///
     /// - Parameter kind: The kind of run, or nil to derive it from the seed.
-    public init(_ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultInjectionScenario.Size = .init()) {
+    public init(
+        _ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultInjectionScenario.Size = .init()
+    ) {
         self.seed = seed
         self.kind = kind ?? SimulationKind(of: seed)
         self.size = size

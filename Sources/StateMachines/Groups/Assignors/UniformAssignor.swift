@@ -138,7 +138,8 @@ struct UniformAssignor {
             let near = (subscribers[topic.id] ?? []).filter {
                 topic.hasReplica(members[$0].rack, partition)
             }
-            guard let index = leastLoadedMember(of: near), share.tryAssign(having: counts[index]) else {
+            guard let index = leastLoadedMember(of: near), share.tryAssign(having: counts[index])
+            else {
                 return true
             }
             assign(place, to: index)
@@ -153,7 +154,9 @@ struct UniformAssignor {
                 assign(place, to: index)
                 continue
             }
-            guard let index = leastLoadedMember(of: subscribers[left[place].topic.id] ?? []) else { continue }
+            guard let index = leastLoadedMember(of: subscribers[left[place].topic.id] ?? []) else {
+                continue
+            }
             assign(place, to: index)
         }
         for index in members.indices where !additions[index].isEmpty {

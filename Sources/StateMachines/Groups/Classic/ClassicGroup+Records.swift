@@ -48,7 +48,9 @@ extension ClassicGroup {
         generation = metadataValue.generation
         protocolType = metadataValue.protocolType.isEmpty ? nil : metadataValue.protocolType
         protocolName = metadataValue.members.isEmpty ? nil : metadataValue.protocol
-        stateTime = metadataValue.currentStateTimestamp < 0 ? nil : Timestamp(metadataValue.currentStateTimestamp)
+        stateTime =
+            metadataValue.currentStateTimestamp < 0
+            ? nil : Timestamp(metadataValue.currentStateTimestamp)
         for stored in metadataValue.members where members[stored.memberID] == nil {
             let session = Duration.milliseconds(max(stored.sessionTimeout, 0))
             let rebalance =

@@ -9,7 +9,9 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             ConsumerGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember) -> GroupRecord {
+    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember)
+        -> GroupRecord
+    {
         var value = ConsumerGroupMemberMetadataValue()
         value.instanceID = memberRecord.instanceID
         value.rackID = memberRecord.rackID
@@ -28,20 +30,26 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             return stored
         }
         return .consumerMember(
-            ConsumerGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
+            ConsumerGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id),
+            value)
     }
 
-    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp) -> GroupRecord {
+    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp)
+        -> GroupRecord
+    {
         .consumerTarget(
             ConsumerGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
             ConsumerGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
-    static func target(_ groupEpochRecord: Identifier, of memberRecord: Identifier, _ set: PartitionSet)
+    static func target(
+        _ groupEpochRecord: Identifier, of memberRecord: Identifier, _ set: PartitionSet
+    )
         -> GroupRecord
     {
-        let key = ConsumerGroupTargetAssignmentMemberKey(groupID: groupEpochRecord, memberID: memberRecord)
+        let key = ConsumerGroupTargetAssignmentMemberKey(
+            groupID: groupEpochRecord, memberID: memberRecord)
         let stored = set.sortedByTopic.map {
             ConsumerGroupTargetAssignmentMemberValue.TopicPartition(
                 topicID: $0.id.uuid, partitions: $0.partitions)
@@ -50,7 +58,9 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             key, ConsumerGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember) -> GroupRecord {
+    static func currentAssignmentRecord(
+        _ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember
+    ) -> GroupRecord {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
         value.memberEpoch = memberRecord.epoch
         value.previousMemberEpoch = memberRecord.previousEpoch
@@ -58,7 +68,8 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
         value.assignedPartitions = stored(memberRecord.assigned, memberRecord)
         value.partitionsPendingRevocation = stored(memberRecord.revoking, memberRecord)
         return .consumerCurrent(
-            ConsumerGroupCurrentMemberAssignmentKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
+            ConsumerGroupCurrentMemberAssignmentKey(
+                groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
     private static func stored(
@@ -88,7 +99,9 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
     }
 
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier) -> [GroupRecord] {
+    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier)
+        -> [GroupRecord]
+    {
         [
             .consumerCurrent(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
             .consumerTargetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),

@@ -22,7 +22,9 @@ protocol MemberRecordFactory {
     /// Returns the member's current assignment record.
     static func currentAssignmentRecord(_ group: Identifier, _ memberRecord: Member) -> Record
     /// Returns the member's target assignment record.
-    static func target(_ group: Identifier, of memberRecord: Identifier, _ assignment: Member.Assignment)
+    static func target(
+        _ group: Identifier, of memberRecord: Identifier, _ assignment: Member.Assignment
+    )
         -> Record
     /// Returns the target epoch record.
     static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> Record

@@ -31,7 +31,8 @@ struct EffectiveGroupTimings {
             }
         }
         sessionTimeout =
-            groupOverride("session.timeout.ms", within: settings.sessionBounds) ?? settings.sessionTimeout
+            groupOverride("session.timeout.ms", within: settings.sessionBounds)
+            ?? settings.sessionTimeout
         heartbeatInterval =
             groupOverride("heartbeat.interval.ms", within: settings.heartbeatBounds)
             ?? settings.heartbeatInterval

@@ -9,16 +9,22 @@ enum ShareGroupRecordFactory {
             ShareGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember) -> ShareGroupRecord {
+    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember)
+        -> ShareGroupRecord
+    {
         var value = ShareGroupMemberMetadataValue()
         value.rackID = memberRecord.rackID
         value.clientID = memberRecord.client.id
         value.clientHost = memberRecord.client.host
         value.subscribedTopicNames = memberRecord.topics
-        return .member(ShareGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
+        return .member(
+            ShareGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value
+        )
     }
 
-    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp) -> ShareGroupRecord {
+    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp)
+        -> ShareGroupRecord
+    {
         .target(
             ShareGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
             ShareGroupTargetAssignmentMetadataValue(
@@ -37,7 +43,9 @@ enum ShareGroupRecordFactory {
             ShareGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember) -> ShareGroupRecord {
+    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember)
+        -> ShareGroupRecord
+    {
         var value = ShareGroupCurrentMemberAssignmentValue()
         value.memberEpoch = memberRecord.epoch
         value.previousMemberEpoch = memberRecord.previousEpoch
@@ -47,17 +55,24 @@ enum ShareGroupRecordFactory {
             .init(topicID: $0.id.uuid, partitions: $0.partitions)
         }
         return .current(
-            ShareGroupCurrentMemberAssignmentKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
+            ShareGroupCurrentMemberAssignmentKey(
+                groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
-    static func statePartitionMetadataRecord(_ groupEpochRecord: Identifier, _ statePartitionMetadataRecord: ShareStatePartitionMetadata)
+    static func statePartitionMetadataRecord(
+        _ groupEpochRecord: Identifier, _ statePartitionMetadataRecord: ShareStatePartitionMetadata
+    )
         -> ShareGroupRecord
     {
-        .states(ShareGroupStatePartitionMetadataKey(groupID: groupEpochRecord), statePartitionMetadataRecord.stored)
+        .states(
+            ShareGroupStatePartitionMetadataKey(groupID: groupEpochRecord),
+            statePartitionMetadataRecord.stored)
     }
 
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier) -> [ShareGroupRecord] {
+    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier)
+        -> [ShareGroupRecord]
+    {
         [
             .current(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
             .targetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),

@@ -121,7 +121,9 @@ struct ShareGroups: ModernGroupTable, Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        let members = group.sortedMembers.flatMap { ShareGroupRecordFactory.memberTombstones(id, $0.id) }
+        let members = group.sortedMembers.flatMap {
+            ShareGroupRecordFactory.memberTombstones(id, $0.id)
+        }
         let rest: [ShareGroupRecord] = [
             .target(.init(groupID: id), nil), .states(.init(groupID: id), nil),
             .group(.init(groupID: id), nil),

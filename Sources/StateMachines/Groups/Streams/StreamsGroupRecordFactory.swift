@@ -14,7 +14,9 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
         return .group(StreamsGroupMetadataKey(groupID: groupEpochRecord.id), value)
     }
 
-    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: StreamsMember) -> StreamsGroupRecord {
+    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: StreamsMember)
+        -> StreamsGroupRecord
+    {
         var value = StreamsGroupMemberMetadataValue()
         value.instanceID = memberRecord.instanceID
         value.rackID = memberRecord.rackID
@@ -26,7 +28,9 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
         value.userEndpoint = memberRecord.endpoint.map { .init(host: $0.host, port: $0.port) }
         value.clientTags = memberRecord.tags.sorted { $0.key < $1.key }
             .map { .init(key: $0.key, value: $0.value) }
-        return .member(StreamsGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
+        return .member(
+            StreamsGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id),
+            value)
     }
 
     static func topologyRecord(
@@ -35,7 +39,8 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
         .topology(StreamsGroupTopologyKey(groupID: groupEpochRecord), topologyRecord)
     }
 
-    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp) -> StreamsGroupRecord
+    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp)
+        -> StreamsGroupRecord
     {
         .target(
             StreamsGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
@@ -53,18 +58,22 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
             }
         }
         return .targetMember(
-            StreamsGroupTargetAssignmentMemberKey(groupID: groupEpochRecord, memberID: memberRecord),
+            StreamsGroupTargetAssignmentMemberKey(
+                groupID: groupEpochRecord, memberID: memberRecord),
             Value(
                 activeTasks: stored(tasks.active), standbyTasks: stored(tasks.standby),
                 warmupTasks: stored(tasks.warmup)))
     }
 
-    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: StreamsMember) -> StreamsGroupRecord {
+    static func currentAssignmentRecord(
+        _ groupEpochRecord: Identifier, _ memberRecord: StreamsMember
+    ) -> StreamsGroupRecord {
         typealias Value = StreamsGroupCurrentMemberAssignmentValue
         func stored(_ tasks: Set<TaskID>, isActive: Bool = false) -> [Value.TaskIds] {
             tasks.sortedBySubtopology.map { part in
                 let epochs = part.partitions.map {
-                    memberRecord.assignmentEpochs[TaskID(part.subtopology, $0)] ?? memberRecord.epoch
+                    memberRecord.assignmentEpochs[TaskID(part.subtopology, $0)]
+                        ?? memberRecord.epoch
                 }
                 return .init(
                     subtopologyID: part.subtopology, partitions: part.partitions,
@@ -82,11 +91,14 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
         value.standbyTasksPendingRevocation = stored(memberRecord.revoking.standby)
         value.warmupTasksPendingRevocation = stored(memberRecord.revoking.warmup)
         return .current(
-            StreamsGroupCurrentMemberAssignmentKey(groupID: groupEpochRecord, memberID: memberRecord.id), value)
+            StreamsGroupCurrentMemberAssignmentKey(
+                groupID: groupEpochRecord, memberID: memberRecord.id), value)
     }
 
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier) -> [StreamsGroupRecord] {
+    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier)
+        -> [StreamsGroupRecord]
+    {
         [
             .current(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
             .targetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),

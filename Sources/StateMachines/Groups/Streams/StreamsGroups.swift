@@ -9,7 +9,8 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     var open = OngoingRebalances()
     var inFlightTargets = InFlightTargetAssignments()
     /// Each group's cached `ConfiguredTopology` for the current metadata, with the time at which it was computed.
-    private var configuredTopologies: [Identifier: (configuredTopology: ConfiguredTopology, computedAt: Instant)] = [:]
+    private var configuredTopologies:
+        [Identifier: (configuredTopology: ConfiguredTopology, computedAt: Instant)] = [:]
     /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
     /// The end of each group's initial rebalance delay.
@@ -48,11 +49,15 @@ struct StreamsGroups: ModernGroupTable, Sendable {
 
     /// Returns true if internal topics were found missing at or after `time`, so their creation is expected soon.
     func expectsTopics(for group: Identifier, since time: Instant) -> Bool {
-        configuredTopologies[group].map { !$0.configuredTopology.missing.isEmpty && $0.computedAt >= time } ?? true
+        configuredTopologies[group].map {
+            !$0.configuredTopology.missing.isEmpty && $0.computedAt >= time
+        } ?? true
     }
 
     /// Returns the group's cached `ConfiguredTopology` without computing one.
-    func cachedTopology(of group: Identifier) -> ConfiguredTopology? { configuredTopologies[group]?.configuredTopology }
+    func cachedTopology(of group: Identifier) -> ConfiguredTopology? {
+        configuredTopologies[group]?.configuredTopology
+    }
 
     /// Discards the group's cached `ConfiguredTopology` after its topics have changed.
     mutating func invalidateTopology(of group: Identifier) { configuredTopologies[group] = nil }
@@ -161,7 +166,9 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        let members = group.sortedMembers.flatMap { StreamsGroupRecordFactory.memberTombstones(id, $0.id) }
+        let members = group.sortedMembers.flatMap {
+            StreamsGroupRecordFactory.memberTombstones(id, $0.id)
+        }
         let rest: [StreamsGroupRecord] = [
             .target(.init(groupID: id), nil), .topology(.init(groupID: id), nil),
             .group(.init(groupID: id), nil),

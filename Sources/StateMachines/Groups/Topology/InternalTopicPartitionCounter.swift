@@ -37,7 +37,9 @@ struct InternalTopicPartitionCounter {
     }
 
     /// Returns the largest known partition count among `topics`.
-    func maxPartitionCount(of topics: [Identifier]) -> Int32? { topics.compactMap(partitionCount(of:)).max() }
+    func maxPartitionCount(of topics: [Identifier]) -> Int32? {
+        topics.compactMap(partitionCount(of:)).max()
+    }
 
     // MARK: Repartition topics
 
@@ -110,7 +112,9 @@ struct InternalTopicPartitionCounter {
                 "Following topics do not have the same number of partitions: [{\(list)}]")
         }
         guard let partitionCount = sizes.first ?? maxPartitionCount(of: topics) else { return }
-        for topic in topics where flexible.contains(topic) { partitionCounts[topic] = partitionCount }
+        for topic in topics where flexible.contains(topic) {
+            partitionCounts[topic] = partitionCount
+        }
     }
 
     // MARK: Changelogs

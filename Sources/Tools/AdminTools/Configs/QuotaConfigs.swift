@@ -76,9 +76,11 @@ enum QuotaConfigs {
         return found.enumerated().map { ($1, $0 < names.count ? names[$0] : nil) }
     }
 
-    static func describe(_ parseEntity: EntitySelection, _ admin: Admin) async throws(ToolFailure) -> [(
-        entity: [QuotaEntityComponent], limits: [(String, Double)]
-    )] {
+    static func describe(_ parseEntity: EntitySelection, _ admin: Admin) async throws(ToolFailure)
+        -> [(
+            entity: [QuotaEntityComponent], limits: [(String, Double)]
+        )]
+    {
         let filter = parseEntity.map { row, name in
             (
                 kind: row.kind,
@@ -91,7 +93,9 @@ enum QuotaConfigs {
     }
 
     /// The quotas of one entity as `--json` prints them. A null name stands for the default entity.
-    static func json(_ entity: [QuotaEntityComponent], _ limits: [(String, Double)]) -> JSONOutputValue {
+    static func json(_ entity: [QuotaEntityComponent], _ limits: [(String, Double)])
+        -> JSONOutputValue
+    {
         var parts: [JSONOutputValue] = []
         for row in rows {
             guard let part = entity.first(where: { $0.kind == row.kind }) else { continue }

@@ -73,7 +73,9 @@ package enum TransactionsCommand: Tool {
         }
         await admin.close()
         guard let report else { return ExitCode.success }
-        let lines = arguments.isJSON ? [report.json.rendered] : TextFormatting.tabSeparatedTable(report.rows)
+        let lines =
+            arguments.isJSON
+            ? [report.json.rendered] : TextFormatting.tabSeparatedTable(report.rows)
         for line in lines { host.output.line(line) }
         return ExitCode.success
     }

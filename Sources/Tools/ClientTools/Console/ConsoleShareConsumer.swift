@@ -53,7 +53,8 @@ package enum ConsoleShareConsumer: Tool {
             format: try ConsoleRecordFormat(arguments, host), type: type, limit: limit ?? .max,
             rejectsOnError: arguments.has("reject-message-on-error"), output: host.output)
         let properties = try host.clientProperties(arguments)
-        var settings = try ShareConfiguration.fromArguments("group", else: name, arguments, properties)
+        var settings = try ShareConfiguration.fromArguments(
+            "group", else: name, arguments, properties)
         settings.acknowledgementMode = .explicit
         // In this tool, `--timeout-ms` limits the wait for records, not the wait for the cluster.
         let connectionArguments = arguments.without("timeout-ms")

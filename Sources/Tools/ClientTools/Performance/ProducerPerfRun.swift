@@ -236,7 +236,8 @@ final class ProducerPerfRun {
         output.line(Self.summaryLine(all, bytes, now - start, "records sent"))
         if load.warmup > 0, steady.count > 0 {
             output.line(
-                Self.summaryLine(steady, steadyBytes, now - steadyStart, "steady state records sent"))
+                Self.summaryLine(
+                    steady, steadyBytes, now - steadyStart, "steady state records sent"))
         }
         driver.onDelivery = { _ in }
         driver.onBufferAvailable = {}

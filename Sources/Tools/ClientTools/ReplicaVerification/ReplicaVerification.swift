@@ -151,7 +151,9 @@ struct ReplicaVerification: Sendable {
         while case let wanted = comparison.pendingFetches, !wanted.isEmpty {
             for (replica, offset) in wanted {
                 let (fingerprints, next) = try await read(plan, replica, offset, outcome.range)
-                if let found = comparison.add(fingerprints, of: replica, upTo: next) { return found }
+                if let found = comparison.add(fingerprints, of: replica, upTo: next) {
+                    return found
+                }
             }
             progress.report("\(plan.partition) at offset \(comparison.position.rawValue)")
         }

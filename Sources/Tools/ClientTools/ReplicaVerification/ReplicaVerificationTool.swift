@@ -35,7 +35,8 @@ package enum ReplicaVerificationTool: Tool {
         let fetchSize = try arguments.number("fetch-size", in: 1...1 << 30) ?? 1 << 20
         let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
         let admin = try await host.admin(arguments)
-        let selectPartitions = try await selectPartitions(arguments.identifiers("topic"), pattern, admin)
+        let selectPartitions = try await selectPartitions(
+            arguments.identifiers("topic"), pattern, admin)
         let verification = ReplicaVerification(
             admin: admin, output: host.output, fetchBytes: Int(fetchSize),
             interval: interval.map { .milliseconds($0) })

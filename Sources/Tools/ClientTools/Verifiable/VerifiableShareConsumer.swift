@@ -184,7 +184,8 @@ struct VerifiableShareConsumerRun {
         let type = pattern[partitionOffsetsJSON]
         if type == .renew {
             // A renewed record is returned again. Advance its index in the pattern, so that it is not renewed forever.
-            renewed[record.partition, default: [:]][record.offset] = (partitionOffsetsJSON + 1) % pattern.count
+            renewed[record.partition, default: [:]][record.offset] =
+                (partitionOffsetsJSON + 1) % pattern.count
         }
         return type
     }
@@ -221,7 +222,9 @@ struct VerifiableShareConsumerRun {
         return [("count", .number(Int64(records.count))), ("partitions", .list(partitions))]
     }
 
-    private static func partitionOffsetsJSON(_ partition: TopicPartition, _ offsets: [Int64]) -> JSONOutputValue {
+    private static func partitionOffsetsJSON(_ partition: TopicPartition, _ offsets: [Int64])
+        -> JSONOutputValue
+    {
         .object(
             VerifiableEvent.partitionFields(partition) + [
                 ("count", .number(Int64(offsets.count))),

@@ -96,7 +96,8 @@ struct NodeInspector: Sendable {
                         ))
                 }
             } else {
-                found.findings.append(unformattedFinding(directory, "no \(MetaProperties.fileName) in it"))
+                found.findings.append(
+                    unformattedFinding(directory, "no \(MetaProperties.fileName) in it"))
             }
         } catch {
             found.findings.append(
@@ -153,7 +154,9 @@ struct NodeInspector: Sendable {
     // MARK: Addresses
 
     /// Reports listener ports that another process is already using.
-    private func checkPorts(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
+    private func checkPorts(of node: NodeConfiguration, _ clusterID: String?) async
+        -> [HealthFinding]
+    {
         var findings: [HealthFinding] = []
         for (endpoint, isController) in node.brokerListeners.map({ ($0, false) })
             + node.controllerListeners.map({ ($0, true) })
@@ -282,7 +285,9 @@ struct NodeInspector: Sendable {
     }
 
     /// Checks that the other controllers respond and that their cluster ID matches that of the log directories.
-    private func checkQuorum(of node: NodeConfiguration, _ clusterID: String?) async -> [HealthFinding] {
+    private func checkQuorum(of node: NodeConfiguration, _ clusterID: String?) async
+        -> [HealthFinding]
+    {
         var findings: [HealthFinding] = []
         var silent: [String] = []
         let others = Self.controllers(of: node).filter { $0.id != node.nodeID }

@@ -88,7 +88,9 @@ struct MBeanSnapshot {
             sums[bean] = total
             return
         }
-        set(bean, "Mean", TextFormatting.javaDoubleString(total > 0 ? (sums[bean] ?? 0) / total : 0))
+        set(
+            bean, "Mean", TextFormatting.javaDoubleString(total > 0 ? (sums[bean] ?? 0) / total : 0)
+        )
         guard row.metricType == .timer else {
             set(bean, "Count", "\(Int64(total))")
             return

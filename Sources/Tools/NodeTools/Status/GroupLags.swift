@@ -30,7 +30,8 @@ struct GroupLags: Sendable {
             snapshot.reachability[$0.id] == .reachable
         }
         var result = GroupLags()
-        for part in await mapNodesConcurrently(reachable, { await committedOffsets(at: $0, probe) }) {
+        for part in await mapNodesConcurrently(reachable, { await committedOffsets(at: $0, probe) })
+        {
             // While a coordinator moves, two brokers can list the same group.
             let known = Set(result.groups.map(\.id))
             result.groups += part.groups.filter { !known.contains($0.id) }

@@ -42,7 +42,8 @@ struct MetadataShellSession {
         if history.count > Self.historyMax { history.removeFirst() }
         let rest = Array(words.dropFirst())
         switch command {
-        case "cat": return forEachPath(of: rest, command, defaultsToCurrentDirectory: false) { cat($0) }
+        case "cat":
+            return forEachPath(of: rest, command, defaultsToCurrentDirectory: false) { cat($0) }
         case "cd": return changeDirectory(rest)
         case "exit", "quit": return CommandResult(shouldExit: true)
         case "find": return forEachPath(of: rest, command) { find($0) }

@@ -258,7 +258,9 @@ extension ClusterChecks {
         }
     }
 
-    private static func checkLogDirectory(_ directory: LogDirectoryDescription, of id: Int32) -> HealthFinding? {
+    private static func checkLogDirectory(_ directory: LogDirectoryDescription, of id: Int32)
+        -> HealthFinding?
+    {
         guard directory.error == .none else {
             return HealthFinding(
                 .error, "failed-directory", "A log directory of broker \(id) is offline.",

@@ -32,7 +32,8 @@ package actor ClusterProbe {
             case .snapshot(let snapshot): return snapshot
             case .rejected(let error): throw ToolFailure(error)
             case .unreachable(let failures):
-                throw .failed(ClusterChecks.noResponseFinding(failures).lines.joined(separator: "\n"))
+                throw .failed(
+                    ClusterChecks.noResponseFinding(failures).lines.joined(separator: "\n"))
             }
         }
     }

@@ -30,12 +30,15 @@ extension HealthAssessment {
         case .snapshot(let snapshot):
             let brokers = ClusterChecks.checkListeners(snapshot)
             suspected =
-                brokers.filter { $0.check != "fenced-broker" } + ClusterChecks.checkIsolatedBrokers(snapshot)
+                brokers.filter { $0.check != "fenced-broker" }
+                + ClusterChecks.checkIsolatedBrokers(snapshot)
                 + ClusterChecks.excessiveReplicationConfigs(snapshot, snapshot.cluster.nodes.count)
             fenced = brokers.filter { $0.check == "fenced-broker" }
             unavailable =
                 ClusterChecks.checkOfflinePartitions(snapshot)
-                + ClusterChecks.checkUnderReplicatedPartitions(snapshot).filter { $0.check == "below-min-isr" }
+                + ClusterChecks.checkUnderReplicatedPartitions(snapshot).filter {
+                    $0.check == "below-min-isr"
+                }
         }
     }
 }

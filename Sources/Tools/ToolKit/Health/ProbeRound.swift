@@ -87,7 +87,8 @@ package struct ProbeRound: Sendable {
         var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
         snapshot.quorum = quorums[source.address] ?? .failure(.closed)
         for node in snapshot.unfencedBrokers {
-            let reachability = reachability(of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
+            let reachability = reachability(
+                of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
             snapshot.reachability[node.id] = reachability
         }
         if !isControllers, leader(through: source.address) != nil, !snapshot.isQuorumLost {
