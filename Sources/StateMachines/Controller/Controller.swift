@@ -5,7 +5,7 @@ public import Model
 
 /// The state machine of an active or standby controller. It corresponds to Kafka's `QuorumController`.
 ///
-/// **Decide, check, append, accept.** An operation returns records and a response without changing the image. The
+/// **Decide, check, append, apply.** An operation returns records and a response without changing the image. The
 /// driver validates the records with `check`, appends them to the metadata log and passes them to
 /// `applyAppendedRecords`. That updates the uncommitted image, so the next operation sees them. The driver sends the
 /// response once the high watermark has passed the records.
@@ -98,7 +98,7 @@ extension Controller {
     /// of this term written yet.
     ///
     /// - Parameter bootstrap: The initial records of a new cluster, used only if the log is empty.
-    /// - Returns: The records, possibly none, that the driver must append and accept before any other operation.
+    /// - Returns: The records, possibly none, that the driver must append and apply before any other operation.
     public mutating func becomeActive(
         term: Term, now: Instant, bootstrap: [MetadataRecord]
     ) -> [MetadataRecord] {
@@ -151,7 +151,7 @@ extension Controller {
     }
 }
 
-// MARK: - Tracking accepted changes
+// MARK: - Tracking applied changes
 
 extension Controller {
     private mutating func trackChange(_ change: MetadataChange, at offset: Offset, now: Instant) {

@@ -12,7 +12,7 @@ public struct ShareCoordinatorShard: Sendable {
     /// The maximum number of share partitions per shard. It stops clients from exhausting memory with arbitrary keys.
     public static let partitionsMax = 1_000_000
     /// The maximum number of state batches per share partition; more would not fit in one record. Partition leaders
-    /// limit their in-flight records to the same number (`SharePartition.runsMax`).
+    /// limit their in-flight records to the same number (`SharePartition.inFlightRecordsMax`).
     public static let batchesMax = 40_000
     /// The valid start offsets, where -1 means not yet known. The upper bound, which no real log reaches, allows us
     /// to count the records after the start offset without overflow.

@@ -1,43 +1,41 @@
 /// An invariant that must hold under all faults. A failed seed reports the first one that was violated.
-///
-/// The numbers in parentheses refer to the invariants of the public models: Q for the quorum and R for replication.
 public enum Invariant: String, CaseIterable, Sendable {
     // Quorum invariants, checked on each node after every iteration of its metadata loop.
-    /// A term has at most one leader (Q1).
+    /// A term has at most one leader.
     case oneLeaderPerTerm
     /// A voter casts at most one vote per term, including across restarts and votes for itself. Only votes that another
-    /// node received count (Q7).
+    /// node received count.
     case oneVotePerTerm
-    /// A voter remembers after a restart every vote that another node received from it (Q7, Q8).
+    /// A voter remembers after a restart every vote that another node received from it.
     case votesAreRemembered
-    /// The term on a voter's disk never decreases, and a stored vote is not lost within its term (Q8).
+    /// The term on a voter's disk never decreases, and a stored vote is not lost within its term.
     case termsOnDiskNeverFall
-    /// A node increments the term only after a majority has granted its pre-vote (KIP-996, Q12).
+    /// A node increments the term only after a majority has granted its pre-vote (KIP-996).
     case candidatesWinPreVote
-    /// A superseded quorum leader steps down within a bounded time (Q13).
+    /// A superseded quorum leader steps down within a bounded time.
     case oldLeadersStepDown
-    /// A node's term and high watermark never decrease while its process runs (Q6, Q8).
+    /// A node's term and high watermark never decrease while its process runs.
     case quorumNeverGoesBack
-    /// A record is durable on a majority of the voters at the moment it is committed (Q4).
+    /// A record is durable on a majority of the voters at the moment it is committed.
     case quorumCommitsOnMajority
-    /// A leader commits entries from earlier terms only together with an entry from its own term (Q11).
+    /// A leader commits entries from earlier terms only together with an entry from its own term.
     case quorumCommitsItsTerm
-    /// A leader appends a voter set only after the previous one is committed, so that their majorities overlap (Q10).
+    /// A leader appends a voter set only after the previous one is committed, so that their majorities overlap.
     case votersChangeOneByOne
     /// A node's current voter set is in its log. Truncation also reverts the truncated voter sets (KIP-853).
     case votersAreOfTheLog
-    /// All metadata logs are byte-identical below their high watermarks (Q2, R7).
+    /// All metadata logs are byte-identical below their high watermarks.
     case quorumLogsMatch
-    /// A new quorum leader has all previously committed records (Q3).
+    /// A new quorum leader has all previously committed records.
     case quorumLeaderIsComplete
 
     // Metadata invariants, checked on the nodes' images.
     /// Two nodes that have applied the same offset have the same metadata, whether from the log or from a
-    /// snapshot (Q14).
+    /// snapshot.
     case metadataAgrees
-    /// The ISR, ELR and leader of each partition are consistent with each other (R1, R10).
+    /// The ISR, ELR and leader of each partition are consistent with each other.
     case partitionStatesAreValid
-    /// No fenced broker is in an ISR (R10).
+    /// No fenced broker is in an ISR.
     case fencedAreNotInSync
     /// The controller never generates a record that its own validation rejects. That validation protects the cluster,
     /// but it would hide the bug from all other invariants.
@@ -48,13 +46,13 @@ public enum Invariant: String, CaseIterable, Sendable {
     case fencedHoldNoLease
     /// A partition has at most one leader per leader epoch.
     case oneLeaderPerLeaderEpoch
-    /// A leader's high watermark never decreases while it leads (Q6).
+    /// A leader's high watermark never decreases while it leads.
     case highWatermarkNeverFalls
-    /// A leader uses exactly the ISR that the controller committed (R5, R13).
+    /// A leader uses exactly the ISR that the controller committed.
     case isrIsAsCommitted
-    /// A record is durable on every ISR member at the moment the leader commits it (R2).
+    /// A record is durable on every ISR member at the moment the leader commits it.
     case committedIsDurable
-    /// All replicas are byte-identical below their high watermarks (R6).
+    /// All replicas are byte-identical below their high watermarks.
     case logsMatch
     /// The log start offset advances only past committed records, and only if retention allows it or if a client or the
     /// log's coordinator requested the deletion.
@@ -64,14 +62,14 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A broker does not recreate a replica while one of its log directories holds the log, because an offline disk may
     /// come back with all its data (KIP-858).
     case replicasKeepTheirLogs
-    /// A new leader has every record that was below an earlier high watermark (R4).
+    /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
     /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
     case epochsAreOfTheLog
     /// All data below the checkpointed recovery point is durable, because recovery does not validate it. No data above
     /// the recovery point is compacted.
     case recoveryPointsHold
-    /// Every member of the ISR or ELR has all committed records (R2, R3).
+    /// Every member of the ISR or ELR has all committed records.
     case candidatesAreComplete
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
@@ -80,14 +78,14 @@ public enum Invariant: String, CaseIterable, Sendable {
     case damageIsNotSent
 
     // Client-visible invariants.
-    /// A leader rejects a request whose leader epoch differs from its own (KIP-320, R13).
+    /// A leader rejects a request whose leader epoch differs from its own (KIP-320).
     case epochsAreFenced
     /// The latest offset that a leader returns covers only committed records, and includes every record acknowledged
     /// before the request (KIP-207).
     case endsAreCurrent
     /// A record is committed before it is acknowledged with `acks=all`.
     case acknowledgedIsCommitted
-    /// Consumers receive only committed records (R9).
+    /// Consumers receive only committed records.
     case readsAreCommitted
     /// Every acknowledged record is in the log at its acknowledged offset.
     case acknowledgedIsKept
@@ -103,7 +101,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// offset, which can be lower on another leader or after a power loss. As in Kafka, each replica applies retention
     /// independently.
     case offsetsRise
-    /// A record that was read at an offset never changes or disappears (R9).
+    /// A record that was read at an offset never changes or disappears.
     case readsAreConsistent
 
     // Consumer group invariants, checked from the members' view.
@@ -138,7 +136,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     case sharesSettle
 
     // Liveness invariants of the whole run.
-    /// Within a bounded time after the last fault, the whole cluster serves requests again (R12, Q15).
+    /// Within a bounded time after the last fault, the whole cluster serves requests again.
     case clusterRecovers
     /// While all disks or all links are slow, the quorum keeps a leader and every partition accepts writes.
     case slowClusterIsAvailable

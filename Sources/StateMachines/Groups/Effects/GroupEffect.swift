@@ -12,7 +12,7 @@ public enum GroupEffect: Equatable, Sendable {
     /// records commit.
     case write([GroupRecord], by: TransactionalOffsetProducer?, then: GroupWriteCompletion)
     /// Matches the group's `patterns` against all topic names, off the event loop. The driver reports the result to
-    /// `GroupCoordinatorShard.resolved`.
+    /// `GroupCoordinatorShard.applyResolvedRegexes`.
     case resolve(group: Identifier)
     /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
     /// driver gets the task from `beginTargetTask` and passes its result to `targetComputed`.

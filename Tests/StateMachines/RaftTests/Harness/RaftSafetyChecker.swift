@@ -2,7 +2,8 @@ import Model
 import Raft
 import Testing
 
-/// A checker for the Raft safety invariants Q1 to Q11 over a whole run.
+/// A checker for the Raft safety invariants over a whole run. A failure message starts with a label such as Q1, and the
+/// comment of the method that reports it states the invariant with that label.
 struct RaftSafetyChecker {
     /// All entries that any node has ever committed.
     private(set) var committed: [TestLogEntry] = []
@@ -117,7 +118,7 @@ struct RaftSafetyChecker {
         }
     }
 
-    /// Checks that every running node, including observers, still has its committed entries (Q2, Q5).
+    /// Checks that every running node, including observers, still has its committed entries (Q2).
     func verify(_ nodes: [TestRaftNode]) {
         for node in nodes where node.highWatermark > 0 && node.raft != nil {
             let common = min(node.highWatermark, committed.count)
