@@ -51,4 +51,11 @@ struct PropertiesTests {
         #expect(stored == "#\n#Thu Jan 01 00:00:00 UTC 1970\na=\\\\\nz\\ key=\\  a\\=b c\\n\n")
         #expect(try Properties(parsing: stored)["z key"] == properties["z key"])
     }
+
+    @Test func `form feeds are escaped in keys and values`() throws {
+        var properties = Properties()
+        properties["a\u{0C}b"] = "\u{0C}c"
+        #expect(properties.text == "a\\fb=\\fc\n")
+        #expect(try Properties(parsing: properties.text) == properties)
+    }
 }

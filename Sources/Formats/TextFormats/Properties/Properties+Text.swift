@@ -20,7 +20,7 @@ extension Properties {
         }.joined()
     }
 
-    /// Escapes backslashes, line breaks, tabs, the spaces before the scalar offset `end`, and optionally punctuation.
+    /// Escapes backslashes, control whitespace, the spaces before the scalar offset `end`, and optionally punctuation.
     private static func escaped(_ text: String, spacesBefore end: Int, punctuation: Bool) -> String
     {
         var result = ""
@@ -30,6 +30,7 @@ extension Properties {
             case "\n": result += "\\n"
             case "\r": result += "\\r"
             case "\t": result += "\\t"
+            case "\u{0C}": result += "\\f"
             case " " where offset < end: result += "\\ "
             case "=", ":", "#", "!": result += punctuation ? "\\\(scalar)" : String(scalar)
             default: result.unicodeScalars.append(scalar)
