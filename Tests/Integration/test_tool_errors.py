@@ -56,7 +56,7 @@ INVALID_COMMANDS = [
      "Topic 'nope' does not exist"),
     ("verifiable-producer", ["--topic", "nope", "--max-messages", "2"], "Topic 'nope' does not exist"),
     ("verifiable-consumer", ["--topic", "nope", "--group-id", "g"], "Topic 'nope' does not exist"),
-    ("console-consumer", ["--topic", "t", "--formatter", "com.example.Pretty"], "no formatter com.example.Pretty"),
+    ("console-consumer", ["--topic", "t", "--formatter", "com.example.Pretty"], "Unknown formatter com.example.Pretty"),
     ("verifiable-producer", ["--topic", "a b", "--max-messages", "2"], "INVALID_TOPIC_EXCEPTION"),
     ("verifiable-consumer", ["--topic", "a b", "--group-id", "g"], "INVALID_TOPIC_EXCEPTION"),
     ("metadata-quorum", ["--command-config", "nowhere", "describe", "--status"], "nowhere"),
