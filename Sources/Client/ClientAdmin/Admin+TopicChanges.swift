@@ -68,10 +68,10 @@ extension Admin {
     ) async throws(ClientError) -> Duration {
         guard changes.isEmpty, !names.isEmpty else { return limit }
         let start = await now()
-        let fetchTopicStates = try await fetchTopicStates(of: names, within: limit)
+        let states = try await fetchTopicStates(of: names, within: limit)
         for name in names {
             changes[name] = TopicOperationRetryState(
-                kind, before: fetchTopicStates[name] ?? .unknown)
+                kind, before: states[name] ?? .unknown)
         }
         return max(limit - (await now() - start), .milliseconds(1))
     }
@@ -93,15 +93,15 @@ extension Admin {
         let response = try await send(
             request, to: .controller, versions: 4...MetadataRequest.validVersions.upperBound,
             within: limit)
-        var fetchTopicStates: [Identifier: TopicOperationRetryState.TopicState] = [:]
+        var states: [Identifier: TopicOperationRetryState.TopicState] = [:]
         for topic in response.message.topics {
             guard let name = topic.name else { continue }
             if topic.errorCode == .none {
-                fetchTopicStates[name] = .partitions(topic.partitions.count)
+                states[name] = .partitions(topic.partitions.count)
             }
-            if topic.errorCode == .unknownTopicOrPartition { fetchTopicStates[name] = .absent }
+            if topic.errorCode == .unknownTopicOrPartition { states[name] = .absent }
         }
-        return fetchTopicStates
+        return states
     }
 
     /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if

@@ -51,10 +51,10 @@ extension Properties {
         guard !names.isEmpty else { return self }
         var providers: [String: ConfigProvider] = [:]
         for name in names { providers[name] = try ConfigProvider(name, self) }
-        var resolvingVariables = self
+        var resolved = self
         for setting in keys where !setting.hasPrefix("config.providers") {
             guard let text = self[setting] else { continue }
-            resolvingVariables[setting] = try Self.replaced(text) { variable throws(ConfigError) in
+            resolved[setting] = try Self.replaced(text) { variable throws(ConfigError) in
                 let parts = variable.split(
                     separator: ":", maxSplits: 2, omittingEmptySubsequences: false
                 ).map(String.init)
@@ -66,7 +66,7 @@ extension Properties {
                 )
             }
         }
-        return resolvingVariables
+        return resolved
     }
 
     /// Replaces each `${…}` with the result of `value`, or leaves it if the result is nil. Substitution is not

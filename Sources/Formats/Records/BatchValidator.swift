@@ -76,13 +76,13 @@ public enum BatchValidator {
     ) -> RecordBatchError {
         switch error {
         case .unknownCodec, .invalidOffsets, .invalidRecordCount:
-            let rebuildIfNeeded: UInt32 = payload.integer(at: RecordBatchHeader.FieldOffset.crc)
+            let stored: UInt32 = payload.integer(at: RecordBatchHeader.FieldOffset.crc)
             let length: Int32 = payload.integer(at: RecordBatchHeader.FieldOffset.batchLength)
             let size = Int(length) + RecordBatchHeader.lengthPrefix
             guard size <= payload.count else { return error }
             let computed = payload.crc32c(RecordBatchHeader.FieldOffset.attributes..<size)
-            return rebuildIfNeeded == computed
-                ? error : .crcMismatch(stored: rebuildIfNeeded, computed: computed)
+            return stored == computed
+                ? error : .crcMismatch(stored: stored, computed: computed)
         case .truncated, .tooSmall, .unsupportedMagic, .crcMismatch, .malformedRecord,
             .trailingBytes, .compression, .malformedControlRecord:
             return error

@@ -52,14 +52,14 @@ public final class LinuxFlusher: Flusher {
         }
     }
 
-    private func run(_ nextSyncBatch: FlushQueue.SyncBatch) {
+    private func run(_ batch: FlushQueue.SyncBatch) {
         // Post the completions before ending the sync batch, so that a failure is delivered before the success of a
         // later sync of the same file.
-        for (request, failure) in zip(nextSyncBatch.requests, group.sync(nextSyncBatch.requests)) {
+        for (request, failure) in zip(batch.requests, group.sync(batch.requests)) {
             let completion = request.completion
             request.loop.post { completion(failure) }
         }
-        guard let work = nextSyncBatch.work else { return }
+        guard let work = batch.work else { return }
         queue.withLock { $0.markSyncsComplete() }
         work()
     }

@@ -14,7 +14,7 @@ final class TransactionMetrics {
         loadTime = registry.gauge(MetricCatalog.transactionLoadTime)
         failures = registry.counter(MetricCatalog.verificationFailures)
         markersAwaitingRetry = registry.gauge(MetricCatalog.markersAwaitingRetry)
-        states = TransactionMetadata.State.logValue.map {
+        states = TransactionMetadata.State.persisted.map {
             ($0, registry.gauge(MetricCatalog.transactions, $0.name))
         }
     }

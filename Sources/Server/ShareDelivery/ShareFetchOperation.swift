@@ -156,12 +156,12 @@ package final class ShareFetchOperation: ParkedFetch {
         let boundSelf = LoopBound(self, on: homeShard.context.loop)
         let (round, group) = (round, params.member.group)
         for (shard, parts) in parts {
-            let seenChangeCount = parts.map {
+            let seenChangeCounts = parts.map {
                 (key: $0.key, seenChangeCount: results[$0.index].seenChangeCount)
             }
             homeShard.peers[shard].run { shares in
                 let watch = ShareFetchWatch(operation: boundSelf, round: round)
-                shares.watch(seenChangeCount, of: group, watch)
+                shares.watch(seenChangeCounts, of: group, watch)
                 let bound = LoopBound(watch, on: shares.context.loop)
                 boundSelf.run { $0.registerWatch(by: bound, round: round) }
             }

@@ -29,8 +29,8 @@ final class ShareMetrics {
     }
 
     func recordAcknowledgement(_ acknowledgement: ShareAcknowledgement) {
-        acknowledgement.forEachCount { type, updateGauges in
-            acknowledgements[type]?.add(updateGauges)
+        acknowledgement.forEachCount { type, count in
+            acknowledgements[type]?.add(count)
         }
     }
 

@@ -24,7 +24,7 @@ public struct TransactionMetadata: Equatable, Sendable {
         case prepareEpochFence = 7
 
         /// The states that a coordinator writes to the log.
-        public static let logValue: [State] = [
+        public static let persisted: [State] = [
             .empty, .ongoing, .prepareCommit, .prepareAbort, .completeCommit, .completeAbort,
         ]
 
@@ -122,7 +122,7 @@ public struct TransactionMetadata: Equatable, Sendable {
 extension TransactionMetadata {
     /// Decodes a log value. Returns nil if its state is not one that coordinators store.
     init?(_ value: TransactionLogValue) {
-        guard let state = State(rawValue: value.transactionStatus), State.logValue.contains(state)
+        guard let state = State(rawValue: value.transactionStatus), State.persisted.contains(state)
         else { return nil }
         self.state = state
         producerID = ProducerID(value.producerID)
@@ -151,10 +151,10 @@ extension TransactionMetadata {
         value.transactionStartTimestampMs = startedAt.rawValue
         value.transactionPartitions = state == .empty ? nil : []
         for (topic, partitions) in partitions.byTopic {
-            var logValue = TransactionLogValue.PartitionsSchema()
-            logValue.topic = topic
-            logValue.partitionIDs = partitions
-            value.transactionPartitions?.append(logValue)
+            var entry = TransactionLogValue.PartitionsSchema()
+            entry.topic = topic
+            entry.partitionIDs = partitions
+            value.transactionPartitions?.append(entry)
         }
         if version >= 1 {
             value.previousProducerID = previousProducerID.rawValue

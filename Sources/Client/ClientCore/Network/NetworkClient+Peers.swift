@@ -171,8 +171,8 @@ extension NetworkClient {
             return now >= notBefore
         }
         if let fewest = startable.map({ connections[$0].failures }).min() {
-            let selectNode = startable.filter { connections[$0].failures == fewest }
-            return connections[selectNode[random.nextInt(selectNode.count)]].peer
+            let leastFailed = startable.filter { connections[$0].failures == fewest }
+            return connections[leastFailed[random.nextInt(leastFailed.count)]].peer
         }
         return ready.first { connections[$0].throttledUntil == nil }.map { connections[$0].peer }
     }

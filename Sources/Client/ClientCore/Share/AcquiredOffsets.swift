@@ -95,22 +95,22 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
     /// Merges acquired offset ranges into acknowledgement batches, in ascending order and without overlaps.
     static func mergeIntoBatches(_ items: some Sequence<AcquiredOffsets>) -> [AcknowledgementBatch]
     {
-        var mergeIntoBatches: [AcknowledgementBatch] = []
+        var batches: [AcknowledgementBatch] = []
         for item in items.sorted(by: { $0.first < $1.first }) {
             guard let type = item.mark.wireType else { continue }
-            if let last = mergeIntoBatches.last {
+            if let last = batches.last {
                 // An offset can be acquired again after its lock expired. The leader keeps one state for it, so send it
                 // once.
                 guard item.first > last.last else { continue }
                 if last.type == type, last.last.next == item.first {
-                    mergeIntoBatches[mergeIntoBatches.count - 1].last = item.last
+                    batches[batches.count - 1].last = item.last
                     continue
                 }
             }
-            mergeIntoBatches.append(
+            batches.append(
                 AcknowledgementBatch(first: item.first, last: item.last, type: type))
         }
-        return mergeIntoBatches
+        return batches
     }
 
     /// Returns the acknowledgement result for the delivered records, or nil if there are none. Gaps and corrupt ranges

@@ -179,7 +179,7 @@ extension ShareConsumerStateMachine {
     /// Groups acknowledgements by partition, sorted in the order in which requests list the partitions.
     private static func groupByPartition(
         _ acknowledgements: [OutgoingAcknowledgements]
-    ) -> [(partition: TopicIDPartition, groupByPartition: Runs)] {
+    ) -> [(partition: TopicIDPartition, batches: Runs)] {
         var items: [TopicIDPartition: [AcquiredOffsets]] = [:]
         for item in acknowledgements {
             let source = item.source
@@ -198,13 +198,13 @@ extension ShareConsumerStateMachine {
         var entries: [TopicIDPartition: Runs] = [:]
         for partition in added { entries[partition] = [] }
         for entry in groupByPartition(acknowledgements) {
-            entries[entry.partition] = entry.groupByPartition
+            entries[entry.partition] = entry.batches
         }
         var topics: [ShareFetchRequest.FetchTopic] = []
-        for (key, groupByPartition) in entries.sorted(by: { $0.key < $1.key }) {
+        for (key, batches) in entries.sorted(by: { $0.key < $1.key }) {
             var partition = ShareFetchRequest.FetchPartition()
             partition.partitionIndex = key.partition
-            partition.acknowledgementBatches = groupByPartition.map { run in
+            partition.acknowledgementBatches = batches.map { run in
                 var batch = ShareFetchRequest.AcknowledgementBatch()
                 batch.firstOffset = run.first.rawValue
                 batch.lastOffset = run.last.rawValue
@@ -225,10 +225,10 @@ extension ShareConsumerStateMachine {
         _ acknowledgements: [OutgoingAcknowledgements]
     ) -> [ShareAcknowledgeRequest.AcknowledgeTopic] {
         var topics: [ShareAcknowledgeRequest.AcknowledgeTopic] = []
-        for (key, groupByPartition) in groupByPartition(acknowledgements) {
+        for (key, batches) in groupByPartition(acknowledgements) {
             var partition = ShareAcknowledgeRequest.AcknowledgePartition()
             partition.partitionIndex = key.partition
-            partition.acknowledgementBatches = groupByPartition.map { run in
+            partition.acknowledgementBatches = batches.map { run in
                 var batch = ShareAcknowledgeRequest.AcknowledgementBatch()
                 batch.firstOffset = run.first.rawValue
                 batch.lastOffset = run.last.rawValue

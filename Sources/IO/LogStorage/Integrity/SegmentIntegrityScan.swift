@@ -97,14 +97,14 @@ public struct SegmentIntegrityScan: Sendable {
         (digest, hasAllRecords) = (BatchDigest(), true)
         while scanner.position - begin < Self.stepSize, let header = try scanner.header() {
             if header.baseOffset > expected || !header.hasAllRecords { hasAllRecords = false }
-            if let verifyBatch = try verifyBatch(of: header, &scanner) { return verifyBatch }
+            if let failure = try verifyBatch(of: header, &scanner) { return failure }
             scanner.skip(header)
             position = scanner.position
             digest.add(header)
         }
         rangeDigests.append(
             RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
-        if let verifyBatch = scanner.batchError { return corrupt("\(verifyBatch)") }
+        if let batchError = scanner.batchError { return corrupt("\(batchError)") }
         guard position >= size else { return .inProgress(bytes: position - begin) }
         if let corruption = offsets.checkNoEntriesRemain(at: nextOffset)
             ?? times.checkNoEntriesRemain(at: nextOffset)
@@ -166,8 +166,8 @@ public struct SegmentIntegrityScan: Sendable {
                     "a batch failed its CRC check", until: header.nextOffset)
             }
             transactions.process(header, try batch.marker())
-        } catch .corruptBatch(let verifyBatch) {
-            return corrupt("\(verifyBatch)")
+        } catch .corruptBatch(let batchError) {
+            return corrupt("\(batchError)")
         } catch {
             throw error
         }

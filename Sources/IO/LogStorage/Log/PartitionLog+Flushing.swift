@@ -46,20 +46,20 @@ extension PartitionLog {
     /// Records that the flush request's files and directories were synced. Returns true if the durable offset advanced.
     /// A flush request created before a truncation is ignored.
     @discardableResult
-    public func flushCompleted(_ makeFlushRequest: FlushRequest) -> Bool {
-        guard makeFlushRequest.generation == flushState.generation else { return false }
+    public func flushCompleted(_ request: FlushRequest) -> Bool {
+        guard request.generation == flushState.generation else { return false }
         flushState.directorySynced = max(
-            flushState.directorySynced, makeFlushRequest.directoryChanges)
-        flushState.parentSynced = max(flushState.parentSynced, makeFlushRequest.parentChanges)
-        flushState.removeSynced(makeFlushRequest)
+            flushState.directorySynced, request.directoryChanges)
+        flushState.parentSynced = max(flushState.parentSynced, request.parentChanges)
+        flushState.removeSynced(request)
         flushState.isTruncationUnsynced = false
-        if makeFlushRequest.hasTopicID { flushState.isTopicIDUnsynced = false }
-        if makeFlushRequest.isCheckpoint {
-            flushState.epochsSaved = max(flushState.epochsSaved, makeFlushRequest.epochsChanged)
-            recoveryPoint = max(recoveryPoint, makeFlushRequest.endOffset)
+        if request.hasTopicID { flushState.isTopicIDUnsynced = false }
+        if request.isCheckpoint {
+            flushState.epochsSaved = max(flushState.epochsSaved, request.epochsChanged)
+            recoveryPoint = max(recoveryPoint, request.endOffset)
         }
-        guard makeFlushRequest.endOffset > durableOffset else { return false }
-        durableOffset = makeFlushRequest.endOffset
+        guard request.endOffset > durableOffset else { return false }
+        durableOffset = request.endOffset
         return true
     }
 
@@ -83,10 +83,10 @@ extension PartitionLog {
     }
 
     /// Syncs the flush request's files and applies the result. Blocks on disk I/O.
-    func complete(_ makeFlushRequest: FlushRequest?) throws(LogError) {
-        guard let makeFlushRequest else { return }
-        try syncing { () throws(FileError) in try makeFlushRequest.sync(on: fileSystem) }
-        flushCompleted(makeFlushRequest)
+    func complete(_ request: FlushRequest?) throws(LogError) {
+        guard let request else { return }
+        try syncing { () throws(FileError) in try request.sync(on: fileSystem) }
+        flushCompleted(request)
     }
 
     /// Adds unsynced files found at startup to the next flush, or syncs them immediately if file descriptors are

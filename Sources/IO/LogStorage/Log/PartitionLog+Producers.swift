@@ -62,21 +62,21 @@ extension PartitionLog {
     func parseTransactionMarkers(
         in bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>
     ) throws(LogError) -> [Offset: EndTransactionMarker] {
-        var parseTransactionMarkers: [Offset: EndTransactionMarker] = [:]
-        guard producers != nil else { return parseTransactionMarkers }
+        var markers: [Offset: EndTransactionMarker] = [:]
+        guard producers != nil else { return markers }
         var position = 0
         for batch in batches {
             if batch.isControl, batch.hasProducerID {
                 do throws(RecordBatchError) {
                     let view = try RecordBatchView(bytes, at: position)
-                    parseTransactionMarkers[batch.baseOffset] = try view.endTransactionMarker()
+                    markers[batch.baseOffset] = try view.endTransactionMarker()
                 } catch {
                     throw .corruptBatch(error)
                 }
             }
             position += batch.sizeInBytes
         }
-        return parseTransactionMarkers
+        return markers
     }
 
     /// Applies an appended batch to the producer state. An abort marker also adds a transaction index entry.

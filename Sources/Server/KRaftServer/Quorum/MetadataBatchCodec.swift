@@ -142,18 +142,18 @@ enum MetadataBatchCodec {
                 epochs.append(OffsetAndEpoch(offset: batch.header.baseOffset, epoch: epoch))
             }
             guard batch.isControl else { continue }
-            for encodeControlBatch in try decodeControlRecords(of: batch) {
-                switch encodeControlBatch.type {
+            for controlRecord in try decodeControlRecords(of: batch) {
+                switch controlRecord.type {
                 case .kraftVoters:
                     voters.append(
                         .init(
-                            offset: encodeControlBatch.offset,
-                            value: try voterSet(encodeControlBatch)))
+                            offset: controlRecord.offset,
+                            value: try voterSet(controlRecord)))
                 case .kraftVersion:
                     versions.append(
                         .init(
-                            offset: encodeControlBatch.offset,
-                            value: try version(encodeControlBatch)))
+                            offset: controlRecord.offset,
+                            value: try version(controlRecord)))
                 default: break
                 }
             }
@@ -192,17 +192,16 @@ enum MetadataBatchCodec {
 // MARK: - Control records
 
 extension MetadataBatchCodec {
-    static func voterSet(_ encodeControlBatch: ControlRecord) throws(MetadataBatchError) -> VoterSet
-    {
-        let record: VotersRecord = try body(of: encodeControlBatch)
+    static func voterSet(_ controlRecord: ControlRecord) throws(MetadataBatchError) -> VoterSet {
+        let record: VotersRecord = try body(of: controlRecord)
         var voters: [VoterSet.Voter] = []
         for voter in record.voters {
             guard !voters.contains(where: { $0.key.id.rawValue == voter.voterID }) else {
-                throw .malformed(encodeControlBatch.offset)
+                throw .malformed(controlRecord.offset)
             }
             let range = voter.kRaftVersionFeature
             guard range.minSupportedVersion <= range.maxSupportedVersion else {
-                throw .malformed(encodeControlBatch.offset)
+                throw .malformed(controlRecord.offset)
             }
             voters.append(
                 VoterSet.Voter(
@@ -217,19 +216,19 @@ extension MetadataBatchCodec {
         return VoterSet(voters)
     }
 
-    static func version(_ encodeControlBatch: ControlRecord) throws(MetadataBatchError) -> Int16 {
-        let record: KRaftVersionRecord = try body(of: encodeControlBatch)
+    static func version(_ controlRecord: ControlRecord) throws(MetadataBatchError) -> Int16 {
+        let record: KRaftVersionRecord = try body(of: controlRecord)
         return record.kRaftVersion
     }
 
     private static func body<Body: RecordMessage>(
-        of encodeControlBatch: ControlRecord
+        of controlRecord: ControlRecord
     ) throws(MetadataBatchError) -> Body {
-        var reader = ByteReader(encodeControlBatch.value)
+        var reader = ByteReader(controlRecord.value)
         do throws(DecodeError) {
             return try Body(from: &reader, version: 0)
         } catch {
-            throw .record(encodeControlBatch.offset, error)
+            throw .record(controlRecord.offset, error)
         }
     }
 

@@ -73,13 +73,13 @@ package final class BrokerStorage: Sendable {
     }
 
     private func adjustReplicaCount(_ directory: LogDirectoryHandle, by difference: Int) {
-        guard let chooseLogDirectory = directories.firstIndex(where: { $0 === directory }) else {
+        guard let index = directories.firstIndex(where: { $0 === directory }) else {
             return
         }
         counts.withLock { counts in
-            counts[chooseLogDirectory] += difference
+            counts[index] += difference
             precondition(
-                counts[chooseLogDirectory] >= 0, "a directory's replica count must not be negative")
+                counts[index] >= 0, "a directory's replica count must not be negative")
         }
     }
 }

@@ -160,13 +160,13 @@ package final class LogMaintenanceScheduler {
     ) {
         collectionCount += 1
         let number = collectionCount
-        let collectOffsets = CheckpointOffsetCollector(missing: shards.count) {
+        let collector = CheckpointOffsetCollector(missing: shards.count) {
             [weak self] result in
             guard let self, !self.isStopped else { return }
             for kind in kinds { newestCollection[kind] = max(newestCollection[kind] ?? 0, number) }
             body(self, CollectedOffsets(number: number, offsets: result.offsets))
         }
-        let bound = LoopBound(collectOffsets, on: loop)
+        let bound = LoopBound(collector, on: loop)
         for shard in shards {
             shard.post { shard in
                 var offsets: CheckpointOffsetCollector.Offsets = [:]
@@ -252,14 +252,14 @@ package final class LogMaintenanceScheduler {
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
         guard isStarted else { return release(done) }
         let closing = CheckpointOffsetCollector(missing: shards.count) {
-            [weak self] failDirectory in
-            self?.finish(epoch, failDirectory, done)
+            [weak self] result in
+            self?.finish(epoch, result, done)
         }
         let bound = LoopBound(closing, on: loop)
         for shard in shards {
             shard.post { shard in
-                shard.closeLogs { offsets, failDirectory in
-                    bound.run { $0.add(offsets, failDirectory) }
+                shard.closeLogs { offsets, failedDirectories in
+                    bound.run { $0.add(offsets, failedDirectories) }
                 }
             }
         }

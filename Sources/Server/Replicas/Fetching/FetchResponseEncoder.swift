@@ -71,11 +71,11 @@ package struct FetchResponseEncoder: ~Copyable {
         }
     }
 
-    private mutating func writeArrayLength(_ writeArrayLength: Int) {
+    private mutating func writeArrayLength(_ count: Int) {
         if isFlexible {
-            frame.writer.unsignedVarint(UInt32(writeArrayLength + 1))
+            frame.writer.unsignedVarint(UInt32(count + 1))
         } else {
-            frame.writer.int32(Int32(writeArrayLength))
+            frame.writer.int32(Int32(count))
         }
     }
 

@@ -109,9 +109,9 @@ extension Partition {
         allowsOversizedBatch: Bool,
         isFirstRead: Bool
     ) -> FetchPartitionResult {
-        let validateEpochAndRole = validateEpochAndRole(
+        let rejection = validateEpochAndRole(
             currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
-        if let validateEpochAndRole { return validateEpochAndRole }
+        if let rejection { return rejection }
         // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
             let result = divergingEpochResult(from: target)
@@ -119,10 +119,10 @@ extension Partition {
             return result
         }
         if case .follower(let id, let epoch) = reader, isFirstRead,
-            let validateEpochAndRole = updateFollowerFetchState(
+            let rejection = updateFollowerFetchState(
                 fetch: target, by: id, brokerEpoch: epoch)
         {
-            return validateEpochAndRole
+            return rejection
         }
         // An isolated leader still serves committed records, but new ones arrive only at its successor.
         if replicaManager.isIsolatedLeader(of: key), !reader.isFollower,

@@ -93,20 +93,20 @@ struct SSLPrincipalMapper: Sendable {
     private static func parseReplacement(of replacement: String, groupCount: Int)
         -> [ReplacementPart]
     {
-        var parseReplacement: [ReplacementPart] = []
+        var parts: [ReplacementPart] = []
         var text = ""
         var rest = replacement[...]
         while let letter = rest.popFirst() {
             if letter == "\\", let next = rest.popFirst() {
                 text.append(next)
             } else if letter == "$", let group = group(&rest, groupCount) {
-                parseReplacement += [.text(text), .group(group)]
+                parts += [.text(text), .group(group)]
                 text = ""
             } else {
                 text.append(letter)
             }
         }
-        return parseReplacement + [.text(text)]
+        return parts + [.text(text)]
     }
 
     /// Consumes the longest run of digits that forms a valid capture group number, and returns that number.
@@ -126,9 +126,9 @@ struct SSLPrincipalMapper: Sendable {
         for rule in rules {
             switch rule {
             case .identity: return subject
-            case .rewrite(let pattern, let parseReplacement, let letterCase):
+            case .rewrite(let pattern, let parts, let letterCase):
                 guard let groups = pattern.groups(in: subject) else { continue }
-                let name = parseReplacement.map { piece in
+                let name = parts.map { piece in
                     switch piece {
                     case .text(let text): text
                     case .group(let group): groups[group]

@@ -204,9 +204,9 @@ public final class InvariantChecker {
     /// - Returns: True if the node is fenced but still holds a lease. The caller must then pass its replicas to
     ///   `checkLease`.
     public func observe(
-        _ brokerStatus: ShardStatus, of node: BrokerID, image: () -> MetadataImage?
+        _ shardStatus: ShardStatus, of node: BrokerID, image: () -> MetadataImage?
     ) -> Bool {
-        leases.observe(brokerStatus, of: node, image: image)
+        leases.observe(shardStatus, of: node, image: image)
     }
 
     /// Checks a replica on a loop that still holds a lease although its node is fenced.

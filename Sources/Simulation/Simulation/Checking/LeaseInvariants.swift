@@ -17,16 +17,16 @@ final class LeaseInvariants {
     ///
     /// - Returns: True if the loop holds a lease while its node is fenced.
     func observe(
-        _ brokerStatus: ShardStatus, of node: BrokerID, image: () -> MetadataImage?
+        _ shardStatus: ShardStatus, of node: BrokerID, image: () -> MetadataImage?
     ) -> Bool {
-        if brokerStatus.metadataOffset > newest.position.lastOffset, let image = image() {
+        if shardStatus.metadataOffset > newest.position.lastOffset, let image = image() {
             newest = image
             fenced = [:]
             for broker in image.allBrokers where broker.isFenced {
                 fenced[broker.id] = broker.epoch
             }
         }
-        return brokerStatus.hasLease && !fenced.isEmpty && fenced[node] == brokerStatus.epoch
+        return shardStatus.hasLease && !fenced.isEmpty && fenced[node] == shardStatus.epoch
     }
 
     /// Returns whether the node is fenced in the newest metadata.

@@ -227,13 +227,13 @@ public final class SimulatedNode: @unchecked Sendable {
         // The last observed state of each replica, in the loop's iteration order. Unchanged replicas are skipped.
         var seen: [ReplicaFingerprint] = []
         loop.afterTurn = { [checker, disk] in
-            guard let brokerStatus = server.shardStatus(on: loop) else { return }
-            if brokerStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
+            guard let shardStatus = server.shardStatus(on: loop) else { return }
+            if shardStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
                 checker.report(
                     .healthyNodesKeepRunning,
                     "node \(incarnation.node.rawValue) took a healthy directory offline")
             }
-            let isSuspect = checker.observe(brokerStatus, of: incarnation.node) {
+            let isSuspect = checker.observe(shardStatus, of: incarnation.node) {
                 server.shardImage(on: loop)
             }
             var index = 0

@@ -165,8 +165,8 @@ extension PartitionChangeBuilder {
     }
 
     private func mayLead(_ broker: BrokerID) -> Bool {
-        let isComplete = isr.isEmpty ? eligible.contains(broker) : isr.contains(broker)
-        return isComplete && replicas.contains(broker) && acceptable.contains(broker)
+        let hasCompleteLog = isr.isEmpty ? eligible.contains(broker) : isr.contains(broker)
+        return hasCompleteLog && replicas.contains(broker) && acceptable.contains(broker)
     }
 
     private var lastKnownLeader: BrokerID? {

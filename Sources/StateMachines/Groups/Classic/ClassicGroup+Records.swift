@@ -12,19 +12,19 @@ extension ClassicGroup {
     /// Returns the group metadata record for a generation that has no assignment yet. The record has no leader, which
     /// makes a coordinator that loads it start a rebalance.
     func recordWithoutAssignment(_ context: GroupEventContext) -> GroupRecord {
-        var metadataValue = metadataValue(context)
-        metadataValue.leader = nil
-        return .classicGroup(GroupMetadataKey(group: id), metadataValue)
+        var value = metadataValue(context)
+        value.leader = nil
+        return .classicGroup(GroupMetadataKey(group: id), value)
     }
 
     private func metadataValue(_ context: GroupEventContext) -> GroupMetadataValue {
-        var metadataValue = GroupMetadataValue()
-        metadataValue.protocolType = protocolType ?? ""
-        metadataValue.generation = generation
-        metadataValue.protocol = members.isEmpty ? nil : protocolName
-        metadataValue.leader = members.isEmpty ? nil : leader
-        metadataValue.currentStateTimestamp = (stateTime ?? context.time).rawValue
-        metadataValue.members = sortedMembers.map { member in
+        var value = GroupMetadataValue()
+        value.protocolType = protocolType ?? ""
+        value.generation = generation
+        value.protocol = members.isEmpty ? nil : protocolName
+        value.leader = members.isEmpty ? nil : leader
+        value.currentStateTimestamp = (stateTime ?? context.time).rawValue
+        value.members = sortedMembers.map { member in
             var stored = GroupMetadataValue.MemberMetadata()
             stored.memberID = member.id
             stored.groupInstanceID = member.instanceID
@@ -36,22 +36,22 @@ extension ClassicGroup {
             stored.assignment = member.assignment
             return stored
         }
-        return metadataValue
+        return value
     }
 
     /// The tombstone that deletes the group.
     var tombstone: GroupRecord { .classicGroup(GroupMetadataKey(group: id), nil) }
 
     /// Restores a group from its record.
-    init(_ key: GroupMetadataKey, _ metadataValue: GroupMetadataValue) {
+    init(_ key: GroupMetadataKey, _ value: GroupMetadataValue) {
         self.init(id: key.group)
-        generation = metadataValue.generation
-        protocolType = metadataValue.protocolType.isEmpty ? nil : metadataValue.protocolType
-        protocolName = metadataValue.members.isEmpty ? nil : metadataValue.protocol
+        generation = value.generation
+        protocolType = value.protocolType.isEmpty ? nil : value.protocolType
+        protocolName = value.members.isEmpty ? nil : value.protocol
         stateTime =
-            metadataValue.currentStateTimestamp < 0
-            ? nil : Timestamp(metadataValue.currentStateTimestamp)
-        for stored in metadataValue.members where members[stored.memberID] == nil {
+            value.currentStateTimestamp < 0
+            ? nil : Timestamp(value.currentStateTimestamp)
+        for stored in value.members where members[stored.memberID] == nil {
             let session = Duration.milliseconds(max(stored.sessionTimeout, 0))
             let rebalance =
                 stored.rebalanceTimeout < 0
@@ -60,7 +60,7 @@ extension ClassicGroup {
                 id: stored.memberID, instanceID: stored.groupInstanceID,
                 client: GroupClientInfo(id: stored.clientID, host: stored.clientHost),
                 joinOrder: nextNumber, sessionTimeout: session, rebalanceTimeout: rebalance,
-                protocols: [ClassicProtocol(metadataValue.protocol ?? "", stored.subscription)],
+                protocols: [ClassicProtocol(value.protocol ?? "", stored.subscription)],
                 deadline: .zero)
             nextNumber += 1
             member.assignment = stored.assignment
@@ -69,9 +69,9 @@ extension ClassicGroup {
             members[member.id] = member
         }
         leader =
-            metadataValue.leader.flatMap { members[$0] == nil ? nil : $0 }
+            value.leader.flatMap { members[$0] == nil ? nil : $0 }
             ?? members.values.min { $0.joinOrder < $1.joinOrder }?.id
-        needsRebalanceAfterLoad = metadataValue.leader == nil && !members.isEmpty
+        needsRebalanceAfterLoad = value.leader == nil && !members.isEmpty
         phase = members.isEmpty ? .empty : .stable
         subscribedTopics = computeSubscribedTopics()
     }

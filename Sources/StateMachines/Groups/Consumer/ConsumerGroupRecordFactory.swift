@@ -9,19 +9,19 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             ConsumerGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember)
+    static func memberRecord(_ group: Identifier, _ member: ConsumerMember)
         -> GroupRecord
     {
         var value = ConsumerGroupMemberMetadataValue()
-        value.instanceID = memberRecord.instanceID
-        value.rackID = memberRecord.rackID
-        value.clientID = memberRecord.client.id
-        value.clientHost = memberRecord.client.host
-        value.subscribedTopicNames = memberRecord.topics
-        value.subscribedTopicRegex = memberRecord.pattern
-        value.rebalanceTimeoutMs = memberRecord.rebalanceTimeout.int32Milliseconds
-        value.serverAssignor = memberRecord.assignor
-        value.classicMemberMetadata = memberRecord.classic.map { side in
+        value.instanceID = member.instanceID
+        value.rackID = member.rackID
+        value.clientID = member.client.id
+        value.clientHost = member.client.host
+        value.subscribedTopicNames = member.topics
+        value.subscribedTopicRegex = member.pattern
+        value.rebalanceTimeoutMs = member.rebalanceTimeout.int32Milliseconds
+        value.serverAssignor = member.assignor
+        value.classicMemberMetadata = member.classic.map { side in
             var stored = ConsumerGroupMemberMetadataValue.ClassicMemberMetadata()
             stored.sessionTimeoutMs = side.sessionTimeout.int32Milliseconds
             stored.supportedProtocols = side.protocols.map {
@@ -30,26 +30,26 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
             return stored
         }
         return .consumerMember(
-            ConsumerGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id),
+            ConsumerGroupMemberMetadataKey(groupID: group, memberID: member.id),
             value)
     }
 
-    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp)
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp)
         -> GroupRecord
     {
         .consumerTarget(
-            ConsumerGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
+            ConsumerGroupTargetAssignmentMetadataKey(groupID: group),
             ConsumerGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
     static func target(
-        _ groupEpochRecord: Identifier, of memberRecord: Identifier, _ set: PartitionSet
+        _ group: Identifier, of member: Identifier, _ set: PartitionSet
     )
         -> GroupRecord
     {
         let key = ConsumerGroupTargetAssignmentMemberKey(
-            groupID: groupEpochRecord, memberID: memberRecord)
+            groupID: group, memberID: member)
         let stored = set.sortedByTopic.map {
             ConsumerGroupTargetAssignmentMemberValue.TopicPartition(
                 topicID: $0.id.uuid, partitions: $0.partitions)
@@ -59,38 +59,38 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
     }
 
     static func currentAssignmentRecord(
-        _ groupEpochRecord: Identifier, _ memberRecord: ConsumerMember
+        _ group: Identifier, _ member: ConsumerMember
     ) -> GroupRecord {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
-        value.memberEpoch = memberRecord.epoch
-        value.previousMemberEpoch = memberRecord.previousEpoch
-        value.state = memberRecord.state.rawValue
-        value.assignedPartitions = stored(memberRecord.assigned, memberRecord)
-        value.partitionsPendingRevocation = stored(memberRecord.revoking, memberRecord)
+        value.memberEpoch = member.epoch
+        value.previousMemberEpoch = member.previousEpoch
+        value.state = member.state.rawValue
+        value.assignedPartitions = stored(member.assigned, member)
+        value.partitionsPendingRevocation = stored(member.revoking, member)
         return .consumerCurrent(
             ConsumerGroupCurrentMemberAssignmentKey(
-                groupID: groupEpochRecord, memberID: memberRecord.id), value)
+                groupID: group, memberID: member.id), value)
     }
 
     private static func stored(
-        _ set: PartitionSet, _ memberRecord: ConsumerMember
+        _ set: PartitionSet, _ member: ConsumerMember
     ) -> [ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions] {
         set.sortedByTopic.map { topic in
             var stored = ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions()
             stored.topicID = topic.id.uuid
             stored.partitions = topic.partitions
             stored.assignmentEpochs = topic.partitions.map {
-                memberRecord.assignmentEpochs[PartitionKey(topic.id, $0)] ?? memberRecord.epoch
+                member.assignmentEpochs[PartitionKey(topic.id, $0)] ?? member.epoch
             }
             return stored
         }
     }
 
     static func regularExpressionRecord(
-        _ groupEpochRecord: Identifier, _ text: Identifier, _ resolved: ResolvedRegularExpression?
+        _ group: Identifier, _ text: Identifier, _ resolved: ResolvedRegularExpression?
     ) -> GroupRecord {
         .consumerPattern(
-            ConsumerGroupRegularExpressionKey(groupID: groupEpochRecord, regularExpression: text),
+            ConsumerGroupRegularExpressionKey(groupID: group, regularExpression: text),
             resolved.map {
                 ConsumerGroupRegularExpressionValue(
                     topics: $0.topics.sorted(), version: $0.version,
@@ -99,13 +99,13 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
     }
 
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier)
+    static func memberTombstones(_ group: Identifier, _ member: Identifier)
         -> [GroupRecord]
     {
         [
-            .consumerCurrent(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
-            .consumerTargetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
-            .consumerMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .consumerCurrent(.init(groupID: group, memberID: member), nil),
+            .consumerTargetMember(.init(groupID: group, memberID: member), nil),
+            .consumerMember(.init(groupID: group, memberID: member), nil),
         ]
     }
 }

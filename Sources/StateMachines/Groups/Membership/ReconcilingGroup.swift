@@ -18,18 +18,18 @@ protocol MemberRecordFactory {
     associatedtype Record
 
     /// Returns the member's metadata record.
-    static func memberRecord(_ group: Identifier, _ memberRecord: Member) -> Record
+    static func memberRecord(_ group: Identifier, _ member: Member) -> Record
     /// Returns the member's current assignment record.
-    static func currentAssignmentRecord(_ group: Identifier, _ memberRecord: Member) -> Record
+    static func currentAssignmentRecord(_ group: Identifier, _ member: Member) -> Record
     /// Returns the member's target assignment record.
     static func target(
-        _ group: Identifier, of memberRecord: Identifier, _ assignment: Member.Assignment
+        _ group: Identifier, of member: Identifier, _ assignment: Member.Assignment
     )
         -> Record
     /// Returns the target epoch record.
     static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> Record
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ group: Identifier, _ memberRecord: Identifier) -> [Record]
+    static func memberTombstones(_ group: Identifier, _ member: Identifier) -> [Record]
 }
 
 extension ReconcilingGroup {

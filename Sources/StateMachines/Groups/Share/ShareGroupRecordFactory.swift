@@ -9,74 +9,74 @@ enum ShareGroupRecordFactory {
             ShareGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember)
+    static func memberRecord(_ group: Identifier, _ member: ShareMember)
         -> ShareGroupRecord
     {
         var value = ShareGroupMemberMetadataValue()
-        value.rackID = memberRecord.rackID
-        value.clientID = memberRecord.client.id
-        value.clientHost = memberRecord.client.host
-        value.subscribedTopicNames = memberRecord.topics
+        value.rackID = member.rackID
+        value.clientID = member.client.id
+        value.clientHost = member.client.host
+        value.subscribedTopicNames = member.topics
         return .member(
-            ShareGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id), value
+            ShareGroupMemberMetadataKey(groupID: group, memberID: member.id), value
         )
     }
 
-    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp)
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp)
         -> ShareGroupRecord
     {
         .target(
-            ShareGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
+            ShareGroupTargetAssignmentMetadataKey(groupID: group),
             ShareGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
     static func target(
-        _ groupEpochRecord: Identifier, of memberRecord: Identifier, _ set: PartitionSet
+        _ group: Identifier, of member: Identifier, _ set: PartitionSet
     ) -> ShareGroupRecord {
         let stored = set.sortedByTopic.map {
             ShareGroupTargetAssignmentMemberValue.TopicPartition(
                 topicID: $0.id.uuid, partitions: $0.partitions)
         }
         return .targetMember(
-            ShareGroupTargetAssignmentMemberKey(groupID: groupEpochRecord, memberID: memberRecord),
+            ShareGroupTargetAssignmentMemberKey(groupID: group, memberID: member),
             ShareGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func currentAssignmentRecord(_ groupEpochRecord: Identifier, _ memberRecord: ShareMember)
+    static func currentAssignmentRecord(_ group: Identifier, _ member: ShareMember)
         -> ShareGroupRecord
     {
         var value = ShareGroupCurrentMemberAssignmentValue()
-        value.memberEpoch = memberRecord.epoch
-        value.previousMemberEpoch = memberRecord.previousEpoch
+        value.memberEpoch = member.epoch
+        value.previousMemberEpoch = member.previousEpoch
         // Share group members have no revocation phase, so they are always stable.
         value.state = MemberReconciliationState.stable.rawValue
-        value.assignedPartitions = memberRecord.assigned.sortedByTopic.map {
+        value.assignedPartitions = member.assigned.sortedByTopic.map {
             .init(topicID: $0.id.uuid, partitions: $0.partitions)
         }
         return .current(
             ShareGroupCurrentMemberAssignmentKey(
-                groupID: groupEpochRecord, memberID: memberRecord.id), value)
+                groupID: group, memberID: member.id), value)
     }
 
     static func statePartitionMetadataRecord(
-        _ groupEpochRecord: Identifier, _ statePartitionMetadataRecord: ShareStatePartitionMetadata
+        _ group: Identifier, _ metadata: ShareStatePartitionMetadata
     )
         -> ShareGroupRecord
     {
         .states(
-            ShareGroupStatePartitionMetadataKey(groupID: groupEpochRecord),
-            statePartitionMetadataRecord.stored)
+            ShareGroupStatePartitionMetadataKey(groupID: group),
+            metadata.stored)
     }
 
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier)
+    static func memberTombstones(_ group: Identifier, _ member: Identifier)
         -> [ShareGroupRecord]
     {
         [
-            .current(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
-            .targetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
-            .member(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .current(.init(groupID: group, memberID: member), nil),
+            .targetMember(.init(groupID: group, memberID: member), nil),
+            .member(.init(groupID: group, memberID: member), nil),
         ]
     }
 }

@@ -4,52 +4,52 @@ internal import Model
 /// Factory methods for the `__consumer_offsets` records of a streams group.
 enum StreamsGroupRecordFactory: MemberRecordFactory {
     /// Returns the group metadata record that stores the current values of `group`.
-    static func groupEpochRecord(_ groupEpochRecord: StreamsGroup) -> StreamsGroupRecord {
+    static func groupEpochRecord(_ group: StreamsGroup) -> StreamsGroupRecord {
         var value = StreamsGroupMetadataValue()
-        value.epoch = groupEpochRecord.epoch
-        value.metadataHash = groupEpochRecord.metadataHash
-        value.validatedTopologyEpoch = groupEpochRecord.validatedEpoch
-        value.lastAssignmentConfigs = groupEpochRecord.assignmentConfig.sorted { $0.key < $1.key }
+        value.epoch = group.epoch
+        value.metadataHash = group.metadataHash
+        value.validatedTopologyEpoch = group.validatedEpoch
+        value.lastAssignmentConfigs = group.assignmentConfig.sorted { $0.key < $1.key }
             .map { .init(key: $0.key, value: $0.value) }
-        return .group(StreamsGroupMetadataKey(groupID: groupEpochRecord.id), value)
+        return .group(StreamsGroupMetadataKey(groupID: group.id), value)
     }
 
-    static func memberRecord(_ groupEpochRecord: Identifier, _ memberRecord: StreamsMember)
+    static func memberRecord(_ group: Identifier, _ member: StreamsMember)
         -> StreamsGroupRecord
     {
         var value = StreamsGroupMemberMetadataValue()
-        value.instanceID = memberRecord.instanceID
-        value.rackID = memberRecord.rackID
-        value.clientID = memberRecord.client.id
-        value.clientHost = memberRecord.client.host
-        value.rebalanceTimeoutMs = memberRecord.rebalanceTimeout.int32Milliseconds
-        value.topologyEpoch = memberRecord.topologyEpoch
-        value.processID = memberRecord.processID
-        value.userEndpoint = memberRecord.endpoint.map { .init(host: $0.host, port: $0.port) }
-        value.clientTags = memberRecord.tags.sorted { $0.key < $1.key }
+        value.instanceID = member.instanceID
+        value.rackID = member.rackID
+        value.clientID = member.client.id
+        value.clientHost = member.client.host
+        value.rebalanceTimeoutMs = member.rebalanceTimeout.int32Milliseconds
+        value.topologyEpoch = member.topologyEpoch
+        value.processID = member.processID
+        value.userEndpoint = member.endpoint.map { .init(host: $0.host, port: $0.port) }
+        value.clientTags = member.tags.sorted { $0.key < $1.key }
             .map { .init(key: $0.key, value: $0.value) }
         return .member(
-            StreamsGroupMemberMetadataKey(groupID: groupEpochRecord, memberID: memberRecord.id),
+            StreamsGroupMemberMetadataKey(groupID: group, memberID: member.id),
             value)
     }
 
     static func topologyRecord(
-        _ groupEpochRecord: Identifier, _ topologyRecord: StreamsGroupTopologyValue
+        _ group: Identifier, _ topology: StreamsGroupTopologyValue
     ) -> StreamsGroupRecord {
-        .topology(StreamsGroupTopologyKey(groupID: groupEpochRecord), topologyRecord)
+        .topology(StreamsGroupTopologyKey(groupID: group), topology)
     }
 
-    static func target(_ groupEpochRecord: Identifier, epoch: Int32, at time: Timestamp)
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp)
         -> StreamsGroupRecord
     {
         .target(
-            StreamsGroupTargetAssignmentMetadataKey(groupID: groupEpochRecord),
+            StreamsGroupTargetAssignmentMetadataKey(groupID: group),
             StreamsGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
     static func target(
-        _ groupEpochRecord: Identifier, of memberRecord: Identifier, _ tasks: StreamsTasks
+        _ group: Identifier, of member: Identifier, _ tasks: StreamsTasks
     ) -> StreamsGroupRecord {
         typealias Value = StreamsGroupTargetAssignmentMemberValue
         func stored(_ tasks: Set<TaskID>) -> [Value.TaskIds] {
@@ -59,21 +59,21 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
         }
         return .targetMember(
             StreamsGroupTargetAssignmentMemberKey(
-                groupID: groupEpochRecord, memberID: memberRecord),
+                groupID: group, memberID: member),
             Value(
                 activeTasks: stored(tasks.active), standbyTasks: stored(tasks.standby),
                 warmupTasks: stored(tasks.warmup)))
     }
 
     static func currentAssignmentRecord(
-        _ groupEpochRecord: Identifier, _ memberRecord: StreamsMember
+        _ group: Identifier, _ member: StreamsMember
     ) -> StreamsGroupRecord {
         typealias Value = StreamsGroupCurrentMemberAssignmentValue
         func stored(_ tasks: Set<TaskID>, isActive: Bool = false) -> [Value.TaskIds] {
             tasks.sortedBySubtopology.map { part in
                 let epochs = part.partitions.map {
-                    memberRecord.assignmentEpochs[TaskID(part.subtopology, $0)]
-                        ?? memberRecord.epoch
+                    member.assignmentEpochs[TaskID(part.subtopology, $0)]
+                        ?? member.epoch
                 }
                 return .init(
                     subtopologyID: part.subtopology, partitions: part.partitions,
@@ -81,28 +81,28 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
             }
         }
         var value = Value()
-        value.memberEpoch = memberRecord.epoch
-        value.previousMemberEpoch = memberRecord.previousEpoch
-        value.state = memberRecord.state.rawValue
-        value.activeTasks = stored(memberRecord.assigned.active, isActive: true)
-        value.standbyTasks = stored(memberRecord.assigned.standby)
-        value.warmupTasks = stored(memberRecord.assigned.warmup)
-        value.activeTasksPendingRevocation = stored(memberRecord.revoking.active, isActive: true)
-        value.standbyTasksPendingRevocation = stored(memberRecord.revoking.standby)
-        value.warmupTasksPendingRevocation = stored(memberRecord.revoking.warmup)
+        value.memberEpoch = member.epoch
+        value.previousMemberEpoch = member.previousEpoch
+        value.state = member.state.rawValue
+        value.activeTasks = stored(member.assigned.active, isActive: true)
+        value.standbyTasks = stored(member.assigned.standby)
+        value.warmupTasks = stored(member.assigned.warmup)
+        value.activeTasksPendingRevocation = stored(member.revoking.active, isActive: true)
+        value.standbyTasksPendingRevocation = stored(member.revoking.standby)
+        value.warmupTasksPendingRevocation = stored(member.revoking.warmup)
         return .current(
             StreamsGroupCurrentMemberAssignmentKey(
-                groupID: groupEpochRecord, memberID: memberRecord.id), value)
+                groupID: group, memberID: member.id), value)
     }
 
     /// Returns the tombstones that remove a member.
-    static func memberTombstones(_ groupEpochRecord: Identifier, _ memberRecord: Identifier)
+    static func memberTombstones(_ group: Identifier, _ member: Identifier)
         -> [StreamsGroupRecord]
     {
         [
-            .current(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
-            .targetMember(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
-            .member(.init(groupID: groupEpochRecord, memberID: memberRecord), nil),
+            .current(.init(groupID: group, memberID: member), nil),
+            .targetMember(.init(groupID: group, memberID: member), nil),
+            .member(.init(groupID: group, memberID: member), nil),
         ]
     }
 }

@@ -76,12 +76,12 @@ enum QuotaConfigs {
         return found.enumerated().map { ($1, $0 < names.count ? names[$0] : nil) }
     }
 
-    static func describe(_ parseEntity: EntitySelection, _ admin: Admin) async throws(ToolFailure)
+    static func describe(_ selection: EntitySelection, _ admin: Admin) async throws(ToolFailure)
         -> [(
             entity: [QuotaEntityComponent], limits: [(String, Double)]
         )]
     {
-        let filter = parseEntity.map { row, name in
+        let filter = selection.map { row, name in
             (
                 kind: row.kind,
                 match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any
@@ -119,16 +119,16 @@ enum QuotaConfigs {
     }
 
     static func alter(
-        _ parseEntity: EntitySelection, _ changes: [ConfigChange], _ admin: Admin
+        _ selection: EntitySelection, _ changes: [ConfigChange], _ admin: Admin
     ) async throws(ToolFailure) -> String {
-        guard let first = parseEntity.first, let name = first.name,
-            parseEntity.allSatisfy({ $0.name != nil })
+        guard let first = selection.first, let name = first.name,
+            selection.allSatisfy({ $0.name != nil })
         else {
             throw .usage(
                 "An entity name or default entity must be specified with --alter of "
-                    + parseEntity.map(\.row.plural).joined(separator: " and "))
+                    + selection.map(\.row.plural).joined(separator: " and "))
         }
-        let entity = parseEntity.map { row, name in
+        let entity = selection.map { row, name in
             QuotaEntityComponent(row.kind, name == "" ? nil : name.map(Identifier.init))
         }
         let limits = try limits(changes)

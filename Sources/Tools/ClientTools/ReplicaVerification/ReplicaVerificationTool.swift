@@ -35,12 +35,12 @@ package enum ReplicaVerificationTool: Tool {
         let fetchSize = try arguments.number("fetch-size", in: 1...1 << 30) ?? 1 << 20
         let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
         let admin = try await host.admin(arguments)
-        let selectPartitions = try await selectPartitions(
+        let targets = try await selectPartitions(
             arguments.identifiers("topic"), pattern, admin)
         let verification = ReplicaVerification(
             admin: admin, output: host.output, fetchBytes: Int(fetchSize),
             interval: interval.map { .milliseconds($0) })
-        let code = await verification.run(selectPartitions)
+        let code = await verification.run(targets)
         await admin.close()
         return code
     }
@@ -74,15 +74,15 @@ package enum ReplicaVerificationTool: Tool {
         let configs = try await mapClientError { () async throws(ClientError) in
             try await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) })
         }
-        var selectPartitions: [ReplicaVerification.PartitionTarget] = []
+        var targets: [ReplicaVerification.PartitionTarget] = []
         for (topic, (_, entries)) in zip(topics, configs) {
             let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""
-            selectPartitions += topic.partitions.map { partition in
+            targets += topic.partitions.map { partition in
                 ReplicaVerification.PartitionTarget(
                     partition: TopicPartition(topic.name, partition.partition),
                     replicas: partition.replicas, isCompacted: policy.contains("compact"))
             }
         }
-        return selectPartitions
+        return targets
     }
 }

@@ -178,14 +178,14 @@ struct VerifiableShareConsumerRun {
     }
 
     private mutating func type(for record: ConsumerRecord) -> AcknowledgeType {
-        let partitionOffsetsJSON =
+        let patternIndex =
             renewed[record.partition]?.removeValue(forKey: record.offset)
             ?? Int(record.offset.rawValue % Int64(pattern.count))
-        let type = pattern[partitionOffsetsJSON]
+        let type = pattern[patternIndex]
         if type == .renew {
             // A renewed record is returned again. Advance its index in the pattern, so that it is not renewed forever.
             renewed[record.partition, default: [:]][record.offset] =
-                (partitionOffsetsJSON + 1) % pattern.count
+                (patternIndex + 1) % pattern.count
         }
         return type
     }

@@ -21,26 +21,26 @@ extension OffsetResetter {
     }
 
     func offsets(
-        of selectedPartitions: [TopicPartition], _ committed: [TopicPartition: CommittedOffset],
+        of partitions: [TopicPartition], _ committed: [TopicPartition: CommittedOffset],
         _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         switch method {
-        case .earliest: return try await Self.listOffsets(selectedPartitions, .earliest, admin)
-        case .latest: return try await Self.listOffsets(selectedPartitions, .latest, admin)
+        case .earliest: return try await Self.listOffsets(partitions, .earliest, admin)
+        case .latest: return try await Self.listOffsets(partitions, .latest, admin)
         case .current:
             var found = try await Self.listOffsets(
-                selectedPartitions.filter { committed[$0] == nil }, .latest, admin)
-            for partition in selectedPartitions {
+                partitions.filter { committed[$0] == nil }, .latest, admin)
+            for partition in partitions {
                 if let offset = committed[partition] { found[partition] = offset.offset }
             }
             return found
         case .offset(let offset):
             return try await clampToLogRange(
-                Dictionary(uniqueKeysWithValues: selectedPartitions.map { ($0, Offset(offset)) }),
+                Dictionary(uniqueKeysWithValues: partitions.map { ($0, Offset(offset)) }),
                 admin)
         case .shift(let count):
             var shifted: [TopicPartition: Offset] = [:]
-            for partition in selectedPartitions {
+            for partition in partitions {
                 guard let offset = committed[partition] else {
                     throw .failed(
                         "Error: Cannot shift offset for partition \(partition) since there is no "
@@ -49,12 +49,12 @@ extension OffsetResetter {
                 shifted[partition] = Offset(Self.saturatingSum(offset.offset.rawValue, count))
             }
             return try await clampToLogRange(shifted, admin)
-        case .time(let time): return try await offsetsForTime(time, selectedPartitions, admin)
+        case .time(let time): return try await offsetsForTime(time, partitions, admin)
         case .duration(let length):
             let now = await admin.wallTime()
             return try await offsetsForTime(
                 Timestamp(max(0, Self.saturatingSum(now.rawValue, -length.inMilliseconds))),
-                selectedPartitions, admin)
+                partitions, admin)
         case .file: return [:]
         }
     }
@@ -67,10 +67,10 @@ extension OffsetResetter {
 
     /// Returns each partition's first offset at or after `time`, or its end offset if there is no such record.
     private func offsetsForTime(
-        _ time: Timestamp, _ selectedPartitions: [TopicPartition], _ admin: Admin
+        _ time: Timestamp, _ partitions: [TopicPartition], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        var found = try await Self.listOffsets(selectedPartitions, .timestamp(time), admin)
-        let without = selectedPartitions.filter { found[$0] == Offset.none }
+        var found = try await Self.listOffsets(partitions, .timestamp(time), admin)
+        let without = partitions.filter { found[$0] == Offset.none }
         for partition in without {
             host.output.line(
                 "\nWarn: Partition \(partition.partition) from topic \(partition.topic) is empty. "
@@ -141,10 +141,10 @@ extension OffsetResetter {
     ) async throws(ToolFailure) -> (
         known: [TopicPartition], unknown: [(topic: Identifier, partition: Int32?)]
     ) {
-        var selectedPartitions: [(topic: Identifier, numbers: [Int32]?)] = []
+        var selections: [(topic: Identifier, numbers: [Int32]?)] = []
         for name in names.map(\.text) {
             guard let colon = name.lastIndex(of: ":") else {
-                selectedPartitions.append((Identifier(name), nil))
+                selections.append((Identifier(name), nil))
                 continue
             }
             var numbers: [Int32] = []
@@ -154,9 +154,9 @@ extension OffsetResetter {
                 }
                 numbers.append(number)
             }
-            selectedPartitions.append((Identifier(String(name[..<colon])), numbers))
+            selections.append((Identifier(String(name[..<colon])), numbers))
         }
-        let topics = Set(selectedPartitions.map(\.topic)).sorted()
+        let topics = Set(selections.map(\.topic)).sorted()
         let described = try await mapClientError("Error: ") { () async throws(ClientError) in
             try await admin.describeTopics(topics)
         }
@@ -168,7 +168,7 @@ extension OffsetResetter {
         }
         var known: Set<TopicPartition> = []
         var unknown: [(topic: Identifier, partition: Int32?)] = []
-        for item in selectedPartitions {
+        for item in selections {
             let count = counts[item.topic] ?? 0
             let numbers = item.numbers ?? Array(0..<count)
             if count == 0 { unknown.append((item.topic, nil)) }

@@ -34,14 +34,14 @@ struct NodeInspector: Sendable {
                 .warning, "configuration", "\(warning.name) has no effect in this configuration.",
                 evidence: warning.reason, remedy: "correct it in \(path), or remove it")
         }
-        let checkDirectories = checkDirectories(of: node)
-        findings += checkDirectories.findings
+        let directoryCheck = checkDirectories(of: node)
+        findings += directoryCheck.findings
         findings += NodeConfigChecks.checkReplicaCounts(node)
         findings += NodeConfigChecks.checkAdvertisedListeners(node)
         findings += checkCertificates(of: node)
         findings += checkFileDescriptorLimit()
-        findings += await checkPorts(of: node, checkDirectories.clusterID)
-        findings += await checkQuorum(of: node, checkDirectories.clusterID)
+        findings += await checkPorts(of: node, directoryCheck.clusterID)
+        findings += await checkQuorum(of: node, directoryCheck.clusterID)
         return DoctorReport(
             findings: findings,
             examined: [

@@ -162,7 +162,7 @@ extension GroupMetadataValue {
         member.writeJSON(to: &json, version: version)
         guard protocolType == "consumer" else { return json.text }
         var text = json.text
-        for (name, bytes, decodedJSON) in [
+        for (name, bytes, decoded) in [
             (
                 "subscription", member.subscription,
                 ConsumerProtocolSubscription.json(versioned: member.subscription)
@@ -172,9 +172,9 @@ extension GroupMetadataValue {
                 ConsumerProtocolAssignment.json(versioned: member.assignment)
             ),
         ] {
-            guard let decodedJSON else { continue }
+            guard let decoded else { continue }
             // The replacement cannot match inside a string value, because quotes are escaped there.
-            text = text.replacing(Self.field(name, bytes), with: "\"\(name)\":\(decodedJSON)")
+            text = text.replacing(Self.field(name, bytes), with: "\"\(name)\":\(decoded)")
         }
         return text
     }

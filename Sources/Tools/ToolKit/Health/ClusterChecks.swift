@@ -96,7 +96,7 @@ package enum ClusterChecks {
     /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum that has none.
     static func checkQuorum(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard !snapshot.isQuorumLost else { return [] }
-        let checkQuorum: QuorumDescription
+        let quorum: QuorumDescription
         switch snapshot.quorum {
         case .failure(let error):
             return [
@@ -105,21 +105,21 @@ package enum ClusterChecks {
                     evidence: error.description,
                     remedy: "use a principal that has the Describe permission on the cluster")
             ]
-        case .success(let described): checkQuorum = described
+        case .success(let described): quorum = described
         }
         // Fetch times come from the leader's clock, so compare them with each other and not with the local clock.
-        let now = checkQuorum.voters.map(\.lastFetch.rawValue).max() ?? -1
-        let absent = checkQuorum.voters.filter { voter in
-            voter.id != checkQuorum.leaderID && now - voter.lastFetch.rawValue > voterFetchTimeoutMs
+        let now = quorum.voters.map(\.lastFetch.rawValue).max() ?? -1
+        let absent = quorum.voters.filter { voter in
+            voter.id != quorum.leaderID && now - voter.lastFetch.rawValue > voterFetchTimeoutMs
         }
-        return voterFindings(checkQuorum, absent)
+        return voterFindings(quorum, absent)
     }
 
     private static func voterFindings(
-        _ checkQuorum: QuorumDescription, _ absent: [QuorumReplica]
+        _ quorum: QuorumDescription, _ absent: [QuorumReplica]
     ) -> [HealthFinding] {
         var findings: [HealthFinding] = []
-        let count = checkQuorum.voters.count
+        let count = quorum.voters.count
         let majority = count / 2 + 1
         let present = count - absent.count
         if !absent.isEmpty {
@@ -140,7 +140,7 @@ package enum ClusterChecks {
             findings.append(
                 HealthFinding(
                     .warning, "quorum-size", "The quorum is a single controller.",
-                    evidence: "voters: \(checkQuorum.leaderID.rawValue)",
+                    evidence: "voters: \(quorum.leaderID.rawValue)",
                     remedy: "run three controllers to tolerate one failure"))
         } else if count % 2 == 0 {
             findings.append(
@@ -162,8 +162,8 @@ package enum ClusterChecks {
 
     static func checkClockSkew(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         var findings: [HealthFinding] = []
-        if case .success(let checkQuorum) = snapshot.quorum,
-            let leader = checkQuorum.voters.first(where: { $0.id == checkQuorum.leaderID }),
+        if case .success(let quorum) = snapshot.quorum,
+            let leader = quorum.voters.first(where: { $0.id == quorum.leaderID }),
             leader.lastFetch.rawValue > 0
         {
             let skew = leader.lastFetch - snapshot.now
@@ -171,7 +171,7 @@ package enum ClusterChecks {
                 findings.append(
                     HealthFinding(
                         .warning, "clock-skew",
-                        "The clocks of controller \(checkQuorum.leaderID.rawValue) and this machine differ.",
+                        "The clocks of controller \(quorum.leaderID.rawValue) and this machine differ.",
                         evidence: "controller time \(leader.lastFetch.rawValue), local time "
                             + "\(snapshot.now.rawValue): \(skew.inMilliseconds) ms",
                         remedy: "synchronize both clocks with NTP"))
