@@ -37,11 +37,11 @@ public struct PartitionKey: Hashable, Sendable, CustomStringConvertible {
 /// The identity of a quorum voter or observer. A node with a wiped directory is a different replica (KIP-853).
 public struct ReplicaKey: Hashable, Sendable, CustomStringConvertible {
     public let id: BrokerID
-    /// The id of the replica's log directory, or `.unassigned` if it is unknown, as for static voters.
+    /// The id of the replica's log directory, or `.zero` if it is unknown, as for static voters.
     public let directoryID: DirectoryID
 
     @inlinable
-    public init(_ id: BrokerID, _ directoryID: DirectoryID = .unassigned) {
+    public init(_ id: BrokerID, _ directoryID: DirectoryID = .zero) {
         self.id = id
         self.directoryID = directoryID
     }

@@ -66,10 +66,13 @@ public struct DirectoryID: Hashable, Sendable, CustomStringConvertible {
     @inlinable public init(_ uuid: UUID) { self.uuid = uuid }
     public var description: String { uuid.description }
 
-    /// The placeholder id for a replica that is not assigned to a log directory yet.
-    public static let unassigned = DirectoryID(.zero)
-    /// The placeholder id for a replica whose log directory is offline.
-    public static let lost = DirectoryID(UUID(high: 0, low: 1))
+    /// The zero id, which the metadata quorum uses for a voter without a directory id, such as a static voter. In
+    /// partition metadata the same value means `migrating`.
+    public static let zero = DirectoryID(UUID.zero)
     /// The placeholder id for a replica whose metadata was written by a version without directory ids.
-    public static let migrating = DirectoryID(UUID(high: 0, low: 2))
+    public static let migrating = DirectoryID(UUID(high: 0, low: 0))
+    /// The placeholder id for a replica that is not assigned to a log directory yet.
+    public static let unassigned = DirectoryID(UUID(high: 0, low: 1))
+    /// The placeholder id for a replica whose log directory is offline.
+    public static let lost = DirectoryID(UUID(high: 0, low: 2))
 }

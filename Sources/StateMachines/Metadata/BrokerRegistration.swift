@@ -58,6 +58,8 @@ public struct BrokerRegistration: Equatable, Sendable {
     /// Returns whether a replica in `directory` is usable. The ids `.unassigned` and `.migrating` count as online.
     public func hasOnline(_ directory: DirectoryID) -> Bool {
         if directory == .unassigned || directory == .migrating { return true }
+        // A broker that registered before metadata.version 3.7-IV2 has no directories until it registers again.
+        if directories.isEmpty, offlineDirectories.isEmpty { return directory != .lost }
         return directories.contains(directory)
     }
 

@@ -45,7 +45,7 @@ extension PartitionImage {
         if let directories = record.directories {
             changed.directories = directories.map(DirectoryID.init)
         } else if record.replicas != nil {
-            changed.directories = changed.replicas.map { directory(on: $0) ?? .unassigned }
+            changed.directories = changed.replicas.map { directory(on: $0) ?? .migrating }
         }
         guard changed.directories.count == changed.replicas.count else {
             throw .directoriesDoNotMatch(

@@ -53,7 +53,7 @@ extension Raft {
         guard let voted else { return leader == nil }
         // A static quorum persists the vote without a directory id.
         return voted.id == candidate.id
-            && (voted.directoryID == .unassigned || voted.directoryID == candidate.directoryID)
+            && (voted.directoryID == .zero || voted.directoryID == candidate.directoryID)
     }
 
     private mutating func recordVote(

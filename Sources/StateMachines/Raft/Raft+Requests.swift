@@ -90,7 +90,7 @@ extension Raft {
     func matchesLocalVoterKey(_ voter: ReplicaKey?) -> Bool {
         guard let voter else { return true }
         guard voter.id == configuration.id else { return false }
-        return voter.directoryID == .unassigned || voter.directoryID == configuration.directoryID
+        return voter.directoryID == .zero || voter.directoryID == configuration.directoryID
     }
 
     // MARK: Responses

@@ -25,7 +25,7 @@ extension Raft {
                         voterRequestDue: now + configuration.fetchTimeout))
             }
         } else if let voted = stored.voted, voted.id == own.id,
-            voted.directoryID == own.directoryID || voted.directoryID == .unassigned,
+            voted.directoryID == own.directoryID || voted.directoryID == .zero,
             configuration.isController, voters.contains(own), lastTerm < stored.term
         {
             return .candidate(

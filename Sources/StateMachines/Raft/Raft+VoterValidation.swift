@@ -15,7 +15,7 @@ extension Raft {
     }
 
     func rejectionIfKeyIsInvalid(_ voter: ReplicaKey) -> Response.VoterChangeResponse? {
-        guard voter.id.rawValue >= 0, voter.directoryID != .unassigned else {
+        guard voter.id.rawValue >= 0, voter.directoryID != .zero else {
             return voterChangeError(
                 .invalidRequest, "The request must specify the voter's id and directory id")
         }

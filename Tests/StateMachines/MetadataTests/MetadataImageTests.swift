@@ -73,7 +73,7 @@ struct MetadataImageTests {
         let partition = try #require(image.partition(key))
         #expect(partition.directory(on: BrokerID(1)) == DirectoryID(UUID(high: 9, low: 1)))
         #expect(partition.directory(on: BrokerID(3)) == DirectoryID(UUID(high: 9, low: 3)))
-        #expect(partition.directory(on: BrokerID(4)) == .unassigned)
+        #expect(partition.directory(on: BrokerID(4)) == .migrating)
         #expect(partition.directory(on: BrokerID(2)) == nil)
     }
 

@@ -216,7 +216,7 @@ public struct ListedOffset: Hashable, Sendable {
 /// A replica of the metadata quorum.
 public struct QuorumReplica: Hashable, Sendable {
     public let id: BrokerID
-    /// The replica's directory ID, or `.unassigned` if unknown.
+    /// The replica's directory ID, or `.zero` if unknown.
     public let directoryID: DirectoryID
     public let logEndOffset: Offset
     /// The time of the replica's last fetch. It is `.none` if the replica has not fetched, and for a leader of an old

@@ -121,7 +121,12 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
             context.controlPlane?.run { $0.assign(key, to: .lost) }
             return nil
         }
-        guard assignedDirectory.isUnknown else {
+        // Kafka's controller keeps the ID of a replaced disk in the metadata until the broker reports another one.
+        let canLeaveMissingDirectory =
+            !replicaManager.storage.hasOffline
+            && replicaManager.storage.directory(assignedDirectory) == nil
+            && !state.reliesOnData(of: context.nodeID) && !unplaceable.contains(key)
+        guard assignedDirectory.isUnknown || canLeaveMissingDirectory else {
             guard let directory = replicaManager.storage.directory(assignedDirectory) else {
                 return nil
             }

@@ -201,7 +201,7 @@ final class QuorumInvariants {
     private func holders(of range: Range<Offset>, among voters: [ReplicaKey]) -> [ReplicaKey] {
         voters.filter { voter in
             let log =
-                voter.directoryID == .unassigned
+                voter.directoryID == .zero
                 ? disks.log(of: voter.id, in: Self.path, .durable)
                 : disks.durableLog(of: voter.id, voter.directoryID, in: Self.path)
             return log.map { committed.difference(from: $0, in: range) == nil } ?? false

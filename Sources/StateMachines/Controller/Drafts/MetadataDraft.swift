@@ -105,11 +105,11 @@ struct MetadataDraft {
     }
 
     /// Returns the directory for a new replica on `broker`: its only directory, or `.unassigned` if the broker must
-    /// choose.
+    /// choose. Returns `.migrating` if the broker has registered no directories.
     func defaultDirectory(on broker: BrokerID) -> DirectoryID {
-        guard let online = image.broker(broker)?.directories, online.count == 1 else {
+        guard let online = image.broker(broker)?.directories, online.count <= 1 else {
             return .unassigned
         }
-        return online[0]
+        return online.first ?? .migrating
     }
 }

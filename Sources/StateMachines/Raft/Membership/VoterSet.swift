@@ -18,7 +18,7 @@ public struct VoterSet: Equatable, Sendable {
 
     /// One voter.
     public struct Voter: Hashable, Sendable {
-        /// The node id and directory id. The directory id is `.unassigned` in a static set.
+        /// The node id and directory id. The directory id is `.zero` in a static set.
         public let key: ReplicaKey
         public let endpoints: [Endpoint]
         /// The range of `kraft.version` levels that the voter supports.
@@ -36,7 +36,7 @@ public struct VoterSet: Equatable, Sendable {
         /// ids are compared. Otherwise, a node whose directory was reformatted counts as a different replica.
         public func matches(_ other: ReplicaKey) -> Bool {
             guard key.id == other.id else { return false }
-            return key.directoryID == .unassigned || key.directoryID == other.directoryID
+            return key.directoryID == .zero || key.directoryID == other.directoryID
         }
     }
 

@@ -23,7 +23,7 @@ extension ElectionState {
                 + "\"votedId\":\(votedID),\"appliedOffset\":0,\"currentVoters\":[\(list)],"
                 + "\"data_version\":0}"
         }
-        let directory = voted?.directoryID ?? .unassigned
+        let directory = voted?.directoryID ?? .zero
         return "{\"leaderId\":\(leaderID),\"leaderEpoch\":\(term.rawValue),\"votedId\":\(votedID),"
             + "\"votedDirectoryId\":\"\(directory)\",\"data_version\":1}"
     }
@@ -39,7 +39,7 @@ extension ElectionState {
         let leaderID = try values.int32("leaderId", default: -1)
         let termValue = try values.int32("leaderEpoch", default: -1)
         let votedID = try values.int32("votedId", default: -1)
-        var directory = DirectoryID.unassigned
+        var directory = DirectoryID.zero
         if let text = values.json["votedDirectoryId"]?.string {
             guard let uuid = UUID(text) else { throw .outOfRange("votedDirectoryId") }
             directory = DirectoryID(uuid)

@@ -147,7 +147,7 @@ package enum MetadataQuorumCommand: Tool {
     private static func list(_ replicas: [QuorumReplica], _ quorum: QuorumDescription) -> String {
         let entries = replicas.map { replica in
             var parts = ["\"id\": \(replica.id.rawValue)"]
-            if replica.directoryID != .unassigned {
+            if replica.directoryID != .zero {
                 parts.append("\"directoryId\": \"\(replica.directoryID)\"")
             } else {
                 parts.append("\"directoryId\": null")

@@ -110,7 +110,7 @@ extension TopicID: JSONConvertible {
 }
 
 extension DirectoryID: JSONConvertible {
-    package var jsonValue: JSONOutputValue { self == .unassigned ? .null : .text(description) }
+    package var jsonValue: JSONOutputValue { self == .zero ? .null : .text(description) }
 }
 
 extension TopicPartition: JSONConvertible {

@@ -42,7 +42,7 @@ struct RaftSafetyChecker {
     mutating func proposed(_ set: VoterSet, by node: TestRaftNode) {
         guard let before = node.raft?.voters else { return }
         changes += 1
-        let isUpgrade = before.voters.contains { $0.key.directoryID == .unassigned }
+        let isUpgrade = before.voters.contains { $0.key.directoryID == .zero }
         let added = set.voters.filter {
             isUpgrade ? before[$0.key.id] == nil : !before.contains($0.key)
         }

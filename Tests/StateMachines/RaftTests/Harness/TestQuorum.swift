@@ -51,7 +51,7 @@ struct TestQuorum {
     ) {
         self.seed = seed
         let set = VoterSet(
-            (1...voters).map { Self.voter($0, isDynamic ? Self.directory($0) : .unassigned) })
+            (1...voters).map { Self.voter($0, isDynamic ? Self.directory($0) : .zero) })
         for number in 1...(voters + observers) {
             var configuration = Raft.Configuration(
                 clusterID: "toy", id: BrokerID(Int32(number)),
