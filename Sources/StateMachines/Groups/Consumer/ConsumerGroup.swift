@@ -174,9 +174,10 @@ struct ConsumerGroup: ReconcilingGroup {
         release(member.assigned, member.revoking, of: memberID)
         member.epoch = value?.memberEpoch ?? MemberEpoch.leave
         member.previousEpoch = value?.previousMemberEpoch ?? 0
-        member.state = value.flatMap { MemberReconciliationState(rawValue: $0.state) } ?? .stable
         member.assigned = PartitionSet(stored: value?.assignedPartitions ?? [])
         member.revoking = PartitionSet(stored: value?.partitionsPendingRevocation ?? [])
+        member.state = MemberReconciliationState(
+            consumerRecordCode: value?.state ?? 0, isRevoking: !member.revoking.isEmpty)
         member.assignmentEpochs = value?.assignmentEpochs ?? [:]
         for key in member.assigned.keys + member.revoking.keys { owners[key] = memberID }
         members[memberID] = member

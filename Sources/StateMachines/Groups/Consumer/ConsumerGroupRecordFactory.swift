@@ -64,7 +64,7 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
         value.memberEpoch = memberRecord.epoch
         value.previousMemberEpoch = memberRecord.previousEpoch
-        value.state = memberRecord.state.rawValue
+        value.state = memberRecord.state.consumerRecordCode
         value.assignedPartitions = stored(memberRecord.assigned, memberRecord)
         value.partitionsPendingRevocation = stored(memberRecord.revoking, memberRecord)
         return .consumerCurrent(

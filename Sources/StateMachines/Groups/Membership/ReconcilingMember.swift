@@ -1,6 +1,7 @@
 internal import Model
 
-/// The reconciliation state of a member.
+/// The reconciliation state of a member. The raw values are the codes in streams group records. Consumer and share
+/// group records use `consumerRecordCode`.
 enum MemberReconciliationState: Int8, Sendable {
     /// The member is fully reconciled at its epoch.
     case stable = 1
@@ -8,6 +9,27 @@ enum MemberReconciliationState: Int8, Sendable {
     case unrevoked = 2
     /// The member is at the target epoch and waits for other members to revoke partitions.
     case unreleased = 3
+
+    /// The code of this state in the current assignment record of a consumer or share group member.
+    var consumerRecordCode: Int8 {
+        switch self {
+        case .stable: 0
+        case .unrevoked: 1
+        case .unreleased: 2
+        }
+    }
+
+    /// Decodes the state in a consumer group record.
+    ///
+    /// Earlier Martlet builds wrote the streams group codes into these records. The two encodings can be read together,
+    /// because a member has partitions pending revocation only in the `unrevoked` state.
+    init(consumerRecordCode code: Int8, isRevoking: Bool) {
+        if isRevoking {
+            self = .unrevoked
+        } else {
+            self = code == 2 || code == 3 ? .unreleased : .stable
+        }
+    }
 }
 
 /// The partitions or tasks of one member.

@@ -50,7 +50,7 @@ enum ShareGroupRecordFactory {
         value.memberEpoch = memberRecord.epoch
         value.previousMemberEpoch = memberRecord.previousEpoch
         // Share group members have no revocation phase, so they are always stable.
-        value.state = MemberReconciliationState.stable.rawValue
+        value.state = MemberReconciliationState.stable.consumerRecordCode
         value.assignedPartitions = memberRecord.assigned.sortedByTopic.map {
             .init(topicID: $0.id.uuid, partitions: $0.partitions)
         }
