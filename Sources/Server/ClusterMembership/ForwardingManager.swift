@@ -94,7 +94,7 @@ package final class ForwardingManager {
     ) {
         let context = forwarded.context
         switch result {
-        case .success(let response) where response.errorCode == .none:
+        case .success(let response) where Self.hasResponseToRelay(response):
             guard let data = response.responseData,
                 !(forwarded.reportsUnknownOutcome && Self.reportsConflict(data, to: context.header))
             else {
@@ -123,6 +123,14 @@ package final class ForwardingManager {
                 retry(forwarded)
             }
         }
+    }
+
+    /// Returns true if the controller handled the request. A Martlet controller that resigns with the request in flight
+    /// returns NOT_CONTROLLER together with the response. The request may have executed, so the client decides whether
+    /// to retry it.
+    private static func hasResponseToRelay(_ response: EnvelopeResponse) -> Bool {
+        response.errorCode == .none
+            || (response.errorCode == .notController && response.responseData?.isEmpty == false)
     }
 
     private static func mayHaveBeenSent(_ error: PeerError) -> Bool {

@@ -32,7 +32,7 @@ public final class RequestContext: Sendable {
     /// True if the client authenticated with a delegation token. Such a client may not use the token APIs (KIP-48).
     package let isTokenAuthenticated: Bool
     private let origin: Origin
-    private let onRedirect: (@Sendable () -> Void)?
+    private let onRedirect: (@Sendable (SharedBytes?) -> Void)?
     /// The budget to which the request frame is charged until this object is released.
     private let budget: RequestBudget?
     /// The filter that adds authorization errors to the response, and the original request context.
@@ -44,13 +44,14 @@ public final class RequestContext: Sendable {
     private let reservation: ResponseReservation?
     private let chargedEntryBytes = Atomic<Int>(0)
 
-    /// - Parameter onRedirect: For a forwarded request, notifies the broker that this controller is not active.
+    /// - Parameter onRedirect: For a forwarded request, notifies the broker that this controller is not active. It
+    ///   receives the response without its length prefix if the request may have executed.
     package init(
         header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
         peer: String, principal: Identifier = AclBinding.anonymous,
         isTokenAuthenticated: Bool = false,
         receivedAt: Instant, origin: Origin,
-        onRedirect: (@Sendable () -> Void)? = nil, budget: RequestBudget? = nil,
+        onRedirect: (@Sendable (SharedBytes?) -> Void)? = nil, budget: RequestBudget? = nil,
         responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil
     ) {
         self.responseBudget = responseBudget
@@ -197,7 +198,21 @@ public final class RequestContext: Sendable {
     /// Returns NOT_CONTROLLER to the broker that forwarded the request, so that it retries at the active controller.
     package func redirect() {
         guard let onRedirect else { preconditionFailure("The request was not forwarded.") }
-        onRedirect()
+        onRedirect(nil)
+    }
+
+    /// Returns NOT_CONTROLLER to the broker for a request that was in flight when the controller resigned. The Envelope
+    /// also carries `response`, because the request may have executed.
+    package func redirect(with response: some ResponseMessage) {
+        guard let onRedirect else { preconditionFailure("The request was not forwarded.") }
+        let response = responseFilter?.by.apply(response) ?? response
+        do throws(EncodeError) {
+            let frame = try encodeResponse(
+                response, version: version, correlationID: header.correlationID)
+            onRedirect(frame.suffix(from: 4))
+        } catch {
+            encodingFailed(error)
+        }
     }
 
     /// Sends a complete response frame, including the length prefix.

@@ -32,7 +32,12 @@ enum DescribeQuorumHandler {
             }
             let wallTime = controlPlane.loop.wallTime
             guard let quorum = controlPlane.quorum.raft.description(wallTime: wallTime) else {
-                context.respond(errorResponse(.notLeaderOrFollower, request))
+                // A Kafka broker looks for another controller only if the Envelope has the error.
+                if context.isForwarded {
+                    context.redirect()
+                } else {
+                    context.respond(errorResponse(.notLeaderOrFollower, request))
+                }
                 return
             }
             context.respond(response(quorum, version: context.version))

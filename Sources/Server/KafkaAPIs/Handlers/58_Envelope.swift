@@ -43,7 +43,12 @@ enum EnvelopeHandler {
                 response.responseData = data
                 outer.respond(response)
             },
-            onRedirect: { respondWithError(outer, .notController) },
+            onRedirect: { data in
+                var response = EnvelopeResponse()
+                response.errorCode = .notController
+                response.responseData = data
+                outer.respond(response)
+            },
             responseBudget: scope.shard.context.node.controllerResponseBudget)
         let shard = scope.shard
         do throws(RequestError) {

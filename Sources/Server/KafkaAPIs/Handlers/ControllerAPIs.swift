@@ -122,7 +122,13 @@ extension RequestScope {
                     context.redirect()
                     return
                 }
-                handler(request, context.version, controller) { context.respond($0) }
+                handler(request, context.version, controller) { [weak controller] response in
+                    if context.isForwarded, controller?.isActive == false {
+                        context.redirect(with: response)
+                    } else {
+                        context.respond(response)
+                    }
+                }
             }
             let isAdmin = Request.apiKey.descriptor?.isForwarded == true
             if isAdmin { controller.timeSliceScheduler.runInOrder(run) } else { run() }
