@@ -35,9 +35,9 @@ class Envelopes(unittest.TestCase):
         address = (self.cluster.host(number), self.cluster.controller_port(number))
         with socket.create_connection(address, timeout=30) as peer, peer.makefile("rb") as stream:
             peer.sendall(struct.pack(">i", len(frame)) + frame)
-            response = stream.read(struct.unpack(">i", stream.read(4))[0])
+            response = stream.read(int.from_bytes(stream.read(4), "big"))
         # Only the empty tagged section follows the error code.
-        return struct.unpack(">h", response[-3:-1])[0]
+        return int.from_bytes(response[-3:-1], "big", signed=True)
 
     def assert_only_the_leader_accepts(self, forwarded):
         leader = self.cluster.controller()

@@ -91,11 +91,14 @@ struct ForwardingManagerTests {
     }
 
     /// Responds to the latest attempt, and returns the bytes that the broker can relay.
-    private func respond(_ response: some ResponseMessage) throws -> SharedBytes {
+    private func respond(_ response: some ResponseMessage, error: ErrorCode = .none) throws
+        -> SharedBytes
+    {
         let data = try encodeResponse(response, version: Self.version, correlationID: 1)
             .suffix(from: 4)
         var envelope = EnvelopeResponse()
         envelope.responseData = data
+        envelope.errorCode = error
         let attempt = controller.received[controller.received.count - 1]
         attempt.reply(
             try encodeResponse(envelope, version: 0, correlationID: attempt.header.correlationID))
@@ -128,6 +131,13 @@ struct ForwardingManagerTests {
     @Test func `a conflict on the first attempt is relayed to Martlet's client`() throws {
         try forward(CreateTopicsRequest(), from: "martlet")
         let response = try respond(conflict)
+        #expect(outcome == .relayed(response))
+    }
+
+    @Test func `the response of a controller that resigned is relayed without a retry`() throws {
+        try forward(CreateDelegationTokenRequest(), from: "martlet")
+        let response = try respond(CreateDelegationTokenResponse(), error: .notController)
+        #expect(controller.received.count == 1)
         #expect(outcome == .relayed(response))
     }
 
