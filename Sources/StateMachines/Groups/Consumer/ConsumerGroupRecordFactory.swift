@@ -64,7 +64,7 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
         value.memberEpoch = member.epoch
         value.previousMemberEpoch = member.previousEpoch
-        value.state = member.state.rawValue
+        value.state = member.state.consumerRecordCode
         value.assignedPartitions = stored(member.assigned, member)
         value.partitionsPendingRevocation = stored(member.revoking, member)
         return .consumerCurrent(
