@@ -17,7 +17,7 @@ package enum DumpLogSegments: Tool {
         Flag("offsets-decoder", "Show the records of __consumer_offsets."),
         Flag("transaction-log-decoder", "Show the records of __transaction_state."),
         Flag("share-group-state-decoder", "Show the records of __share_group_state."),
-        Flag("skip-record-metadata", "Show only keys and values."),
+        Flag("skip-record-metadata", "With --print-data-log: show only keys and values."),
         Flag("index-sanity-check", "Only run a sanity check on the index files."),
         Flag("verify-index-only", "Only check index files against the log."),
         Flag("max-bytes", .value("number"), "The maximum bytes to read from each log file."),
@@ -71,6 +71,12 @@ package enum DumpLogSegments: Tool {
         do { return try host.fileSystem.open(path, .read) } catch {
             throw .failed("\(path): \(error.reason)")
         }
+    }
+
+    /// Returns the absolute path that problem reports show, or `path` if the working directory is unknown.
+    static func absolute(_ path: String) -> String {
+        guard !path.hasPrefix("/") else { return path }
+        do { return try HostProcess.workingDirectory() + "/" + path } catch { return path }
     }
 
     private static func kind(of path: String) -> String {

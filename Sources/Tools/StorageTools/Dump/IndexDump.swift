@@ -34,9 +34,12 @@ struct IndexDump {
                 "\(path): the size \(size) is too large or not a multiple of the entry size")
             return
         }
+        if size == 0, !isTimeIndex {
+            host.output.line("\(path) is empty.")
+            return
+        }
         if options.isSanityCheck {
-            host.output.line(
-                size == 0 ? "\(path) is empty." : "\(path) passed sanity check.")
+            host.output.line("\(path) passed sanity check.")
             return
         }
         let bytes = try file.read(at: 0, count: Int(size))
@@ -67,7 +70,9 @@ struct IndexDump {
             }
             at += entrySize
         }
-        if !mismatches.isEmpty { problems += ["Mismatches in :\(path)"] + mismatches }
+        if !mismatches.isEmpty {
+            problems += ["Mismatches in :\(DumpLogSegments.absolute(path))"] + mismatches.reversed()
+        }
     }
 
     private func isZero(_ bytes: SharedBytes, _ at: Int) -> Bool {
@@ -145,7 +150,8 @@ enum TransactionStateDump {
         }
     }
 
-    private static func producer(_ entry: SharedBytes) -> String {
+    /// Formats one entry of a producer snapshot. A producer without a batch has no sequence fields.
+    static func producer(_ entry: SharedBytes) -> String {
         let lastSequence: Int32 = entry.integer(at: 10)
         let lastOffset: Int64 = entry.integer(at: 14)
         let delta: Int32 = entry.integer(at: 22)
@@ -153,12 +159,15 @@ enum TransactionStateDump {
         let transaction: Int64 = entry.integer(at: 38)
         let first = Int64(lastSequence) - Int64(delta)
         let firstSequence = first >= 0 || lastSequence < 0 ? first : first + 1 << 31
-        return "producerId: \(entry.integer(at: 0, as: Int64.self)) "
+        let state =
+            "producerId: \(entry.integer(at: 0, as: Int64.self)) "
             + "producerEpoch: \(entry.integer(at: 8, as: Int16.self)) "
             + "coordinatorEpoch: \(entry.integer(at: 34, as: Int32.self)) "
             + "currentTxnFirstOffset: "
             + (transaction < 0 ? "OptionalLong.empty" : "OptionalLong[\(transaction)]")
-            + " lastTimestamp: \(timestamp) firstSequence: \(firstSequence) "
+            + " lastTimestamp: \(timestamp)"
+        guard lastOffset >= 0 else { return state }
+        return state + " firstSequence: \(firstSequence) "
             + "lastSequence: \(lastSequence) lastOffset: \(lastOffset) offsetDelta: \(delta) "
             + "timestamp: \(timestamp)"
     }

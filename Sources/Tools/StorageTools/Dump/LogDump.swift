@@ -22,7 +22,7 @@ struct LogDump {
         let showsRecords: Bool
         let showsData: Bool
         let decoder: Decoder
-        let showsOnlyData: Bool
+        let skipsRecordMetadata: Bool
         let isSanityCheck: Bool
         let isVerifyOnly: Bool
         let bytesMax: Int64
@@ -35,8 +35,9 @@ struct LogDump {
                 throw .usage("Only one decoder can be used, not \(flags)")
             }
             decoder = given.first?.decoder ?? .text
-            showsOnlyData = arguments.has("skip-record-metadata")
-            showsData = arguments.has("print-data-log") || !given.isEmpty || showsOnlyData
+            skipsRecordMetadata = arguments.has("skip-record-metadata")
+            let dataFlags = ["print-data-log", "key-decoder-class", "value-decoder-class"]
+            showsData = !given.isEmpty || dataFlags.contains(where: arguments.has)
             showsRecords = arguments.has("deep-iteration") || showsData
             isSanityCheck = arguments.has("index-sanity-check")
             isVerifyOnly = arguments.has("verify-index-only")
@@ -59,6 +60,10 @@ struct LogDump {
     private let output: ToolOutput
     /// The problems found, which are printed to stderr after the dump.
     private(set) var problems: [String] = []
+    /// The offset of the last record printed. It starts at -1 in every file, as in Kafka.
+    private var previousOffset: Int64 = -1
+    /// One line for each pair of records whose offsets are not consecutive.
+    private var gaps: [String] = []
 
     init(_ file: any File, path: String, options: Options, output: ToolOutput) {
         self.file = file
@@ -72,22 +77,18 @@ struct LogDump {
         printHead(name)
         let size = min(try file.size(), options.bytesMax)
         var position: Int64 = 0
-        var last: Offset?
-        var gaps: [String] = []
         while position < size {
             guard let batch = try batch(at: position, size) else { break }
-            if let last, batch.baseOffset != last.next, name.hasSuffix(".log") {
-                gaps.append("  \(last.rawValue) is followed by \(batch.baseOffset.rawValue)")
-            }
-            last = batch.lastOffset
             output.line(Self.line(batch, at: position))
             if options.showsRecords { printRecords(of: batch) }
             position += Int64(batch.sizeInBytes)
         }
-        if position < size, size == (try file.size()) {
+        if position < size, options.bytesMax == .max {
             output.line("Found \(size - position) invalid bytes at the end of \(name)")
         }
-        if !gaps.isEmpty { problems += ["Non-consecutive offsets in \(path)"] + gaps }
+        if !gaps.isEmpty {
+            problems += ["Non-consecutive offsets in \(DumpLogSegments.absolute(path))"] + gaps
+        }
     }
 
     private func printHead(_ name: String) {
@@ -148,12 +149,13 @@ struct LogDump {
     private mutating func printRecords(of batch: RecordBatchView) {
         do {
             var cursor = try batch.records()
-            var sequence = batch.baseSequence
             while let record = try cursor.next() {
-                output.line(line(record, of: batch, sequence: sequence))
-                if batch.baseSequence >= 0 {
-                    sequence = RecordBatchHeader.sequence(sequence, advancedBy: 1)
+                let offset = record.offset.rawValue
+                if offset != previousOffset &+ 1 {
+                    gaps.append("  \(previousOffset) is followed by \(offset)")
                 }
+                previousOffset = offset
+                output.line(Self.line(record, of: batch, options: options))
             }
         } catch {
             problems.append(
@@ -162,25 +164,33 @@ struct LogDump {
         }
     }
 
-    private func line(
-        _ record: Record, of batch: RecordBatchView, sequence: Int32
-    ) -> String {
-        if options.showsOnlyData, !batch.isControl { return "|" + data(of: record) }
+    /// Returns the record's sequence number, or -1 if the batch has none. Compaction removes records but keeps the
+    /// base sequence, so the sequence follows from the offset delta and not from the record's index in the batch.
+    private static func sequence(of record: Record, in batch: RecordBatchView) -> Int32 {
+        guard batch.baseSequence >= 0 else { return -1 }
+        let offsetDelta = Int32(truncatingIfNeeded: record.offset - batch.baseOffset)
+        return RecordBatchHeader.sequence(batch.baseSequence, advancedBy: offsetDelta)
+    }
+
+    /// Formats one record. The line is empty if the options leave nothing to print.
+    static func line(_ record: Record, of batch: RecordBatchView, options: Options) -> String {
+        let contents =
+            options.showsData && !batch.isControl ? data(of: record, options.decoder) : ""
+        if options.skipsRecordMetadata { return contents.isEmpty ? "" : "|" + contents }
         let time = batch.timestampType == .createTime ? "CreateTime" : "LogAppendTime"
         let headers = record.headers.map { $0.key.utf8 ?? "?" }.joined(separator: ",")
         var text =
             "| offset: \(record.offset.rawValue) \(time): \(record.timestamp.rawValue) "
             + "keySize: \(record.key?.count ?? -1) valueSize: \(record.value?.count ?? -1)"
-        text += " sequence: \(sequence) headerKeys: [\(headers)]"
-        if batch.isControl { return text + control(record) }
-        return options.showsData ? text + data(of: record) : text
+        text += " sequence: \(sequence(of: record, in: batch)) headerKeys: [\(headers)]"
+        return text + (batch.isControl ? control(record) : contents)
     }
 
     /// Formats the record's key and value, omitting either one if it is null.
-    private func data(of record: Record) -> String {
+    private static func data(of record: Record, _ decoder: Decoder) -> String {
         let key: String?
         let value: String?
-        switch options.decoder {
+        switch decoder {
         case .text:
             key = record.key.map(Self.text)
             value = record.value.map(Self.text)
@@ -239,7 +249,7 @@ struct LogDump {
         String(decoding: bytes.array, as: UTF8.self)
     }
 
-    private func control(_ record: Record) -> String {
+    private static func control(_ record: Record) -> String {
         guard let control = ControlRecord(record) else { return " unreadable control record" }
         if let marker = EndTransactionMarker(control) {
             let word = marker.isCommit ? "COMMIT" : "ABORT"
@@ -253,7 +263,7 @@ struct LogDump {
             return Self.body(" SnapshotFooter ", SnapshotFooterRecord.self, control)
         case .kraftVersion: return Self.body(" KRaftVersion ", KRaftVersionRecord.self, control)
         case .kraftVoters: return Self.body(" KRaftVoters ", VotersRecord.self, control)
-        default: return " controlType: \(control.type.rawValue)"
+        default: return " controlType: UNKNOWN(\(control.type.rawValue))"
         }
     }
 
