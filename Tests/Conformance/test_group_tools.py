@@ -108,6 +108,11 @@ class GroupTools(GroupCase):
                          [[str(n), "4", str(COUNT), str(COUNT - 4)] for n in range(2)])
         listed = [line.split() for line in self.tool("--list", "--state", "Empty").stdout.splitlines()]
         self.assertIn([topic, "Empty"], listed)
+        # The configs tool also lists groups that have no dynamic configs.
+        configs = ["configs", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--entity-type", "groups"]
+        self.assertIn(f"Dynamic configs for group {topic} are:\n", run(*configs).stdout)
+        self.assertEqual(run(*configs, "--entity-name", "missing").stdout,
+                         "The group 'missing' doesn't exist and doesn't have dynamic config.\n")
         self.assertNotIn(topic, self.tool("--list", "--state", "Stable").stdout)
 
     def test_reset_offsets_from_an_invalid_file_fails_and_keeps_the_offsets(self):

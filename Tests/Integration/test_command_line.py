@@ -140,6 +140,10 @@ class RunningCluster(unittest.TestCase):
         self.eventually(lambda: self.json("client-metrics", "--list") == {"subscriptions": [{"name": "all"}]})
         subscription, = self.eventually(lambda: self.json("client-metrics", "--describe")["subscriptions"])
         self.assertEqual(subscription["configs"][0]["value"], "5000")
+        described = "Client metrics configs for all are:\n  interval.ms=5000\n  match=\n  metrics=\n"
+        self.eventually(lambda: self.tool("client-metrics", "--describe").stdout == described)
+        self.assertEqual(self.tool("client-metrics", "--describe", "--name", "missing").stdout,
+                         "The client metric resource missing doesn't exist and doesn't have dynamic config.\n")
 
     def test_consumer_groups_tool_prints_json(self):
         topic, group = self.topic(3), 'quote" backslash\\ newline\n é'

@@ -67,11 +67,12 @@ package enum GroupsCommand: Tool {
         return text
     }
 
-    /// Formats the groups as three columns of equal width.
+    /// Formats the groups as three columns of equal width. As in Kafka, each row but the header ends with a space.
     static func table(_ groups: [GroupListing]) -> [String] {
         let rows = groups.map { [$0.id.text, $0.type, $0.protocolType.text] }
-        let width = TextTable.width(rows.flatMap { $0 })
-        return TextTable.lines(
-            [["GROUP", "TYPE", "PROTOCOL"]] + rows, widths: [width, width, width])
+        let width = TextTable.width(rows.flatMap { $0 }, least: 20)
+        let widths = [width, width, width]
+        return TextTable.lines([["GROUP", "TYPE", "PROTOCOL"]], widths: widths)
+            + TextTable.lines(rows, widths: widths).map { $0 + " " }
     }
 }

@@ -45,10 +45,27 @@ struct GroupToolTests {
             ])
         #expect(
             GroupsCommand.table(groups) == [
-                "GROUP           TYPE            PROTOCOL       ",
-                "a               Classic         consumer       ",
-                "b                                              ",
+                "GROUP                TYPE                 PROTOCOL            ",
+                "a                    Classic              consumer             ",
+                "b                                                              ",
             ])
+    }
+
+    @Test func `reset offsets are printed in Kafka's format for each group type`() {
+        let plan: OffsetResetter.Plan = [("g", TopicPartition("t", 0), 5)]
+        #expect(
+            GroupReport.reset(plan, groups: ["g"], kind: .consumer) == [
+                "GROUP           TOPIC           PARTITION  NEW-OFFSET",
+                "g               t               0          5",
+            ])
+        #expect(
+            GroupReport.reset(plan, groups: ["g"], kind: .streams) == [
+                "GROUP                          TOPIC                          PARTITION  NEW-OFFSET     ",
+                "g                              t                              0          5              ",
+            ])
+        #expect(GroupReport.reset([], groups: [], kind: .consumer).isEmpty)
+        #expect(GroupReport.csv(plan, groups: 1) == ["t,0,5"])
+        #expect(GroupReport.csv(plan, groups: 0) == ["g,t,0,5"])
     }
 
     @Test func `the group history shows the cause of each rebalance`() {

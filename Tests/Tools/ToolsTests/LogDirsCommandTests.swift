@@ -25,10 +25,11 @@ struct LogDirsTests {
     @Test func `log-dirs prints one line of JSON in Kafka's format`() {
         #expect(
             LogDirsCommand.json([(1, directories)], topics: [])
-                == #"{"version":1,"brokers":[{"broker":1,"logDirs":[{"logDir":"/d/\"one\"","error":null,"#
-                + #""partitions":[{"partition":"t-0","size":12,"offsetLag":0,"isFuture":false},"#
-                + #"{"partition":"u-3","size":0,"offsetLag":7,"isFuture":true}]},{"logDir":"/d/two","#
-                + #""error":"org.apache.kafka.common.errors.KafkaStorageException","partitions":[]}]}]}"#
+                == #"{"brokers":[{"broker":1,"logDirs":[{"partitions":["#
+                + #"{"partition":"t-0","size":12,"offsetLag":0,"isFuture":false},"#
+                + #"{"partition":"u-3","size":0,"offsetLag":7,"isFuture":true}],"#
+                + #""error":null,"logDir":"/d/\"one\""},{"partitions":[],"#
+                + #""error":"org.apache.kafka.common.errors.KafkaStorageException","logDir":"/d/two"}]}],"version":1}"#
         )
     }
 

@@ -196,4 +196,16 @@ struct ToolOutputTests {
             ConfigCommand.lines(entries, of: entity, named: "t", isAll: true).first
                 == "All configs for topic t are:")
     }
+
+    @Test func `acls --list prints ACLs in Kafka's format`() throws {
+        let words = [
+            "--add", "--allow-principal", "User:ann", "--operation", "Read", "--topic", "t",
+        ]
+        let options = try AclCommandOptions(Arguments(words, flags: AclCommand.flags), "add")
+        #expect(
+            AclCommand.lines(Set(options.resourceAcls.flatMap(\.rules))) == [
+                "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=t, patternType=LITERAL)`:",
+                "\t(principal=User:ann, host=*, operation=READ, permissionType=ALLOW)", "",
+            ])
+    }
 }

@@ -102,9 +102,10 @@ package enum LogDirsCommand: Tool {
         _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> String {
         let parts = brokers.map { broker, directories -> JSONOutputValue in
-            ["broker": broker.rawValue, "logDirs": directories.map { json($0, topics) }]
+            let sorted = directories.sorted { $0.path < $1.path }
+            return ["broker": broker.rawValue, "logDirs": sorted.map { json($0, topics) }]
         }
-        let document: JSONOutputValue = ["version": 1, "brokers": parts]
+        let document: JSONOutputValue = ["brokers": parts, "version": 1]
         return document.rendered
     }
 
@@ -120,7 +121,7 @@ package enum LogDirsCommand: Tool {
                 "offsetLag": replica.offsetLag, "isFuture": replica.isFuture,
             ]
         }
-        return ["logDir": directory.path, "error": error, "partitions": partitions]
+        return ["partitions": partitions, "error": error, "logDir": directory.path]
     }
 
     /// Returns the Java exception class name that Kafka's tool prints for a log directory error.

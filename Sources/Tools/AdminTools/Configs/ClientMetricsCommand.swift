@@ -88,14 +88,16 @@ package enum ClientMetricsCommand: Tool {
         return [name]
     }
 
-    /// Returns the dynamic configs of a subscription.
+    /// Returns the dynamic configs of a subscription, and optionally the configs that have their default value.
     private static func configs(
-        of name: String, _ admin: Admin
+        of name: String, includingDefaults: Bool = false, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {
         let described = try await mapClientError { () async throws(ClientError) in
             try await admin.describeConfigs([ConfigResource(.clientMetrics, Identifier(name))])
         }
-        return (described.first?.entries ?? []).filter { $0.source == .dynamicClientMetrics }
+        return (described.first?.entries ?? []).filter {
+            includingDefaults || $0.source == .dynamicClientMetrics
+        }
     }
 
     private static func json(
@@ -116,6 +118,11 @@ package enum ClientMetricsCommand: Tool {
     private static func lines(
         _ action: String, _ name: String?, _ changes: [ConfigChange], _ admin: Admin
     ) async throws(ToolFailure) -> [String] {
+        if action == "describe", let name, try await !names("list", nil, admin).contains(name) {
+            return [
+                "The client metric resource \(name) doesn't exist and doesn't have dynamic config."
+            ]
+        }
         let selected = try await names(action, name, admin)
         if action == "list" { return selected }
         var lines: [String] = []
@@ -126,13 +133,14 @@ package enum ClientMetricsCommand: Tool {
                 lines.append("Altered client metrics config for \(name).")
                 continue
             }
-            let own = try await configs(of: name, admin)
+            let entries = try await configs(
+                of: name, includingDefaults: action == "describe", admin)
             if action == "delete" {
-                try await change(resource, own.map { .delete($0.name) }, admin)
+                try await change(resource, entries.map { .delete($0.name) }, admin)
                 lines.append("Deleted client metrics config for \(name).")
             } else {
                 lines.append("Client metrics configs for \(name) are:")
-                lines += own.map { "  \($0.name)=\($0.value ?? "null")" }
+                lines += entries.map { "  \($0.name)=\($0.value ?? "null")" }
             }
         }
         return lines

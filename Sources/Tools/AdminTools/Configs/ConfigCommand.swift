@@ -131,8 +131,24 @@ package enum ConfigCommand: Tool {
         checksTopic: Bool
     ) async throws(ToolFailure) {
         let isAll = arguments.has("all")
+        // Controllers cannot list groups.
+        let listsGroups = entity.kind == .group && !arguments.has("bootstrap-controller")
+        if listsGroups, let name = entity.name, !isAll, !arguments.isJSON {
+            let known = try await groupNames(admin)
+            if known.isComplete, !known.names.contains(Identifier(name)) {
+                host.output.line(
+                    "The group '\(name)' doesn't exist and doesn't have dynamic config.")
+                return
+            }
+        }
+        let selectedNames =
+            if listsGroups, entity.name == nil {
+                try await groupNames(admin).names
+            } else {
+                try await names(entity, admin, usesMetadataRequest: checksTopic)
+            }
         var entities: [JSONOutputValue] = []
-        for name in try await names(entity, admin, usesMetadataRequest: checksTopic) {
+        for name in selectedNames {
             if checksTopic, entity.name != nil { try await checkTopic(name, admin) }
             let resource = ConfigResource(entity.kind, name)
             let described = try await mapClientError { () async throws(ClientError) in
@@ -151,6 +167,24 @@ package enum ConfigCommand: Tool {
             }
         }
         if arguments.isJSON { host.output.json(["entities": entities]) }
+    }
+
+    /// Returns the sorted IDs of the groups that exist or have dynamic configs. `isComplete` is false if the broker
+    /// cannot list the latter (KIP-1142) or the user is not authorized to.
+    private static func groupNames(
+        _ admin: Admin
+    ) async throws(ToolFailure) -> (names: [Identifier], isComplete: Bool) {
+        let existing = try await mapClientError { () async throws(ClientError) in
+            try await admin.listGroups().map(\.id)
+        }
+        do {
+            let configured = try await admin.listConfigResources(.group)
+            return (Set(existing + configured).sorted(), true)
+        } catch .unsupportedVersion, .rejected(.clusterAuthorizationFailed, _) {
+            return (existing, false)
+        } catch {
+            throw .failed(error.description)
+        }
     }
 
     private static func checkTopic(

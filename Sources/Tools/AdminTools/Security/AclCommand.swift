@@ -141,21 +141,24 @@ package enum AclCommand: Tool {
             return
         }
         guard !request.principals.isEmpty else {
-            show(found, output)
+            for line in lines(found) { output.line(line) }
             return
         }
         for principal in request.principals {
             output.line("ACLs for principal `\(principal)`")
-            show(found.filter { $0.principal == principal }, output)
+            for line in lines(found.filter { $0.principal == principal }) { output.line(line) }
         }
     }
 
-    private static func show(_ rules: Set<AclBinding>, _ output: ToolOutput) {
+    /// Formats ACLs as `--list` prints them, grouped by resource.
+    static func lines(_ rules: Set<AclBinding>) -> [String] {
+        var lines: [String] = []
         let byResource = Dictionary(grouping: rules, by: \.resource)
         for (resource, rules) in byResource.sorted(by: { $0.key < $1.key }) {
-            output.line("Current ACLs for resource `\(resource.text)`: ")
-            for rule in rules.map(\.text).sorted() { output.line(" \t\(rule)") }
-            output.line("")
+            lines.append("Current ACLs for resource `\(resource.text)`:")
+            lines += rules.map { "\t\($0.text)" }.sorted()
+            lines.append("")
         }
+        return lines
     }
 }

@@ -206,38 +206,36 @@ enum GroupReport {
     // MARK: Changes
 
     /// Formats the new offsets of `--reset-offsets`, for both an execution and a dry run.
+    ///
+    /// - Parameter groups: All selected groups, including those that could not be reset.
     static func reset(
-        _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)]
+        _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)],
+        groups: [Identifier], kind: GroupKind
     ) -> [String] {
-        let widths = [
-            TextTable.width(offsets.map(\.group.text), least: 30),
-            TextTable.width(offsets.map(\.partition.topic.text), least: 30),
-            10,
-        ]
+        guard !groups.isEmpty else { return [] }
         let rows = offsets.map {
             [
                 $0.group.text, $0.partition.topic.text, "\($0.partition.partition)",
                 "\($0.offset.rawValue)",
             ]
         }
+        // Kafka's tool for streams groups uses fixed widths and also pads the last column.
+        let widths =
+            kind == .streams
+            ? [30, 30, 10, 15]
+            : [TextTable.width(groups.map(\.text)), TextTable.width(rows.map { $0[1] }), 10]
         return TextTable.lines(
-            [["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows, widths: widths
-        )
-        .enumerated().map { index, line in
-            // The last column is padded too.
-            let last = index == 0 ? "NEW-OFFSET" : rows[index - 1][3]
-            return line + String(repeating: " ", count: max(0, 15 - last.count))
-        }
+            [["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows, widths: widths)
     }
 
-    /// Formats the CSV of `--export`. The group column is included only if there are several groups.
+    /// Formats the CSV of `--export`. The group column is omitted if `groups`, the number of `--group` flags, is 1.
     static func csv(
         _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)], groups: Int
     ) -> [String] {
         offsets.map { entry in
             let rest =
                 "\(quoted(entry.partition.topic.text)),\(entry.partition.partition),\(entry.offset.rawValue)"
-            return groups > 1 ? "\(quoted(entry.group.text)),\(rest)" : rest
+            return groups != 1 ? "\(quoted(entry.group.text)),\(rest)" : rest
         }
     }
 

@@ -123,10 +123,14 @@ package struct OffsetResetter {
             plan += offsets.sorted { $0.key < $1.key }.map { (group, $0.key, $0.value) }
         }
         if arguments.has("export") {
-            for line in GroupReport.csv(plan, groups: groups.count) { host.output.line(line) }
+            let namedGroups = arguments.identifiers("group").count
+            for line in GroupReport.csv(plan, groups: namedGroups) { host.output.line(line) }
+            host.output.line()
         } else {
             host.output.line()
-            for line in GroupReport.reset(plan) { host.output.line(line) }
+            for line in GroupReport.reset(plan, groups: groups, kind: handler.kind) {
+                host.output.line(line)
+            }
         }
         return allSucceeded ? ExitCode.success : ExitCode.failure
     }
@@ -139,7 +143,7 @@ package struct OffsetResetter {
     ) async throws(ToolFailure) -> [TopicPartition: Offset]? {
         if let plans {
             guard let mine = plans[group] else {
-                host.output.line("\nError: No reset plan for group \(group) found.")
+                host.output.line("\nError: No reset plan for group \(group) found")
                 return nil
             }
             return try await plannedOffsets(mine, admin)
