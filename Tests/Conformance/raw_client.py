@@ -6,7 +6,7 @@ import struct
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "WireMessagesTests"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Formats", "WireMessagesTests"))
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 import independent_codec as codec  # noqa: E402

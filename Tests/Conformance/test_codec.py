@@ -12,7 +12,7 @@ import sys
 import unittest
 import uuid
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "WireMessagesTests"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 import kafka.protocol  # noqa: E402
@@ -110,8 +110,7 @@ class Codec(FieldByField, unittest.TestCase):
         self.assertEqual(compared, set(known))
 
     def test_golden_file_matches_the_generated_sample_messages(self):
-        with open(os.path.join(independent_codec.ROOT, "..", "Tests", "WireMessagesTests",
-                               "golden.txt")) as file:
+        with open(os.path.join(os.path.dirname(independent_codec.__file__), "golden.txt")) as file:
             golden = [line.rstrip("\n").split("\t") for line in file]
         samples = [[message["name"], str(version), encoded.hex()]
                    for message, version, _, encoded in independent_codec.samples()]

@@ -13,7 +13,7 @@ from test_go_and_c_clients import Programs
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
-sys.path.insert(0, os.path.join(HERE, "..", "WireMessagesTests"))
+sys.path.insert(0, os.path.join(HERE, "..", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 import java_client  # noqa: E402

@@ -17,7 +17,7 @@ import kafka.protocol.admin as admin
 import kafka.protocol.consumer as consumer
 import kafka.protocol.metadata as metadata
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "WireMessagesTests"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 

@@ -1,10 +1,11 @@
 """Finds Swift's debug formatting in a server log. `Cluster.stop` applies it to every node of every test."""
 
+import glob
 import os
 import re
 
 SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Sources")
-MODULES = "|".join(["Swift", *sorted(name for name in os.listdir(SOURCES) if name[0].isupper())])
+MODULES = "|".join(["Swift", *sorted(map(os.path.basename, glob.glob(os.path.join(SOURCES, "*", "[A-Z]*"))))])
 # A line of the server's own log. Other lines, such as a backtrace, are not checked.
 LOG_LINE = re.compile(r"\d{4}-\d\d-\d\dT\S+Z [A-Z]+ (.*)")
 DEBUG_FORMAT = re.compile(

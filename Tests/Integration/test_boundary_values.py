@@ -9,7 +9,7 @@ import unittest
 from cluster import ROOT, run
 from logins import in_base64
 
-sys.path += [os.path.join(ROOT, "Tests", "Fuzz"), os.path.join(ROOT, "Tests", "WireMessagesTests")]
+sys.path += [os.path.join(ROOT, "Tests", "Fuzz"), os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests")]
 
 import schemas  # noqa: E402
 from client import ApiCoverage, Client, Route  # noqa: E402

@@ -107,7 +107,7 @@ struct TLSContextTests {
         let names = "DNS:localhost,IP:127.0.0.1"
         let settings = certificates.settings(try certificates.make("node", names: names))
         let context = try context(settings)
-        func renew(_ settings: TLSSettings, isTrial: Bool = false) throws -> String {
+        func reload(_ settings: TLSSettings, isTrial: Bool = false) throws -> String {
             let results = BlockingTestQueue<String>()
             context.reload(settings, validateOnly: isTrial) { results.put("\($0)") }
             return try results.take()
@@ -120,19 +120,19 @@ struct TLSContextTests {
 
         // Replace the certificate in the same file without changing the settings.
         try certificates.make("node", names: names + ",DNS:more")
-        #expect(try renew(settings) == "renewed")
-        #expect(try renew(settings) == "unchanged")
+        #expect(try reload(settings) == "reloaded")
+        #expect(try reload(settings) == "unchanged")
         try certificates.make("node", names: "DNS:localhost")
-        #expect(try renew(settings).contains("ssl.allow.san.changes"))
+        #expect(try reload(settings).contains("ssl.allow.san.changes"))
         try certificates.make("node", subject: "/CN=other", names: names + ",DNS:more")
         #expect(
-            try renew(settings).contains("from CN=node,O=Example to CN=other"))
+            try reload(settings).contains("from CN=node,O=Example to CN=other"))
         var free = settings
         free.allowsDNChanges = true
-        #expect(try renew(free, isTrial: true) == "renewed")
-        #expect(try renew(settings).contains("ssl.allow.dn.changes"))
+        #expect(try reload(free, isTrial: true) == "reloaded")
+        #expect(try reload(settings).contains("ssl.allow.dn.changes"))
         try certificates.run("rm node.pem")
-        #expect(try renew(free).contains("cannot be read"))
+        #expect(try reload(free).contains("cannot be read"))
 
         let (later, recorder) = try server.connect(
             SocketOptions(framing: LoopbackTestServer.framing, tls: context), host: "localhost")

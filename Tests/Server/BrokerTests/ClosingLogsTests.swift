@@ -19,6 +19,7 @@ struct ClosingLogsTests {
     private let disk: MemoryFileSystem
     private let flusher: VirtualFlusher
     private let directory: LogDirectory
+    private let shard: Shard
     private let maintenance: LogMaintenanceScheduler
 
     /// Creates a broker with `count` logs, each holding one record that is not synced.
@@ -32,7 +33,7 @@ struct ClosingLogsTests {
         let handle = LogDirectoryHandle(
             id: DirectoryID(UUID(high: 1, low: 2)), path: "/data", flusher: flusher,
             background: flusher)
-        let shard = Shard(
+        shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: [handle]))
         for index in 0..<Self.count {
             let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), index)
