@@ -82,7 +82,7 @@ class Job:
 
 
 class SwiftTests(Job):
-    progress = r"^[✔✘] Test (?!run with).* (?:passed|failed) after"
+    # There is no progress count, because Swift Testing starts all tests at once and reports most results at the end.
 
     def __init__(self, pattern):
         super().__init__(

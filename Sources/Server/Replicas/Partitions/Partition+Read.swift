@@ -106,8 +106,7 @@ extension Partition {
     ///   - isFirstRead: True for the request's first read, false for a read after it has waited.
     func read(
         _ target: FetchPartitionParams, for reader: FetchClient, limit: Int,
-        allowsOversizedBatch: Bool,
-        isFirstRead: Bool
+        allowsOversizedBatch: Bool, isFirstRead: Bool
     ) -> FetchPartitionResult {
         let rejection = validateEpochAndRole(
             currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
@@ -119,8 +118,7 @@ extension Partition {
             return result
         }
         if case .follower(let id, let epoch) = reader, isFirstRead,
-            let rejection = updateFollowerFetchState(
-                fetch: target, by: id, brokerEpoch: epoch)
+            let rejection = updateFollowerFetchState(fetch: target, by: id, brokerEpoch: epoch)
         {
             return rejection
         }
@@ -169,8 +167,7 @@ extension Partition {
             }
             return result
         } catch {
-            // Return only the error code, without offsets: an out-of-range offset may be valid in another replica's
-            // log.
+            // Return no offsets with the error: an out-of-range offset may be valid in another replica's log.
             let code = errorCode(reading: error)
             return .failure(
                 code == .offsetOutOfRange && mayBeReplaced(for: reader, at: target.fetchOffset)
