@@ -91,7 +91,8 @@ struct SettingResolutionTests {
         }
         #expect(
             problem?.description
-                == "Invalid value 1 for configuration segment.bytes: must be int, at least 1048576")
+                == "Invalid value 1 for configuration segment.bytes: must be of type int, at least 1048576"
+        )
         let unknown = #expect(throws: ConfigError.self) {
             try TopicConfiguration.check("retention", "1")
         }

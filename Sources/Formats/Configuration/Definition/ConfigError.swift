@@ -46,8 +46,8 @@ public struct ConfigError: Error, Hashable, Sendable, CustomStringConvertible {
         unknownTo = kind
     }
 
-    /// The error message, such as `Invalid value 12 for configuration log.segment.bytes: must be int, at least
-    /// 1048576`.
+    /// The error message, such as `Invalid value 12 for configuration log.segment.bytes: must be of type int, at
+    /// least 1048576`.
     public var description: String {
         if let unknownTo {
             return "Unknown \(unknownTo) config name: \(name); must be \(allowed)"

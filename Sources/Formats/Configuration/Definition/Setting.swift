@@ -49,10 +49,12 @@ public struct Setting: Sendable {
     /// Whether the value is a password and must never be displayed.
     public var isSensitive: Bool { kind == .password }
 
-    /// A description of the valid values, such as `int, at least 1`.
+    /// A description of the valid values that can follow "must be", such as `of type int, at least 1`.
     public var allowed: String {
-        guard let rule = rule.allowed else { return kind == .boolean ? "true or false" : kind.name }
-        return "\(kind.name), \(rule)"
+        guard let rule = rule.allowed else {
+            return kind == .boolean ? "true or false" : "of type \(kind.name)"
+        }
+        return "of type \(kind.name), \(rule)"
     }
 
     /// Validates `text` and returns its canonical form. Throws if it has the wrong type or violates the rule.

@@ -51,8 +51,8 @@ extension ContainerConfiguration {
             let open = listeners.first(where: { securityProtocol(of: $0) == .plaintext })
         {
             throw .failed(
-                "ALLOW_PLAINTEXT_LISTENER forbids plaintext listeners, but \(open) is one. Secure "
-                    + "it in KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP, or set the variable to yes.")
+                "Listener \(open) uses PLAINTEXT, but ALLOW_PLAINTEXT_LISTENER is disabled. Set it "
+                    + "to yes, or secure the listener in KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP.")
         }
         guard try !clientUsers().isEmpty,
             listeners.allSatisfy({ securityProtocol(of: $0) == .plaintext })
