@@ -143,7 +143,7 @@ struct ContainerCompatibilityTests {
     @Test func `a container rejects security settings that no listener would enforce`() {
         let users = ["KAFKA_CLIENT_USERS": "ann", "KAFKA_CLIENT_PASSWORDS": "a"]
         #expect(rejection(bitnami + users).contains("no listener uses SASL"))
-        #expect(rejection(bitnami + ["ALLOW_PLAINTEXT_LISTENER": "no"]).contains("forbids"))
+        #expect(rejection(bitnami + ["ALLOW_PLAINTEXT_LISTENER": "no"]).contains("is disabled"))
         #expect(rejection(bitnami + ["KAFKA_CLIENT_USERS": "a,b"]).contains("lists 2 users"))
         #expect(rejection(bitnami(client: "SSL")).contains("kafka.keystore.jks is missing"))
         let builder = ["KAFKA_CFG_PRINCIPAL_BUILDER_CLASS": "org.example.Builder"]
