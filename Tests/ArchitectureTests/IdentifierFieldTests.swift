@@ -14,7 +14,7 @@ struct IdentifierFieldTests {
         "UnknownStateFilters", "Value",
     ]
 
-    @Test func `every schema field that names something has the type identifier`() {
+    @Test func `every protocol schema field that contains a name or an ID is typed as identifier`() {
         let schemas = SourceTree.shared.files.filter { $0.path.hasSuffix(".schema") }
         #expect(!schemas.isEmpty)
         for schema in schemas {

@@ -47,7 +47,7 @@ struct Module: Sendable {
     let layer: Layer?
 }
 
-/// A set that consists of whole layers and of single modules.
+/// A set of modules, specified as entire layers plus individual modules.
 struct ModuleSet: Sendable {
     var layers: Set<Layer> = []
     var modules: Set<String> = []
@@ -57,7 +57,7 @@ struct ModuleSet: Sendable {
     }
 }
 
-/// The rules for single modules, which refine the rules of their layers.
+/// The import rules for individual modules, which refine the rules of their layers.
 enum ModuleLayers {
     /// Returns true if `importer` may import `imported`.
     static func isImportAllowed(_ imported: Module, in importer: Module) -> Bool {
@@ -77,8 +77,8 @@ enum ModuleLayers {
         "simulate": ModuleSet(layers: [.simulation]),
     ]
 
-    /// The modules that reach the operating system or a C library, each with its only importers. No module may import a
-    /// toolchain or C module that is not listed here.
+    /// For each module that gives access to the operating system or a C library, the modules that may import it. No
+    /// module may import a toolchain or C module that is not listed here.
     private static let allowedImporters: [String: ModuleSet] = [
         // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
         "Platform": ModuleSet(layers: [.tools, .executables], modules: ["Networking"]),

@@ -71,7 +71,7 @@ struct ModuleLayersTests {
         for message in try manifest().mismatches(with: files) { Issue.record("\(message)") }
     }
 
-    /// This rule orders the modules within a layer.
+    /// The declaration order in `Package.swift` defines the allowed dependencies between modules of the same layer.
     @Test func `a module depends only on modules that the manifest declares before it`() throws {
         var declared: Set<String> = ["TestSupport"]
         for target in try manifest().targets {

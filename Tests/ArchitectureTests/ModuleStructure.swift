@@ -12,7 +12,7 @@ struct ModuleStructure {
             .map { ModuleStructure(name: $0.key, files: $0.value) }
     }
 
-    /// A message if the module exceeds `linesMax`.
+    /// An error message if the module has more than `linesMax` lines, or nil otherwise.
     var sizeViolation: String? {
         let count = files.reduce(0) { $0 + $1.lines.count - 1 }
         return count > Self.linesMax
@@ -20,9 +20,10 @@ struct ModuleStructure {
             : nil
     }
 
-    /// A message that names a shortest cycle between the module's folders and the types that cause it, if there is one.
+    /// An error message that describes a shortest dependency cycle between the module's folders and the types that
+    /// cause it. Nil if there is no cycle.
     ///
-    /// A folder depends on another if it names a top-level type that the other declares. Nested folders belong to their
+    /// A folder depends on another if it uses a top-level type that the other declares. Nested folders belong to their
     /// top-level folder, and the files in the module's root count as one folder.
     var folderCycle: String? {
         let graph = folderDependencies()

@@ -23,7 +23,7 @@ struct ModuleStructureCheckTests {
         return ModuleStructure(name: "Demo", files: files)
     }
 
-    @Test func `the size limit applies to the sum of a module's files`() {
+    @Test func `the module size limit applies to the total lines of a module's files`() {
         let half = String(repeating: "\n", count: ModuleStructure.linesMax / 2)
         #expect(module(["A.swift": half, "B/B.swift": half]).sizeViolation == nil)
         #expect(
@@ -31,7 +31,7 @@ struct ModuleStructureCheckTests {
                 == "Demo has 10001 lines, and the limit is 10000. Split the module.")
     }
 
-    @Test func `a cycle is reported with its folders and types`() {
+    @Test func `a folder dependency cycle is reported with the folders and types involved`() {
         let demo = module([
             "Node.swift": "public final class Node { let log: Log }",
             "Log/Log.swift": "struct Log { let segment: Segment; let index: Index }",
@@ -60,7 +60,7 @@ struct ModuleStructureCheckTests {
         "let x = \"\"\"\n    \" A\n    \"\"\"", "let x = #\"\" A \\(A)\"#", "let x = AB + bA",
         "struct B {\n    enum A {}\n    let a: A\n}",
     ])
-    func `comments, strings, members and local types do not use a type`(text: String) {
+    func `the dependency scanner ignores type names in comments, strings, members and local types`(text: String) {
         #expect(!TypeNames(text).used.contains("A"))
     }
 
@@ -68,11 +68,11 @@ struct ModuleStructureCheckTests {
         "extension A {}", "let x = \"\\(A.name)\"", "let x = \"//\" + A.name", "// B\nlet x: A",
         "let x = \"\" + A.name", "let x = #\"\\\"# + A.name", "let x = \"\\(f(\"(\"))\" + A.name",
     ])
-    func `code and string interpolations use a type`(text: String) {
+    func `the dependency scanner finds type references in code and string interpolations`(text: String) {
         #expect(TypeNames(text).used.contains("A"))
     }
 
-    @Test func `only top-level types that are not private are exported`() {
+    @Test func `the dependency scanner treats only non-private top-level types as exported`() {
         let text = "private struct A {}\npackage final class B {\n    enum C {}\n}\ntypealias D = B"
         #expect(TypeNames(text).exported == ["B", "D"])
     }

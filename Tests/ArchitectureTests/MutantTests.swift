@@ -7,7 +7,7 @@ struct MutantTests {
         tree.files.filter { $0.path.hasPrefix("Tests/Mutants/") && $0.path.hasSuffix(".patch") }
     }
 
-    @Test func `every mutant patch applies to the current sources`() {
+    @Test func `every mutation test patch applies to the current sources`() {
         #expect(patches.count >= 12)
         for patch in patches {
             for hunk in Hunk.all(in: patch) {
@@ -23,7 +23,7 @@ struct MutantTests {
     }
 
     @Test(arguments: ["Breaks: ", "Rule: ", "Caught by: "])
-    func `every mutant patch has Breaks, Rule and Caught by headers`(word: String) {
+    func `every mutation test patch has the headers Breaks, Rule and Caught by`(word: String) {
         for patch in patches {
             #expect(patch.lines.contains { $0.hasPrefix(word) }, "\(patch.path) lacks '\(word)'")
         }

@@ -77,7 +77,7 @@ struct SourceTree: Sendable {
 
     func text(_ path: String) -> String? { Self.read("\(top)/\(path)") }
 
-    /// Writes a generated page.
+    /// Writes a generated documentation page to `path`.
     func write(_ path: String, _ text: String) -> Bool {
         guard let file = unsafe fopen("\(top)/\(path)", "w") else { return false }
         let bytes = Array(text.utf8)

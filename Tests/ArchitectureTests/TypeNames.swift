@@ -52,7 +52,8 @@ private struct WordScanner {
     private static let open = UInt8(ascii: "("), close = UInt8(ascii: ")")
     private static let dot = UInt8(ascii: ".")
 
-    /// The text between newlines, which make it safe to look one byte back and two bytes ahead.
+    /// The source text, padded with newlines at both ends so that the scanner can look one byte back and two bytes
+    /// ahead.
     private let bytes: [UInt8]
     private let end: Int
     private var position = 0

@@ -53,7 +53,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
 
     /// The ordering guarantee for unsynced directory changes.
     public enum EntryChangeOrder: Sendable {
-        /// A power failure loses only the most recent changes, as on a journaling file system.
+        /// Directory changes reach the disk in order, as on a journaling file system. A power failure loses only the
+        /// latest ones.
         case kept
         /// A power failure may lose any subset of the changes.
         case any
@@ -65,8 +66,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     public var writesUntilFull = Int.max
     /// The order in which unsynced directory changes reach the disk.
     public var entryChangeOrder = EntryChangeOrder.any
-    /// The number of remaining directory changes, writes, truncations and syncs. At zero they all fail, which simulates
-    /// a crash at that step.
+    /// The number of disk operations (directory changes, writes, truncations and syncs) left before a simulated crash.
+    /// At zero, all such operations fail.
     public var stepsUntilCrash = Int.max
     public var descriptorPressure = FileDescriptorPressure.ample
     /// Injects an error into an operation, selected by its name (such as `rename` or `sync`) and path.

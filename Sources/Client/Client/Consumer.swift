@@ -48,7 +48,7 @@ public final class Consumer: Sendable {
         }
     }
 
-    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
+    /// Moves the consumer's position in a partition to `start`. Returns false if the partition is not assigned.
     @discardableResult
     public func seek(_ partition: TopicPartition, to start: StartPosition) async -> Bool {
         if start != .current { unread.discard(partition) }
@@ -145,7 +145,7 @@ public final class Consumer: Sendable {
     }
 
     /// Makes pending and future polls fail with `closed`, so that the polling task can finish its work and close the
-    /// consumer. If a close is already in progress, it completes immediately.
+    /// consumer. If the consumer is already closing, the close completes immediately.
     public func interrupt() { consumerRuntime.post { $0.interrupt() } }
 
     fileprivate func withDriver(
@@ -244,9 +244,9 @@ extension Consumer {
         return try result.get()
     }
 
-    /// The changes to this member's assignment, for one listener at a time. Requesting the next event marks the
-    /// previous event as handled. The consumer releases revoked partitions and starts fetching assigned partitions only
-    /// after that, so the listener can commit or seek first.
+    /// A sequence of this member's rebalance events, for one listener at a time. Requesting the next event marks the
+    /// previous event as handled. The consumer waits for an event to be handled before it releases revoked partitions
+    /// or fetches from assigned partitions, so the listener can commit or seek first.
     public var rebalances: Rebalances { Rebalances(consumer: self) }
 
     /// A sequence of rebalance events that ends when the consumer is closed.

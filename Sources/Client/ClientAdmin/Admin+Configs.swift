@@ -42,8 +42,8 @@ extension Admin {
         return values
     }
 
-    /// Returns the sorted names of the configurable resources of this kind (KIP-1142). All topics and brokers are
-    /// listed. Groups and client metrics are listed only if they have a setting.
+    /// Returns the sorted names of the config resources of this type (KIP-1142). All topics and brokers are listed.
+    /// Groups and client metrics subscriptions are listed only if they have a dynamic config.
     public func listConfigResources(
         _ kind: ConfigResource.Kind
     ) async throws(ClientError) -> [Identifier] {
@@ -97,7 +97,7 @@ extension Admin {
         }.sorted { $0.name < $1.name }
     }
 
-    /// Returns the node to query for a resource. Only a broker itself knows its own configuration.
+    /// Returns the node to query for a resource's configuration. A broker's configuration must come from that broker.
     private func destination(for resource: ConfigResource) -> RequestDestination {
         switch resource.kind {
         case .broker, .brokerLogger:

@@ -4,9 +4,9 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Advances each partition's log start offset to `before`, or to the high watermark if `before` is -1 (KIP-107).
-    /// Returns each partition's low watermark (the lowest log start offset among its replicas) or error, in input
-    /// order.
+    /// Deletes records by advancing each partition's log start offset to `before`, or to the high watermark if `before`
+    /// is -1 (KIP-107). Returns each partition's low watermark (the lowest log start offset among its replicas) or
+    /// error, in input order.
     public func deleteRecords(
         _ requested: [(partition: TopicPartition, before: Offset)]
     ) async throws(ClientError)

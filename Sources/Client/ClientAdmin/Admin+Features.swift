@@ -25,8 +25,8 @@ public struct FeatureUpdate: Hashable, Sendable {
 }
 
 extension Admin {
-    /// Raises or lowers finalized feature levels atomically. Returns one result per update, in input order. The failure
-    /// is nil if the update was applied or, with `validateOnly`, is valid.
+    /// Raises or lowers finalized feature levels atomically. Returns one result per update, in input order. A result's
+    /// `failure` is nil if the update was applied or, with `validateOnly`, passed validation.
     public func updateFeatures(
         _ updates: [FeatureUpdate], validateOnly: Bool = false
     ) async throws(ClientError) -> [(update: FeatureUpdate, failure: ClientError?)] {

@@ -6,8 +6,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Lists the groups on all unfenced brokers, sorted by ID. Non-empty `states` and `types` filter the result. They
-    /// take Kafka's names and are case-insensitive.
+    /// Lists the groups on all unfenced brokers, sorted by ID. If `states` or `types` is not empty, only groups with
+    /// one of those states or types are listed. The filters use Kafka's names and are case-insensitive.
     public func listGroups(
         states: [String] = [], types: [String] = []
     ) async throws(ClientError) -> [GroupListing] {
@@ -135,7 +135,7 @@ extension Admin {
             coordinator: node, history: try GroupRebalance.all(in: group.unknownTaggedFields))
     }
 
-    /// Decodes a consumer assignment. Returns nil if that fails, as it may for other protocol types.
+    /// Decodes a classic group member's assignment. Returns nil if the bytes are not a consumer protocol assignment.
     private static func assignment(_ bytes: SharedBytes) -> [TopicPartition]? {
         do { return try ConsumerProtocol.partitions(bytes) } catch { return nil }
     }
@@ -195,7 +195,7 @@ extension Admin {
 }
 
 extension GroupRebalance {
-    /// Decodes the rebalance history from Martlet's tagged field in a described group.
+    /// Decodes a group's rebalance history from the Martlet-specific tagged field of a group description.
     fileprivate static func all(
         in fields: [RawTaggedField]
     ) throws(ClientError) -> [GroupRebalance] {

@@ -7,8 +7,8 @@ internal import WireMessages
 public struct LogDirectoryReplica: Hashable, Sendable {
     public let partition: TopicPartition
     public let size: Int64
-    /// The number of offsets by which the log end trails the high watermark or, for a future replica, the current
-    /// replica.
+    /// The replica's lag in offsets. It is measured from the log end offset to the high watermark or, for a future
+    /// replica, to the log end offset of the current replica.
     public let offsetLag: Int64
     /// True for a future replica, which is being moved into this directory.
     public let isFuture: Bool

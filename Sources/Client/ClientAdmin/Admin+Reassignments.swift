@@ -79,8 +79,8 @@ extension Admin {
         }
     }
 
-    /// Moves replicas between the log directories of one broker. Returns the results in input order. The failure is nil
-    /// if the move has started or was unnecessary.
+    /// Moves replicas between the log directories of one broker. Returns the results in input order. A result's
+    /// `failure` is nil if the move has started or was unnecessary.
     public func moveReplicas(
         on broker: BrokerID, _ moves: [(partition: TopicPartition, path: String)]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {

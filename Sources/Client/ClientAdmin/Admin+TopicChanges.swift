@@ -60,8 +60,8 @@ extension Admin {
         }
     }
 
-    /// Records in `changes` whether each topic exists and how many partitions it has, unless an earlier attempt has
-    /// done so. Returns the part of `limit` that remains.
+    /// Fetches each topic's existence and partition count before the first attempt of an operation, and stores them in
+    /// `changes`. Does nothing on a retry. Returns the time that remains of `limit`.
     private func loadInitialTopicStates(
         _ kind: TopicOperationRetryState.Kind, of names: [Identifier],
         in changes: inout [Identifier: TopicOperationRetryState], within limit: Duration
@@ -76,8 +76,8 @@ extension Admin {
         return max(limit - (await now() - start), .milliseconds(1))
     }
 
-    /// Returns the state of each topic according to the broker that forwards the changes. Omits the topics whose state
-    /// cannot be read.
+    /// Fetches each topic's existence and partition count from the broker that forwards requests to the controller.
+    /// Omits the topics whose metadata cannot be read.
     private func fetchTopicStates(
         of names: [Identifier], within limit: Duration
     ) async throws(ClientError) -> [Identifier: TopicOperationRetryState.TopicState] {
@@ -136,8 +136,8 @@ extension Admin {
         try await delete(request, versions: 6...6, "deleting topic \(id)")
     }
 
-    /// Sends a DeleteTopics request. An unknown topic fails without a retry. After an attempt with an unknown outcome,
-    /// it counts as deleted unless it is known not to have existed before.
+    /// Sends a DeleteTopics request. An unknown topic normally fails without a retry. If an earlier attempt had an
+    /// unknown outcome, an unknown topic counts as deleted, unless it was already missing before that attempt.
     private func delete(
         _ request: DeleteTopicsRequest, versions: ClosedRange<Int16>, _ operation: String
     ) async throws(ClientError) {
@@ -172,8 +172,8 @@ extension Admin {
         if let missing { throw missing }
     }
 
-    /// Increases a topic's partition count to `count`. `assignment` lists the replicas of each new partition. After
-    /// an attempt with an unknown outcome, it succeeds if the topic had fewer partitions and now has `count`.
+    /// Increases a topic's partition count to `count`. `assignment` lists the replicas of each new partition. If an
+    /// earlier attempt had an unknown outcome, the operation succeeds if the topic has grown to `count` partitions.
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {

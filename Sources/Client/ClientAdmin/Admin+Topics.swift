@@ -122,7 +122,8 @@ extension Admin {
         }
     }
 
-    /// The retry limit for an auto-created topic. Kafka's brokers create the topic asynchronously after responding.
+    /// The number of Metadata attempts, and the backoff between them, while waiting for an auto-created topic. Kafka's
+    /// brokers create the topic asynchronously after responding.
     private static let autoCreationRetries = (attempts: 60, pause: Duration.milliseconds(50))
 
     /// Requests a topic's metadata as a consumer does, which creates a missing topic if the brokers allow automatic

@@ -31,16 +31,17 @@ struct TopicOperationRetryState {
         self.before = before
     }
 
-    /// Records the topic's error code in a response. A controller that times out or loses its leadership may already
-    /// have appended the change, and the change may still be committed.
+    /// Notes whether an attempt that returned `code` may have changed the topic. A controller that times out or loses
+    /// its leadership may already have appended the change, and the change may still be committed.
     mutating func record(_ code: ErrorCode, afterLostResponse: Bool) {
         if afterLostResponse || [.none, .requestTimedOut, .notController].contains(code) {
             mayHaveSucceeded = true
         }
     }
 
-    /// Returns true if `code` reports that the change is already in effect, an earlier attempt may have succeeded, and
-    /// the change is not known to have been in effect before the first attempt.
+    /// Returns true if the error may have been caused by the client's own earlier attempt. This requires that `code`
+    /// reports the change as already made, that an earlier attempt may have succeeded, and that the change is not known
+    /// to predate the first attempt.
     func mayBeCausedByEarlierAttempt(_ code: ErrorCode) -> Bool {
         guard mayHaveSucceeded else { return false }
         switch kind {

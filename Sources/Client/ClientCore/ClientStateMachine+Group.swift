@@ -80,18 +80,18 @@ extension ClientStateMachine {
         withGroup { group, _, _, metadata in group.leave(metadata: &metadata, now: now) }
     }
 
-    /// Records that the application has started a poll, which marks the previously returned records as processed.
+    /// Notifies the consumer that a poll has started, which marks the previously returned records as processed.
     public mutating func pollStarted(now: Instant) {
         consumer?.markReturnedRecordsProcessed()
         group?.pollStarted(now: now)
     }
 
-    /// Records that the poll has returned and the application is processing records.
+    /// Notifies the consumer that the poll has returned and the application is processing records.
     public mutating func pollEnded(now: Instant) { group?.pollEnded(now: now) }
 
-    /// Commits `offsets`. If `offsets` is nil, commits the current positions, excluding the records from `unread`
-    /// onward. The result is a `committed` effect with `operationID`. If `operationID` is nil, only a failure is
-    /// reported.
+    /// Commits `offsets`, or the consumer's current positions if `offsets` is nil. `unread` gives each partition's
+    /// first offset that the application has not seen; positions are not committed beyond it. The result is a
+    /// `committed` effect with `operationID`. If `operationID` is nil, only a failure is reported.
     public mutating func commit(
         _ offsets: [TopicPartition: CommittedOffset]?,
         before unread: [TopicPartition: Offset] = [:],
@@ -130,7 +130,7 @@ extension ClientStateMachine {
         group?.isListening = isListening
     }
 
-    /// Records that the rebalance listener has handled the last event.
+    /// Notifies the consumer that the rebalance listener has handled the last rebalance event.
     public mutating func rebalanceListenerFinished() {
         withGroup { group, consumer, _, _ in group.rebalanceListenerFinished(&consumer) }
     }

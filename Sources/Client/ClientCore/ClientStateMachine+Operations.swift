@@ -58,7 +58,7 @@ extension ClientStateMachine {
         consumer?.subscribeWithoutGroup(try SubscribedTopics(subscription), metadata: &metadata)
     }
 
-    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
+    /// Moves the consumer's position in a partition to `start`. Returns false if the partition is not assigned.
     public mutating func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         consumer?.seek(partition, to: start) ?? false
     }

@@ -62,14 +62,14 @@ extension ClientStateMachine {
         withShare { share, _, metadata in share.subscribe(topics, metadata: &metadata, now: now) }
     }
 
-    /// Records that the application has started a poll.
+    /// Notifies the share consumer that the application has started a poll.
     ///
     /// - Throws: `unacknowledged` in explicit mode if records from the previous poll are not acknowledged.
     public mutating func sharePollStarted(now: Instant) throws(ClientError) {
         try share?.pollStarted(now: now)
     }
 
-    /// Records that the poll has returned and the application is processing records.
+    /// Notifies the share consumer that the poll has returned and the application is processing records.
     public mutating func sharePollEnded(now: Instant) { share?.pollEnded(now: now) }
 
     /// Removes and returns up to `max.poll.records` acquired records. If there are none, throws the pending error, if
@@ -82,7 +82,7 @@ extension ClientStateMachine {
         return records
     }
 
-    /// Records an acknowledgement, which the next poll or commit sends.
+    /// Stores the application's acknowledgement of a share group record. The next poll or commit sends it.
     ///
     /// - Throws: `recordNotAcquired`.
     public mutating func acknowledge(

@@ -15,7 +15,8 @@ public struct ClientStateMachine {
     var network: NetworkClient
     var metadata: MetadataCache
     /// The server that has not yet responded to the last Metadata request, if any. A retry prefers another server,
-    /// because an isolated leader closes the connection in order to send the client elsewhere (decision 0066).
+    /// because a leader that is isolated from the cluster closes connections to make clients use other brokers
+    /// (decision 0066).
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?

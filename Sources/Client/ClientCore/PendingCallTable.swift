@@ -35,10 +35,10 @@ struct PendingCallTable: Sendable {
 
     private var calls: [Call] = []
     private let backoff: ExponentialBackoff
-    /// The only server of a direct client (`ClientConfiguration.isDirect`); nil for other clients.
+    /// The server that receives all requests if `ClientConfiguration.isDirect` is set, and nil otherwise.
     private let directServer: ServerAddress?
 
-    /// The maximum number of queued and in-flight calls. Further calls fail.
+    /// The maximum number of queued and in-flight one-off requests, such as admin requests. Further requests fail.
     static let callsMax = 10_000
 
     init(_ configuration: ClientConfiguration) {
@@ -62,7 +62,7 @@ struct PendingCallTable: Sendable {
                 limit: limit, notBefore: now))
     }
 
-    /// Fails the calls that have timed out and sends the calls that are ready.
+    /// Fails the pending one-off requests that have timed out, and sends those that are ready.
     mutating func advance(
         network: inout NetworkClient, metadata: inout MetadataCache, now: Instant,
         effects: inout [ClientEffect]
@@ -188,14 +188,14 @@ struct PendingCallTable: Sendable {
             now + backoff.delay(after: calls[index].failures, using: &random)
     }
 
-    /// Fails all pending calls with `closed`.
+    /// Fails all pending one-off requests with `closed`.
     mutating func close(effects: inout [ClientEffect]) {
         for call in calls { effects.append(.failed(call.id, .closed)) }
         calls.removeAll()
     }
 
-    /// Returns the next time at which `advance` must run. A call without an available destination waits for an event or
-    /// for the end of a reconnect backoff.
+    /// Returns the next time at which `advance` must run. A request whose destination is unavailable waits for a
+    /// network event or for the end of a reconnect backoff.
     func nextDeadline(network: NetworkClient, now: Instant) -> Instant {
         var next = Instant.distantFuture
         lazy var nextAttempt = network.nextAttempt

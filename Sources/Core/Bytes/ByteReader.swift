@@ -8,9 +8,9 @@ public enum DecodeError: Error, Hashable, Sendable {
     case invalidVarint
     /// A string that is not UTF-8.
     case invalidUTF8
-    /// A non-nullable field is null. The payload is the field name.
+    /// A non-nullable field is null. The associated value is the field name.
     case unexpectedNull(String)
-    /// A field's value is out of range. The payload is the field name.
+    /// A field's value is out of range. The associated value is the field name.
     case invalidValue(String)
     /// More array elements than `ByteReader.elementBudget` in one input.
     case tooManyElements

@@ -14,10 +14,11 @@ public struct ByteWriter: ~Copyable {
     }
     @usableFromInline var written: Int = 0
 
-    /// The size beyond which the writer only counts bytes instead of growing its buffer. Once
-    /// `discardedCount` is positive the contents are meaningless, and only `measuredCount` is valid.
+    /// The size limit of the buffer. Beyond it, the writer counts bytes without storing them. Once `discardedCount` is
+    /// positive, the contents are meaningless and only `measuredCount` is valid.
     public var retainedMax = Int.max
-    /// The size in bytes at which encoders abort, so that measuring an oversized message takes bounded time.
+    /// The encoded size in bytes at which encoders stop writing, so that measuring an oversized message takes bounded
+    /// time.
     public var measuredMax = Int.max
     /// The number of bytes that were counted but not kept because of `retainedMax`.
     public private(set) var discardedCount = 0
@@ -25,7 +26,7 @@ public struct ByteWriter: ~Copyable {
     /// The total number of bytes written, including discarded ones.
     public var measuredCount: Int { discardedCount + written }
 
-    /// Counts `count` bytes without storing them.
+    /// Adds `count` to the writer's measured size without storing any bytes.
     public mutating func discard(_ count: Int) { discardedCount += count }
 
     /// Creates an empty writer with an initial capacity of `capacity` bytes.

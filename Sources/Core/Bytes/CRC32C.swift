@@ -8,10 +8,11 @@ public enum CRC32C {
         return unsafe martlet_crc32c(from, base, bytes.count)
     }
 
-    /// The implementations that this CPU supports. 0 is the table implementation, which tests use as the reference.
+    /// The indices of the CRC-32C implementations that this CPU supports. Index 0 is the table-based implementation,
+    /// which tests use as the reference.
     public static var implementations: Range<Int> { 0..<Int(martlet_crc32c_implementation_count()) }
 
-    /// Returns the checksum computed with `implementation`, which must be in `implementations`.
+    /// Returns the CRC-32C computed with `implementation`, which must be in `implementations`.
     public static func checksum(
         _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, implementation: Int
     ) -> UInt32 {

@@ -4,8 +4,8 @@
 /// quadratic in the length of the run: one comparison of 480 KB takes a minute. The budget charges one unit for each
 /// scalar that is not ASCII, and one more for each combining mark that precedes it in the same run.
 public struct UnicodeNormalizationBudget: Sendable {
-    /// The remaining budget. The initial value allows a million ordinary non-ASCII scalars, or one sequence of about
-    /// 1,400 combining marks.
+    /// The remaining Unicode normalization budget. The initial value allows a million ordinary non-ASCII scalars, or
+    /// one sequence of about 1,400 combining marks.
     private var remaining = 1 << 20
 
     public init() {}

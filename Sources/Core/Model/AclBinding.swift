@@ -1,4 +1,5 @@
-/// The resource type of an ACL (KIP-11, 140, 373; Kafka's `ResourceType`). The raw value is the wire and record code.
+/// The resource type of an ACL (KIP-11, 140, 373; Kafka's `ResourceType`). Raw values are the codes used in requests
+/// and metadata records.
 public enum AclResourceType: Int8, CaseIterable, Sendable {
     case any = 1
     case topic = 2
@@ -15,11 +16,11 @@ public enum AclResourceType: Int8, CaseIterable, Sendable {
 /// The way in which an ACL's resource name is matched (KIP-290; Kafka's `PatternType`).
 public enum PatternType: Int8, CaseIterable, Sendable {
     case any = 1
-    /// Valid only in filters: selects every ACL that applies to the named resource.
+    /// A pattern type that is valid only in ACL filters. It selects every ACL that applies to the given resource name.
     case match = 2
-    /// Matches the exact name. `*` matches every name.
+    /// Matches the exact resource name. `*` matches every name.
     case literal = 3
-    /// Matches every name with this prefix.
+    /// Matches every resource name that starts with the ACL's resource name.
     case prefixed = 4
 }
 
@@ -76,7 +77,7 @@ public struct AclBinding: Hashable, Sendable {
         self.permission = permission
     }
 
-    /// Creates an ACL from its wire or record codes. Returns nil if any code is unknown.
+    /// Creates an ACL from the numeric codes in a request or metadata record. Returns nil if any code is unknown.
     public init?(
         kind: Int8, name: Identifier, pattern: Int8, principal: Identifier, host: Identifier,
         operation: Int8,

@@ -1,7 +1,7 @@
 /// The quotas for distributing items evenly among members, so that no two members differ by more than one item.
 public struct BalancedAssignmentQuota: Equatable, Sendable {
     private let each: Int
-    /// The number of members that may still receive one item more than `each`.
+    /// The number of members that may still receive one item more than the base quota `each`.
     private var extra: Int
 
     /// Creates the quotas for dividing `total` items among the members.
@@ -17,7 +17,7 @@ public struct BalancedAssignmentQuota: Equatable, Sendable {
         self.extra = max(extra - counts.count { $0 > each }, 0)
     }
 
-    /// Returns true if a member with `count` items may receive another, and counts that item as assigned.
+    /// Tries to assign one more item to a member that has `count` items. Returns false if the member's quota is full.
     public mutating func tryAssign(having count: Int) -> Bool {
         if count < each { return true }
         guard count == each, extra > 0 else { return false }

@@ -1,7 +1,7 @@
 /// An IP network in CIDR notation, such as `10.0.0.0/8` or `2001:db8::/32` (KIP-1276).
 public struct CIDRRange: Hashable, Sendable {
     private let network: [UInt8]
-    /// The prefix length in bits.
+    /// The length of the network prefix in bits.
     private let prefix: Int
 
     /// Parses CIDR notation. Returns nil for invalid input. Address bits beyond the prefix are ignored.

@@ -146,7 +146,7 @@ public struct ErrorCode: Hashable, Sendable, RawRepresentable {
 }
 
 extension ErrorCode: CustomStringConvertible {
-    /// The way in which a client handles the error.
+    /// The action that a client takes after an error: fail, retry, or refresh its metadata and retry.
     public enum RetryPolicy: Sendable {
         /// Report the error to the application.
         case fail
@@ -325,7 +325,7 @@ extension ErrorCode: CustomStringConvertible {
     /// Kafka's name for the code, or `UNKNOWN(n)` if this build does not know it.
     public var name: String { Self.table[self]?.name ?? "UNKNOWN(\(rawValue))" }
 
-    /// The way in which a client handles this code. Unknown codes are not retried.
+    /// The retry policy for this error code. Unknown codes are not retried.
     public var retryPolicy: RetryPolicy { Self.table[self]?.retryPolicy ?? .fail }
 
     public var description: String { name }

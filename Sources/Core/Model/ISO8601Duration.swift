@@ -1,7 +1,7 @@
 /// A parser for ISO 8601 durations, as Java's `Duration` writes them.
 public enum ISO8601Duration {
-    /// Parses `PnDTnHnMnS`. Each part is optional, the seconds may have a fraction, and a sign may precede `P` or any
-    /// number. Returns nil for other input.
+    /// Parses `PnDTnHnMnS`. Each component is optional, the seconds may have a fraction, and a sign may precede `P` or
+    /// any number. Returns nil for other input.
     public static func parse(_ text: String) -> Duration? {
         var rest = text.uppercased()[...]
         var sign: Int64 = 1

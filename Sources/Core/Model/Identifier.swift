@@ -19,7 +19,7 @@ public struct Identifier: Sendable {
     @inlinable
     public var isEmpty: Bool { text.isEmpty }
 
-    /// The bytes that define equality and order.
+    /// The identifier's UTF-8 bytes, by which identifiers are compared and sorted.
     @inlinable
     public var utf8: String.UTF8View { text.utf8 }
 
@@ -33,8 +33,8 @@ public struct Identifier: Sendable {
 }
 
 extension Identifier: Hashable, Comparable {
-    /// Returns true, in constant time, if `text` is ASCII. For ASCII, the faster operators of `String` also compare
-    /// bytes.
+    /// Returns true if `text` is ASCII, in constant time. ASCII text can use the faster `String` operators, which then
+    /// give the same result as a byte comparison.
     private static func isASCII(_ text: String) -> Bool { text.utf8.count == text.utf16.count }
 
     public static func == (a: Self, b: Self) -> Bool {

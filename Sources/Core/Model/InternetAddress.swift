@@ -1,4 +1,5 @@
-/// Helpers for numeric IP addresses in the form that connections report. Per-address limits compare this text form.
+/// Helpers for parsing numeric IP addresses. They use the text form in which connections report peer addresses, which
+/// per-address limits compare.
 public enum InternetAddress {
     /// Returns true if `text` is a numeric address that needs no DNS lookup: four decimal numbers for IPv4, or colons
     /// and lowercase hexadecimal digits for IPv6.

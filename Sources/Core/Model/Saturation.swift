@@ -1,5 +1,5 @@
 extension FixedWidthInteger {
-    /// The integer part of `value`, limited to the range of this type. NaN becomes zero, as in a Java cast.
+    /// Converts `value` to an integer, clamped to the range of this type. NaN becomes zero, as in a Java cast.
     ///
     /// Use this for any number that derives from a quota or a config, because `init(_:)` traps out of range.
     public init(saturating value: Double) {

@@ -16,6 +16,6 @@ public enum ScramMechanism: Int8, CaseIterable, Sendable {
         self = found
     }
 
-    /// The allowed iteration counts. Fewer make guessing a password cheap, and more make verification expensive.
+    /// The allowed SCRAM iteration counts. Fewer make guessing a password cheap, and more make verification expensive.
     public static let iterations: ClosedRange<Int32> = 4096...16384
 }

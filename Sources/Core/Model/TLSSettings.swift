@@ -3,9 +3,9 @@
 public struct TLSSettings: Hashable, Sendable {
     /// The source of a key store or trust store.
     public enum Store: Hashable, Sendable {
-        /// A PEM file. The password is the private key's.
+        /// A PEM file, with the password that decrypts its private key.
         case pemFile(String, password: String?)
-        /// Inline PEM text. The password is the private key's.
+        /// Inline PEM text, with the password that decrypts its private key.
         case pemText(String, password: String?)
         /// A PKCS#12 file, which is the format that keytool writes regardless of the file extension.
         case pkcs12File(String, password: String?)
@@ -33,8 +33,8 @@ public struct TLSSettings: Hashable, Sendable {
     /// Standard cipher suite names (`TLS_AES_256_GCM_SHA384`) in order of preference. Empty uses the library's
     /// defaults.
     public var cipherSuites: [String] = []
-    /// Whether the endpoint's own certificate must validate against `trustStore`. Otherwise nodes that share these
-    /// settings would reject each other.
+    /// Whether the endpoint's own certificate must validate against `trustStore`. Nodes that share these settings would
+    /// reject each other's certificate if it did not.
     public var verifiesOwnCertificate = false
     /// Whether hostname verification of the server's certificate is enabled.
     public var checksHostNames = true

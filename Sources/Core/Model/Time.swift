@@ -28,7 +28,7 @@ public struct Instant: Hashable, Comparable, Sendable {
     public static let distantFuture = Instant(nanoseconds: .max)
 }
 
-/// A point on the wall clock, in milliseconds since 1970, as records carry it.
+/// A point on the wall clock, in milliseconds since 1970, as used for Kafka record timestamps.
 public struct Timestamp: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int64
     @inlinable public init(rawValue: Int64) { self.rawValue = rawValue }

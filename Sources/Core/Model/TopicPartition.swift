@@ -9,7 +9,7 @@ public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConver
         self.partition = partition
     }
 
-    /// The form that Kafka uses in messages and directory names: `orders-3`.
+    /// The topic and partition as Kafka writes them in messages and directory names, such as `orders-3`.
     public var description: String { "\(topic)-\(partition)" }
 
     public static func < (a: Self, b: Self) -> Bool {

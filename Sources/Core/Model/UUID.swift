@@ -28,7 +28,7 @@ public struct UUID: Hashable, Sendable {
         }
     }
 
-    /// True for the first hundred values, which are never generated (KIP-516, KIP-858).
+    /// Whether this is one of the 100 lowest UUIDs, which are reserved and never generated (KIP-516, KIP-858).
     public var isReserved: Bool { high == 0 && low < 100 }
 
     /// Parses a UUID from 22 characters of URL-safe base64. Returns nil for any other text.
@@ -66,7 +66,7 @@ public struct DirectoryID: Hashable, Sendable, CustomStringConvertible {
     @inlinable public init(_ uuid: UUID) { self.uuid = uuid }
     public var description: String { uuid.description }
 
-    /// The zero id, which the metadata quorum uses for a voter without a directory id, such as a static voter. In
+    /// The all-zero directory id, used for a quorum voter that has no directory id, such as a static voter. In
     /// partition metadata the same value means `migrating`.
     public static let zero = DirectoryID(UUID.zero)
     /// The placeholder id for a replica whose metadata was written by a version without directory ids.

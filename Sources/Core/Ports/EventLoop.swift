@@ -37,8 +37,8 @@ public protocol EventLoop: AnyObject, Sendable {
     /// order.
     func post(_ work: @escaping @Sendable () -> Void)
 
-    /// Enqueues a short task on this event loop. Unlike with `post`, tasks that one loop posts in quick succession
-    /// share one wake-up, or need none.
+    /// Enqueues a short task on this event loop. Unlike `post`, it coalesces wake-ups: tasks that another loop posts in
+    /// quick succession share one wake-up of this loop, or need none.
     func postCoalesced(_ work: @escaping @Sendable () -> Void)
 
     /// Schedules `work` for the first event loop iteration at or after `deadline`. Call it only on this loop.

@@ -31,8 +31,8 @@ public struct FileError: Error, Hashable, Sendable, CustomStringConvertible {
 
     public var description: String { "\(operation) \(path): \(reason)" }
 
-    /// This error as the result of a failed sync: `noSpace` becomes the permanent `failed`. The kernel reports a sync
-    /// failure only once, so a retry would succeed even though the written data is lost.
+    /// This error converted for a failed fsync, where `noSpace` becomes the permanent error `failed`. The kernel
+    /// reports an fsync failure only once, so a retry would succeed even though the written data is lost.
     public var asSyncFailure: FileError {
         guard kind == .noSpace else { return self }
         return FileError(.failed, operation: operation, path: path, reason: reason)
@@ -62,12 +62,12 @@ public struct DirectoryEntry: Hashable, Sendable {
     }
 }
 
-/// A file or directory that is synced by path, so that it holds no descriptor while it waits. Segment files are never
-/// synced this way, because the kernel reports a lost write to a newly opened descriptor only while it caches the file.
+/// The path of a file or directory to fsync. A queued path uses no file descriptor. Segment files are never synced by
+/// path, because a newly opened descriptor reports an earlier write error only while the kernel still caches the file.
 public enum SyncPath: Hashable, Sendable {
     /// A small file that is only ever replaced as a whole, and whose loss is detected at startup.
     case file(String)
-    /// The creations, renames and removals in a directory.
+    /// A directory, which is synced to make file creations, renames and removals in it durable.
     case directory(String)
 }
 
@@ -128,10 +128,10 @@ public protocol File: AnyObject, Sendable {
     func sync() throws(FileError)
     /// Returns true if the byte range is in the page cache, so that sending it will not wait for the disk.
     func isResident(at offset: Int64, count: Int) -> Bool
-    /// Disables read-ahead and starts to track the ranges that were read from disk but not verified. `isResident`
-    /// returns false for such a range until `markVerified` is called. Simulated files may ignore this.
+    /// Starts tracking the file ranges that were read from disk but not verified, and disables read-ahead. `isResident`
+    /// returns false for such a range until `markVerified` is called. Simulated files may ignore this call.
     func trackUnverifiedReads()
-    /// Records that the bytes in `range` were read and verified.
+    /// Marks the file's bytes in `range` as read and verified, so that `isResident` may return true for them.
     func markVerified(_ range: Range<Int64>)
     /// Closes the file once all operations in progress finish. Later calls fail with `.failed`. Idempotent.
     func close()
@@ -167,19 +167,19 @@ extension File {
 /// A worker that syncs the files of one log directory outside the event loops (group commit). Each directory has its
 /// own, so that a stalled disk delays only its own partitions.
 public protocol Flusher: AnyObject, Sendable {
-    /// Syncs the data written to `files` before this call, and then `paths`, which must be in the flusher's directory.
-    /// Then runs `completion` on `loop` with the first error, or nil. Requests for the same file complete in order;
-    /// others may complete in any order. Queued requests are batched.
+    /// Syncs the data already written to `files`, then syncs `paths`, which must be in the flusher's directory.
+    /// Afterwards `completion` runs on `loop` with the first error, or nil. Queued requests are batched. Requests for
+    /// the same file complete in order; others may complete in any order.
     func sync(
         _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void)
 
-    /// Runs other blocking work (checkpoints, snapshots, deletion) serially and in order, after all previously
-    /// requested syncs.
+    /// Runs blocking work, such as a checkpoint, snapshot or deletion, on the flusher. Work items run one at a time and
+    /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The start time of the oldest running sync, or of the work that blocks the queued syncs. Nil if no sync is
-    /// pending. Thread-safe.
+    /// The start time of the oldest running fsync, or of the other work that the queued fsyncs wait for. Nil if no
+    /// fsync is pending. Thread-safe.
     var busySince: Instant? { get }
 }
 

@@ -6,7 +6,8 @@ public import Model
 /// running ones, and otherwise when enough of them have finished. A request on an idle disk thus waits for a single
 /// sync, while batches grow on a busy disk.
 public struct FlushQueue: Sendable {
-    /// The maximum number of concurrent file and directory syncs. A larger batch, or one with other work, runs alone.
+    /// The maximum number of concurrent file and directory syncs. A sync batch runs alone if it exceeds this limit or
+    /// includes other blocking work.
     public static let maxConcurrentSyncs = 16
 
     /// The arguments of one `Flusher.sync` call.
@@ -17,7 +18,8 @@ public struct FlushQueue: Sendable {
         public let completion: @Sendable (FileError?) -> Void
     }
 
-    /// A batch of sync requests, followed by at most one item of other work, so that neither can starve the other.
+    /// A batch of sync requests, followed by at most one other blocking task, such as a checkpoint. This keeps syncs
+    /// and other tasks from starving each other.
     public struct SyncBatch: Sendable {
         fileprivate let number: UInt64
         public let requests: [Request]
@@ -47,7 +49,7 @@ public struct FlushQueue: Sendable {
         busySince ?? (requests.isEmpty ? nil : running.first?.began)
     }
 
-    /// True if any request or work item is queued.
+    /// True if any sync request or other blocking task is queued.
     public var hasQueuedWork: Bool { !requests.isEmpty || !work.isEmpty }
 
     public mutating func add(
@@ -61,7 +63,8 @@ public struct FlushQueue: Sendable {
 
     public mutating func add(work: @escaping @Sendable () -> Void) { self.work.append(work) }
 
-    /// Starts and returns the next batch, or returns nil if none may start now. The batch runs until `end` is called.
+    /// Starts and returns the next batch of sync requests, or returns nil if none may start now. The batch counts as
+    /// running until `end` is called.
     public mutating func begin(at now: Instant) -> SyncBatch? {
         guard hasQueuedWork, running.isEmpty || canStartConcurrently else { return nil }
         batchCount += 1
@@ -74,7 +77,7 @@ public struct FlushQueue: Sendable {
         return batch
     }
 
-    /// Records that the running batch has finished its syncs, so that its remaining work does not count as sync time.
+    /// Marks the fsyncs of the running batch as complete, so that the batch's other work does not count as sync time.
     /// Exactly one batch must be running.
     public mutating func markSyncsComplete() {
         precondition(running.count == 1, "other work must not overlap another batch")
@@ -83,7 +86,7 @@ public struct FlushQueue: Sendable {
 
     public mutating func end(_ batch: SyncBatch) { running.removeAll { $0.number == batch.number } }
 
-    /// True if the queued requests may run concurrently with the running batches. A file is never synced twice
+    /// True if the queued sync requests may start while other sync batches are running. A file is never synced twice
     /// concurrently, because the kernel reports a lost write only once per descriptor, so one of the syncs would
     /// wrongly succeed.
     private var canStartConcurrently: Bool {

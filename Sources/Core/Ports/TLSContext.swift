@@ -24,11 +24,11 @@ public protocol TLSContext: AnyObject, Sendable {
     /// certificate.
     var subject: String? { get }
 
-    /// Describes the parts of the current settings that are unsupported and ignored.
+    /// Warnings about TLS settings that are unsupported and therefore ignored.
     var warnings: [String] { get }
 
-    /// Applies `settings` to new connections; established connections are unaffected. The key and trust stores are
-    /// reloaded even if the settings are unchanged. Invalid settings, and a certificate with a different name than
+    /// Applies the TLS `settings` to new connections; established connections are unaffected. The key and trust stores
+    /// are reloaded even if the settings are unchanged. Invalid settings, and a certificate with a different name than
     /// before, are rejected. Thread-safe.
     ///
     /// - Parameters:

@@ -69,11 +69,11 @@ public enum Framing: Hashable, Sendable {
     public static let largeFrameThreshold = 16 << 10
 }
 
-/// An integrity check for file data that is read from disk before it is sent. The data starts at the boundary of a
-/// unit, such as a record batch.
+/// An integrity check that runs on file data read from disk before the data is sent to a socket. The data must start at
+/// the beginning of a verifiable unit, such as a record batch.
 public struct FileRegionVerifier: Sendable {
-    /// Returns the length of the prefix that consists of complete, valid units, or nil if the data is corrupt. The
-    /// closure itself reports corruption to its creator. It may run on any thread.
+    /// Returns how many leading bytes form complete, valid units (such as record batches), or nil if the data is
+    /// corrupt. The closure is responsible for reporting corruption, and may run on any thread.
     public let validPrefixLength: @Sendable (SharedBytes) -> Int?
 
     public init(_ validPrefixLength: @escaping @Sendable (SharedBytes) -> Int?) {
@@ -81,7 +81,7 @@ public struct FileRegionVerifier: Sendable {
     }
 }
 
-/// One part of an outgoing message.
+/// One chunk of an outgoing message: bytes in memory or a region of a file.
 public enum OutgoingChunk: Sendable {
     case bytes(SharedBytes)
     /// `count` bytes of a file at `offset`, sent zero-copy if possible. If `check` is set, it first verifies any data
@@ -120,8 +120,8 @@ public protocol Connection: AnyObject {
     /// Sets the maximum frame size, starting with the next frame. A longer frame closes the connection. Applies only to
     /// length-prefixed framing.
     func setFrameLimit(_ limit: Int)
-    /// Moves the stream to another loop. `makeHandler` runs on that loop, and the new handler first receives `frames`.
-    /// This connection object becomes invalid, and its handler gets no further calls, not even `closed`.
+    /// Moves the connection to another event loop. `makeHandler` runs on that loop, and the new handler first receives
+    /// `frames`. This connection object becomes invalid, and its handler gets no further calls, not even `closed`.
     ///
     /// Returns false, and changes nothing, if data is still queued for sending or a frame is partly received.
     func move(
@@ -154,10 +154,10 @@ public protocol ConnectionHandler: AnyObject {
     /// Called with the received frames, in order and without their length prefix. The frames are slices of the read
     /// buffer, so use `detached()` to retain a small one for long.
     func received(_ frames: [SharedBytes], on connection: any Connection)
-    /// Called when a frame longer than `Framing.largeFrameThreshold` has started to arrive but is incomplete. No more
-    /// of it is read while reading is paused with `setReading`.
+    /// Called when a frame longer than `Framing.largeFrameThreshold` has started to arrive but is incomplete. The
+    /// handler can call `setReading` to pause reading the rest of the frame.
     func frameStarted(frameOf byteCount: Int, on connection: any Connection)
-    /// Called when the kernel has accepted all data that `send` had to queue.
+    /// Called when all data queued by `send` has been written to the socket.
     func drained(_ connection: any Connection)
     /// Called exactly once, as the last event. It is also called when a connection attempt fails.
     func closed(_ connection: any Connection, _ reason: CloseReason)
@@ -191,9 +191,9 @@ public struct SocketOptions: Sendable {
     /// The file descriptor pressure at which a listener closes new connections immediately. Nil means that it never
     /// does.
     public var rejectionThreshold: FileDescriptorPressure?
-    /// While this closure returns true, a listener accepts connections until
-    /// `FileDescriptorPressure.rejectingAllConnections`, regardless of `rejectionThreshold`. Runs on the listener's
-    /// first loop.
+    /// Returns whether the listener may use reserved file descriptors. If so, it ignores `rejectionThreshold` and
+    /// accepts connections until the pressure reaches `FileDescriptorPressure.rejectingAllConnections`. Runs on the
+    /// listener's first event loop.
     public var usesDescriptorReserve: (@Sendable () -> Bool)?
     /// Called on the listener's first loop for each connection that is closed for lack of descriptors.
     public var connectionRejected: (@Sendable () -> Void)?
@@ -225,7 +225,7 @@ public protocol Listener: AnyObject, Sendable {
     func close()
 }
 
-/// The network interface, which creates listeners and outgoing connections.
+/// The network abstraction, which creates listeners and outgoing connections.
 public protocol Transport: AnyObject, Sendable {
     /// Listens on `host:port`. An empty host binds all addresses, and port 0 selects a free port. Accepted connections
     /// are distributed over `loops`. `accept` runs on the connection's loop and returns its handler, or nil to reject

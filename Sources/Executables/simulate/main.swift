@@ -5,7 +5,7 @@ internal import Bytes
 internal import Platform
 internal import Simulation
 
-/// The wall-clock limit per seed in seconds. It allows for a debug build on a slow machine.
+/// The wall-clock timeout in seconds for simulating one seed. It allows for a debug build on a slow machine.
 let secondsMax: UInt32 = 300
 
 func writeOutput(_ text: String) {

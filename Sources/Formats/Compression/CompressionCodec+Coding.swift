@@ -13,7 +13,7 @@ extension CompressionCodec {
         }
     }
 
-    /// The level used when none is configured.
+    /// The codec's compression level when none is configured.
     public var defaultLevel: Int? {
         switch self {
         case .none, .snappy: nil

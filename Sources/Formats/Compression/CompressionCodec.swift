@@ -6,7 +6,7 @@ public enum CompressionCodec: UInt8, Hashable, Sendable, CaseIterable {
     case lz4 = 3
     case zstd = 4
 
-    /// The name that `compression.type` uses.
+    /// The codec's name as a value of `compression.type`.
     public var name: String {
         switch self {
         case .none: "none"

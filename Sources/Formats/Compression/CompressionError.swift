@@ -8,7 +8,7 @@ public enum CompressionError: Error, Hashable, Sendable {
     case limitExceeded(CompressionCodec, limit: Int)
     /// The compression level is outside the codec's valid range.
     case invalidLevel(CompressionCodec, level: Int)
-    /// The library failed for an internal reason, such as lack of memory.
+    /// The compression library failed for an internal reason, such as lack of memory.
     case libraryFailed(CompressionCodec, code: Int)
 }
 

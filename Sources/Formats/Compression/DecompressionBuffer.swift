@@ -20,13 +20,13 @@ struct DecompressionBuffer {
         storage = ByteStorage(capacity: min(guess, self.limit + 1))
     }
 
-    /// The maximum size of the initial allocation.
+    /// The maximum initial size of the decompression buffer in bytes.
     static let maxInitialCapacity = 256 << 10
 
-    /// The capacity from which the buffer grows to the limit in one step. Each doubling holds two copies of the
-    /// output, whereas pages that are never written cost no memory.
+    /// The capacity at which the buffer stops doubling and grows to its size limit in one step. Doubling briefly needs
+    /// two copies of the output, whereas reserved pages cost no memory until they are written.
     private static let maxDoublingCapacity = 16 << 20
-    /// The largest limit for which address space is reserved in one step.
+    /// The largest decompression size limit for which the buffer reserves all its address space in one step.
     private static let maxReservedCapacity = 1 << 30
 
     /// Returns the number of bytes that can be written at `cursor`, growing the buffer if it is full. Never returns
@@ -64,7 +64,7 @@ struct DecompressionBuffer {
         count += bytes
     }
 
-    /// Returns the output. Throws `limitExceeded` if it is larger than the limit.
+    /// Returns the decompressed bytes. Throws `limitExceeded` if they exceed the buffer's size limit.
     func finish() throws(CompressionError) -> SharedBytes {
         guard count <= limit else { throw .limitExceeded(codec, limit: limit) }
         return SharedBytes(storage, 0..<count)

@@ -24,8 +24,9 @@ enum LZ4 {
         return SharedBytes(storage, 0..<written)
     }
 
-    /// Maps Kafka's level to the library's. Kafka uses the fast compressor at its default level 9 and the
-    /// high-compression one otherwise. The library uses high compression from level 3 and caps the level at 12.
+    /// Converts Kafka's LZ4 compression level to the LZ4 library's level. Kafka uses the fast compressor at its default
+    /// level 9, and the high-compression one otherwise. The library uses high compression from level 3 and caps the
+    /// level at 12.
     private static func libraryLevel(_ level: Int) -> Int32 {
         level == 9 ? 0 : Int32(max(level, 3))
     }

@@ -73,7 +73,7 @@ enum Snappy {
         return magic.indices.allSatisfy { bytes[$0] == magic[$0] }
     }
 
-    /// Returns the block whose length prefix is at `index`.
+    /// Returns the Snappy block whose length prefix is at byte `index`.
     private static func block(
         of bytes: SharedBytes, at index: Int
     ) throws(CompressionError) -> SharedBytes {

@@ -69,8 +69,8 @@ extension Properties {
         return resolved
     }
 
-    /// Replaces each `${…}` with the result of `value`, or leaves it if the result is nil. Substitution is not
-    /// recursive.
+    /// Replaces each `${…}` variable with the text that `value` returns for it. If `value` returns nil, the variable is
+    /// left unchanged. Substitution is not recursive.
     private static func replaced(
         _ text: String, by value: (Substring) throws(ConfigError) -> String?
     ) throws(ConfigError) -> String {

@@ -1,16 +1,17 @@
 /// One entry of a DescribeConfigs response, computed by the rules of Kafka's `ConfigHelper` (KIP-226, KIP-569).
 ///
-/// It differs from `ResolvedSetting`, which the broker uses itself. Kafka lists synonyms only from the first one that
-/// has the entry's own broker-level name, so `retention.ms` has none while only `log.retention.hours` is set.
+/// It differs from `ResolvedSetting`, which the broker uses internally. As in Kafka, the synonym list starts at the
+/// first value of the corresponding broker setting. For example, `retention.ms` lists no synonyms if
+/// `log.retention.hours` is set but `log.retention.ms` is not.
 public struct DescribedConfigEntry: Sendable {
     public let name: String
     /// The definition of the setting, or nil for an unknown key.
     public let setting: Setting?
-    /// The value before sensitive values are hidden; nil if it is not set.
+    /// The setting's value, not yet redacted if it is sensitive. Nil if the setting is unset.
     public let value: String?
     /// The sources of the value, in order of precedence.
     public let synonyms: [ResolvedSetting.Synonym]
-    /// True unless the name is that of a dynamic setting.
+    /// True if the setting is unknown or cannot be updated dynamically.
     public let isReadOnly: Bool
 
     /// The config source that the DescribeConfigs response reports.
@@ -101,8 +102,8 @@ extension BrokerSettings {
         ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
     ]
 
-    /// Returns the values of `name` and its synonyms, ordered by source and then by name. Values that precede the first
-    /// value of `name` itself are omitted.
+    /// Returns the DescribeConfigs synonym list for the setting `name`, ordered by config source and then by name. The
+    /// list starts at the first value that is set under `name` itself.
     private func describedSynonyms(of name: String) -> [ResolvedSetting.Synonym] {
         var names = Self.synonymGroups.first { $0.contains(name) } ?? [name]
         if let base = Settings.broker(withListenerPrefix: name), base.name != name {

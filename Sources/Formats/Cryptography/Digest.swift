@@ -4,7 +4,7 @@ internal import COpenSSL
 /// A failed OpenSSL operation. OpenSSL ran out of memory, or its policy forbids the operation (as FIPS does for short
 /// keys).
 public struct CryptographyError: Error, CustomStringConvertible {
-    /// The standard name of the operation.
+    /// The name of the cryptographic operation that failed.
     public let operation: String
 
     public var description: String { "OpenSSL failed to compute \(operation)" }

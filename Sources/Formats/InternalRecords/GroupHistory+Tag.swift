@@ -4,26 +4,26 @@ public import Wire
 /// The tagged field that carries a group's rebalance history in DescribeGroups and ConsumerGroupDescribe responses
 /// (decision 0017).
 extension GroupHistory {
-    /// The tag number, chosen far above those that Kafka will use. The field is empty in a request, and contains the
-    /// history in each described group of the response.
+    /// The tag number of the rebalance history field, chosen far above the tags that Kafka assigns. A client sends the
+    /// field empty, and the broker returns the history in each described group.
     public static let tag: UInt32 = 0x4d4c
 
-    /// The empty tagged field that requests the history.
+    /// The empty tagged field with which a client requests a group's rebalance history.
     public static var requestField: RawTaggedField { RawTaggedField(tag: tag, data: .empty) }
 
-    /// Returns true if a request's tagged fields request the history.
+    /// Returns true if a request's tagged fields ask for the group's rebalance history.
     public static func isRequested(by fields: [RawTaggedField]) -> Bool {
         fields.contains { $0.tag == tag }
     }
 
-    /// Decodes the history from a described group's tagged fields. Returns nil if the field is absent.
+    /// Decodes the rebalance history from a described group's tagged fields. Returns nil if the field is absent.
     public init?(in fields: [RawTaggedField]) throws(DecodeError) {
         guard let field = fields.first(where: { $0.tag == Self.tag }) else { return nil }
         var reader = ByteReader(field.data)
         try self.init(from: &reader, version: 0)
     }
 
-    /// Encodes the history as a tagged field for a described group.
+    /// Encodes the rebalance history as a tagged field for a described group.
     public func field() throws(EncodeError) -> RawTaggedField {
         var writer = ByteWriter(capacity: 256)
         try encode(to: &writer, version: 0)

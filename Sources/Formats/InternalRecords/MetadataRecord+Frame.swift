@@ -4,7 +4,7 @@ public import Wire
 /// The framing of metadata records. A record has no key. Its value consists of the frame version, record type and
 /// record version, each an unsigned varint, followed by the body.
 extension MetadataRecord {
-    /// The only defined frame version.
+    /// The version of the metadata record frame format. Kafka defines no other version.
     public static let frameVersion: UInt32 = 1
 
     /// Decodes a framed record. Throws if bytes remain after the body.

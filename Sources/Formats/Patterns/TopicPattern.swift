@@ -27,7 +27,8 @@ extension PatternError: CustomStringConvertible {
     public static let lengthMax = 1_024
     /// The maximum memory in bytes for a compiled pattern and its matching state.
     static let memoryMax: Int64 = 1 << 20
-    /// The maximum worst-case steps for matching all names. That takes a few seconds at worst and usually far less.
+    /// The limit on the estimated number of steps for matching a pattern against all topic names. Matching within this
+    /// limit takes at most a few seconds, and usually far less.
     static let workMax = 2_000_000_000
 
     private let compiled: OpaquePointer
@@ -67,8 +68,8 @@ extension PatternError: CustomStringConvertible {
         }
     }
 
-    /// Returns the matching names in their original order. Throws `tooExpensive` if the estimated work exceeds the
-    /// limit.
+    /// Returns the topic names that match the pattern, in their original order. Throws `tooExpensive` if the estimated
+    /// number of matching steps exceeds `workMax`.
     public borrowing func matching(_ names: [String]) throws(PatternError) -> [String] {
         // SAFETY: `self` is borrowed, so the pointer is valid.
         let size = Int(unsafe cre2_size(compiled))

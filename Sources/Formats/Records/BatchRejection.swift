@@ -3,7 +3,7 @@ public import Model
 
 /// The reason why a leader rejects a partition's data in a Produce request.
 public enum BatchRejection: Error, Hashable, Sendable {
-    /// The payload is empty.
+    /// The partition's data contains no record batch.
     case noBatch
     /// More data follows the batch. A Produce request must carry exactly one batch per partition.
     case moreThanOneBatch

@@ -69,8 +69,9 @@ public enum BatchValidator {
         return batch
     }
 
-    /// Reports an invalid header field as a CRC mismatch if the CRC is wrong too. The batch was then corrupted in
-    /// transit, and a retry can succeed. With a correct CRC, the producer wrote the invalid value.
+    /// Chooses the error for a batch with an invalid header field. If the CRC is also wrong, the error is a CRC
+    /// mismatch: the batch was corrupted in transit, and a retry can succeed. Otherwise the producer wrote the invalid
+    /// value.
     private static func classifyHeaderError(
         in payload: SharedBytes, original error: RecordBatchError
     ) -> RecordBatchError {
@@ -161,7 +162,8 @@ public enum BatchValidator {
 }
 
 extension RecordBatchAttributes {
-    /// True if the delete horizon flag or an unassigned bit is set.
+    /// True if the batch attributes have a bit that producers may not set: the delete horizon flag or an unassigned
+    /// bit.
     fileprivate var hasBrokerOnlyBits: Bool { rawValue & ~0b11_1111 != 0 }
 
     fileprivate mutating func clearBitsOnlyBrokersSet() { rawValue &= 0b11_1111 }

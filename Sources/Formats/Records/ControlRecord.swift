@@ -41,7 +41,8 @@ public struct ControlRecord: Hashable, Sendable {
 }
 
 extension RecordBatchView {
-    /// The maximum size in bytes of a control batch's records. The largest real one, a voter set, is far smaller.
+    /// The maximum size in bytes of a control batch's records. The largest control record in practice, a KRaft voter
+    /// set, is far smaller.
     public static let controlMax = 16 << 20
 
     /// Returns the records of a control batch. There is usually one, but the first batch of a Raft term may have

@@ -71,8 +71,8 @@ public struct ScramLookupKey: Hashable, Sendable {
 
 /// The server's current credentials, signing keys and time, used to verify a client's message.
 public struct SASLServerContext {
-    /// Returns the credential for a name. For an unknown name it returns a decoy that matches no password, which
-    /// prevents user enumeration.
+    /// Looks up the SCRAM credential of a user or delegation token. For an unknown name it returns a decoy that matches
+    /// no password, which prevents user enumeration.
     public let credential: (ScramLookupKey) -> ScramCredential
     /// The public keys for verifying OAUTHBEARER tokens.
     public let tokenKeys: JWKS

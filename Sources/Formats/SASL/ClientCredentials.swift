@@ -5,7 +5,8 @@ internal import TextFormats
 /// A client's SASL credentials, as configured by `sasl.mechanism` and `sasl.jaas.config`.
 public enum ClientCredentials: Hashable, Sendable {
     case plain(user: String, password: String)
-    /// If `isToken` is true, the user is a delegation token id and the password is the token's HMAC (KIP-48).
+    /// SCRAM credentials. If `isToken` is true, `user` is a delegation token id and `password` is the token's HMAC
+    /// (KIP-48).
     case scram(ScramMechanism, user: String, password: String, isToken: Bool)
     case token(BearerToken)
 

@@ -63,8 +63,8 @@ public struct JWKS: Sendable {
         }
     }
 
-    /// Returns the key with the token's key id. A token without a key id matches only if exactly one key has its
-    /// algorithm.
+    /// Returns the public key for a token's key id. If the token has no key id, returns a key only if it is the only
+    /// one that uses the token's algorithm.
     func key(named id: Identifier?, _ algorithm: VerificationKey.Algorithm) -> VerificationKey? {
         let matching = entries.filter {
             $0.key.algorithm == algorithm && (id == nil || $0.id == id)

@@ -9,7 +9,7 @@ public struct JWTValidationRules: Hashable, Sendable {
     public var allowsUnsignedTokens = false
     /// The required issuer, or nil to accept any issuer.
     public var issuer: Identifier?
-    /// The accepted audiences, of which the token must name at least one. An empty list accepts any audience.
+    /// The accepted audiences. A token must list at least one of them. An empty list accepts any audience.
     public var audiences: [Identifier] = []
     /// The tolerated clock skew when checking the token's timestamps.
     public var clockSkew = Duration.seconds(30)

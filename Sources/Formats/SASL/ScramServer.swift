@@ -2,8 +2,8 @@ internal import Bytes
 internal import Cryptography
 internal import Model
 
-/// The server side of SCRAM (RFC 5802 §3). The client's first message names the user, and its final message carries the
-/// proof.
+/// The server side of SCRAM (RFC 5802 §3). The client's first message contains the user name, and its final message
+/// contains the proof.
 struct ScramServer: Sendable {
     private struct Challenge: Sendable {
         let first: ScramClientFirst
@@ -12,7 +12,7 @@ struct ScramServer: Sendable {
     }
 
     private let mechanism: ScramMechanism
-    /// The server's part of the exchange's nonce.
+    /// The server nonce, which SCRAM appends to the client nonce.
     private let nonce: String
     private var challenge: Challenge?
 

@@ -12,7 +12,7 @@ public final class Log: Sendable {
         self.output = output
     }
 
-    /// The minimum level that is written.
+    /// The minimum level of the events that this logger writes.
     public internal(set) var level: LogLevel {
         get { LogLevel(rawValue: threshold.load(ordering: .relaxed)) ?? .info }
         set { threshold.store(newValue.rawValue, ordering: .relaxed) }

@@ -25,7 +25,8 @@ final class LogOutput: Sendable {
         write(level, event, fields, at: clock())
     }
 
-    /// Writes the first line per interval for this event and peer, and only counts the later ones.
+    /// Writes a rate-limited log line. For each event and peer, only the first line in an interval is written, and
+    /// later lines are counted as suppressed.
     func writeLimited(
         _ level: LogLevel, _ event: String, peer: String, _ fields: () -> LogFields
     ) {

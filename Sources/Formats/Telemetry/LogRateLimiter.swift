@@ -9,7 +9,7 @@ final class LogRateLimiter: Sendable {
     static let entriesMax = 1024
 
     enum Decision: Equatable {
-        /// The line may be written. `suppressed` is the number of lines dropped since the previous one.
+        /// The rate limit allows this log line. `suppressed` is the number of lines dropped since the previous one.
         case admitted(suppressed: Int)
         case suppressed
     }

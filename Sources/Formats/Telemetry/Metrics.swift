@@ -7,7 +7,8 @@ private import Synchronization
 /// Cells with the same metric and labels form one series. Registering, retiring and reading take the registry's lock,
 /// but updating a cell does not.
 public final class Metrics: Sendable {
-    /// The maximum number of series per node. Further series can still be updated but are not exported.
+    /// The maximum number of exported metric series per node. Series beyond this limit can be updated but are not
+    /// exported.
     public static let seriesMax = 200_000
 
     private struct SeriesKey: Hashable {
@@ -18,7 +19,8 @@ public final class Metrics: Sendable {
     private struct Series {
         let metric: MetricDefinition
         let labels: [String]
-        /// The total of the unregistered counters, kept so that the series never decreases.
+        /// The sum of the final values of counters that were unregistered. It is kept so that the series never
+        /// decreases.
         var retired: Int64 = 0
         var counters: [Counter] = []
         var gauges: [Gauge] = []

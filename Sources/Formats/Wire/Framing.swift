@@ -17,8 +17,9 @@ extension RequestHeader {
         reader.elementBudget = bodyBudget
     }
 
-    /// The most tagged fields that a request header may have. Kafka defines none. A header stays in memory until
-    /// its request completes, and only its encoded size is charged to the request budget.
+    /// The maximum number of tagged fields in a request header. Kafka defines none. The limit is needed because a
+    /// decoded header stays in memory until its request completes, but only its encoded size counts against the request
+    /// memory budget.
     public static var taggedFieldsMax: Int { 64 }
 }
 
@@ -57,7 +58,7 @@ public func encodeResponse<M: ResponseMessage>(
 public enum BoundedEncodingResult: Sendable {
     /// The complete frame.
     case frame(SharedBytes)
-    /// The exact size in bytes of a frame that was too large to keep.
+    /// The response frame was too large to keep in memory, so only its exact size in bytes is returned.
     case measured(Int)
     /// The frame exceeds the size limit.
     case tooLarge

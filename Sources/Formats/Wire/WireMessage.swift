@@ -40,9 +40,9 @@ public protocol ResponseMessage: WireMessage {
     static var apiKey: ApiKey { get }
 }
 
-/// A record of an internal log, or a body that is stored in one.
+/// A schema-defined message that is stored in an internal log, such as the metadata log, as a record or part of one.
 public protocol RecordMessage: WireMessage {
-    /// The record type ID within its log, or nil for a standalone body.
+    /// The ID that identifies this record type in its internal log, or nil if the message has no record type ID.
     static var recordType: Int16? { get }
 
     /// Writes the message as JSON with the schema's field names and order, as Kafka's dump tools print it at `version`.

@@ -25,7 +25,8 @@ public struct API: Hashable, Sendable {
 
 /// The definition of a message, the unit that is encoded and decoded at one version.
 public struct Message: Sendable {
-    /// The keyword that starts a message definition. Record type IDs are unique within a kind.
+    /// The kind of a message, given by the keyword that starts its definition in the schema. Record type IDs are unique
+    /// within a kind.
     public enum Kind: String, CaseIterable, Sendable {
         case request, response, header, data, metadata, tiered
         case groupKey = "group-key"
@@ -35,7 +36,7 @@ public struct Message: Sendable {
         case transactionKey = "transaction-key"
         case transactionValue = "transaction-value"
 
-        /// True if the keyword is followed by a record type ID.
+        /// True if the schema declares messages of this kind with a record type ID.
         var isNumbered: Bool {
             switch self {
             case .request, .response, .header, .data: false
@@ -45,7 +46,7 @@ public struct Message: Sendable {
     }
 
     public let kind: Kind
-    /// The API key, or the record type of a numbered kind.
+    /// The API key of a request or response, or the record type ID of a record.
     public let key: Int16?
     public let name: String
     public let versions: VersionRange
@@ -110,7 +111,8 @@ public struct Field: Sendable {
     public let nullable: VersionRange?
     public let tag: Tag?
     public let defaultValue: DefaultValue?
-    /// True if encoding a version without the field silently drops its value instead of failing.
+    /// True if the encoder silently omits the field in versions that lack it, instead of failing on a non-default
+    /// value.
     public let isIgnorable: Bool
     /// True if the field keeps its fixed-width length prefix in flexible versions.
     public let isInflexible: Bool

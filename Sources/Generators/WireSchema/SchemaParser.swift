@@ -99,7 +99,8 @@ public struct SchemaParser {
             location: line.location)
     }
 
-    /// Parses the fields at `depth`, followed by the common structs, which are allowed only at message level.
+    /// Parses the fields at indentation level `depth`, and then any common struct definitions. Common structs are
+    /// allowed only at the top level of a message.
     private mutating func members(
         within versions: VersionRange, depth: Int
     ) throws(SchemaError) -> ([Field], [Structure]) {

@@ -29,7 +29,8 @@ extension StructRenderer {
         return condition(nullable) ?? "true"
     }
 
-    /// Returns an expression that selects the nullable or the non-nullable read, depending on the version.
+    /// Returns the Swift expression that decodes `field`: `nullable` in versions where it may be null, and `plain` in
+    /// others.
     private func readExpressionForVersion(_ field: Field, _ nullable: String, _ plain: String)
         -> String
     {

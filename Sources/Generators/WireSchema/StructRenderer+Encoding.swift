@@ -13,8 +13,8 @@ extension StructRenderer {
         }
     }
 
-    /// Emits the encoding of an untagged field, and a check that rejects a non-default value in versions without the
-    /// field.
+    /// Emits the code that encodes an untagged field. In versions that lack the field, the code rejects a non-default
+    /// value.
     private func encodeInPlace(_ field: Field, _ code: inout CodeWriter) {
         let rejection = { (code: inout CodeWriter) in
             code.line("throw .fieldNotInVersion(\"\(path).\(field.name)\", version)")
@@ -78,7 +78,8 @@ extension StructRenderer {
         }
     }
 
-    /// Emits the encoding of a string or bytes field, whose nullable form is a single writer call.
+    /// Emits the code that encodes a string or bytes field: `nullable` in versions where it may be null, and `plain` in
+    /// others.
     private func encodeNullable(
         _ field: Field, _ code: inout CodeWriter, nullable: String, plain: (String) -> String
     ) {

@@ -21,8 +21,8 @@ struct StructRenderer {
         83...88,
     ]
 
-    /// The attribute of the decoder and the encoder. Release builds do not optimize the codecs of administrative APIs,
-    /// and do not inline the others. Both choices shorten the build (decision 0086).
+    /// The Swift attribute for the generated decoder and encoder: `@_optimize(none)` for administrative APIs, and
+    /// `@inline(never)` for all other messages. Both shorten release builds (decision 0086).
     var codecAttribute: String {
         guard [.request, .response].contains(message.kind), let key = message.key,
             !Self.frequentAPIKeys.contains(where: { $0.contains(key) })

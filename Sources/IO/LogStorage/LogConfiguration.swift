@@ -49,7 +49,7 @@ enum LogLimits {
     static let scanWindow = 1 << 20
     /// The number of recent batch positions that are cached, so that reads at the log end need no index lookup.
     static let recentBoundaries = 128
-    /// The number of positions cached per segment at which earlier reads ended.
+    /// The number of read end positions that each segment caches, so that sequential reads need no index lookup.
     static let readHints = 16
     /// The maximum number of bytes preallocated ahead of appends.
     static let reserveStepMax = 16 << 20

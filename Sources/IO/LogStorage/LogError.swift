@@ -21,7 +21,7 @@ public enum LogError: Error, Hashable, Sendable {
     case batchTooLarge(size: Int, limit: Int)
     /// The disk failed or is full.
     case file(FileError)
-    /// A file's contents are invalid for its type.
+    /// The file at `path` is corrupt: its contents do not match the expected format.
     case corruptFile(path: String, reason: String)
     /// The log contains message format v0 or v1, which Kafka wrote before 0.11. Its files were not modified.
     case oldFormat(path: String)

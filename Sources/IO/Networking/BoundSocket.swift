@@ -3,7 +3,7 @@ internal import Glibc
 internal import Platform
 internal import Ports
 
-/// A listening socket, held by its listener.
+/// A bound, listening TCP socket that a listener owns.
 final class BoundSocket: Sendable {
     private let descriptor: OwnedDescriptor
     var raw: Int32 { descriptor.raw }

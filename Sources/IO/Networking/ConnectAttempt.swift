@@ -29,13 +29,14 @@ final class ConnectAttempt {
         NetworkError(errno, operation: "connect", address: name)
     }
 
-    /// Records the error of one address. An unusable address family does not hide the error of another address.
+    /// Records why connecting to one address failed. An error for an unusable address family does not replace the error
+    /// from another address.
     func recordFailure(_ errno: Errno) {
         let isUnusable = [ENETUNREACH, EAFNOSUPPORT, EADDRNOTAVAIL].contains(errno.code)
         if failure == nil || !isUnusable { failure = error(errno) }
     }
 
-    /// Schedules the timeout for the next step, replacing the previous timer.
+    /// Schedules the timeout for name resolution or for connecting to the next address, replacing the previous timer.
     func arm(on loop: EpollLoop, at limit: Instant, _ work: @escaping () -> Void) {
         end(on: loop)
         timer = loop.scheduleTimer(at: limit, work)

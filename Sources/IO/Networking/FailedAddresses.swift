@@ -3,7 +3,7 @@ internal import Synchronization
 /// The addresses to which a connection failed recently. The next connection tries the other addresses of the same
 /// name first, as Kafka's `ClusterConnectionStates` does. Usable from any thread.
 final class FailedAddresses: Sendable {
-    /// The number of addresses that are remembered. The oldest failure is dropped first.
+    /// The maximum number of failed addresses that are remembered. The oldest failure is dropped first.
     static let countMax = 256
 
     /// The addresses that recently failed, as `address:port`, with the oldest failure first.
@@ -17,7 +17,8 @@ final class FailedAddresses: Sendable {
         }
     }
 
-    /// Returns the addresses without a failure in the resolver's order, then the others, oldest failure first.
+    /// Sorts addresses for a connection attempt. Addresses that have not failed come first, in the resolver's order.
+    /// Failed addresses follow, oldest failure first.
     func ordered(_ addresses: [SocketAddress]) -> [SocketAddress] {
         guard addresses.count > 1 else { return addresses }
         let failed = failed.withLock { $0 }

@@ -12,11 +12,11 @@ struct FrameReader {
     /// The cap on a dedicated buffer's initial size, regardless of the declared frame length. Most produce requests
     /// fit. Pages that are never written consume no memory.
     static let firstBlockMax = 1 << 20
-    /// A full buffer grows by this factor, up to the frame length.
+    /// The factor by which an incomplete frame's buffer grows when it is full, up to the frame length.
     static let growth = 4
-    /// While at least this many bytes of a frame are missing, a read uses only `arenaShareOfLarge` bytes of the shared
-    /// read buffer. The next frame is probably large too, and the part read into the shared buffer would have to be
-    /// copied.
+    /// The number of missing bytes from which an incomplete frame counts as large. A read then uses only
+    /// `arenaShareOfLarge` bytes of the shared read buffer, because the next frame is probably large too and would have
+    /// to be copied out of that buffer.
     static let largeRest = 64 << 10
     static let arenaShareOfLarge = 16 << 10
     static let prefixLength = 4
@@ -55,8 +55,8 @@ struct FrameReader {
     /// Whether no byte of the next frame has been received.
     var isBetweenFrames: Bool { storage == nil && prefixCount == 0 }
 
-    /// The apparent frame length if the received bytes look like a TLS alert, which a peer that expects TLS sends
-    /// before it disconnects.
+    /// The bogus frame length that results from reading a TLS alert as a frame, or nil if the received bytes are not a
+    /// TLS alert. A peer that expects TLS sends an alert before it disconnects.
     var lengthOfAlert: Int64? {
         storage != nil && length >> 16 == 0x1503 && filled < 16 ? Int64(length) : nil
     }

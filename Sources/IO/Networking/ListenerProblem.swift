@@ -1,8 +1,9 @@
 /// A listener problem that an operator should know about. Each listener reports at most one every ten seconds.
 public enum ListenerProblem: Hashable, Sendable {
-    /// Descriptors are scarce. `rejectedCount` is the number of connections closed on accept since the last report.
+    /// The process is running out of file descriptors. `rejectedCount` is the number of connections closed on accept
+    /// since the last report.
     case outOfDescriptors(port: UInt16, rejectedCount: Int)
-    /// Accepting connections failed for another reason.
+    /// Accepting connections failed for a reason other than a shortage of file descriptors.
     case acceptFailed(port: UInt16, reason: String)
 }
 

@@ -2,7 +2,7 @@ internal import Glibc
 internal import Platform
 internal import Ports
 
-/// The local machine as the resolver sees it.
+/// A lookup of the local machine's canonical host name.
 public enum LocalHost {
     /// The name that a listener without a host advertises. Blocks while the name server responds.
     ///

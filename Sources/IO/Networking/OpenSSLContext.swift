@@ -58,7 +58,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     // `init` to `deinit`.
     let context: OpaquePointer
     let settings: TLSSettings
-    /// A hash of the store contents, used to detect whether a reload changed anything.
+    /// A hash of the key store and trust store contents, used to detect whether a reload changed anything.
     let content: Int
     /// The entries of `ssl.cipher.suites` that are ignored. Written only by `init`.
     private(set) var unknownCipherSuites: [String] = []
@@ -230,7 +230,8 @@ private struct KeyStoreSource {
         }
     }
 
-    /// Returns the error that explains why OpenSSL rejected the store. Call it immediately after the failed call.
+    /// Returns the error that explains why OpenSSL rejected the key store or trust store. Call it immediately after the
+    /// failed call.
     func loadError(_ setting: String, _ wanted: String) -> TLSError {
         var errorText = [CChar](repeating: 0, count: 256)
         // SAFETY: OpenSSL null-terminates the text within the buffer.

@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Ports
 
-/// The region of a file that has not been sent yet. A unit is the smallest span that `check` can verify, such as a
-/// record batch.
+/// A file region that is waiting to be sent on a connection. `check` verifies its bytes in whole units, such as record
+/// batches.
 struct PendingFileRegion {
-    /// The maximum number of already sent bytes that one read includes in order to start verification at a record batch
+    /// The maximum number of already sent bytes that are read again, so that verification can start at a record batch
     /// boundary.
     static let leadMax = 1 << 20
 
@@ -16,7 +16,8 @@ struct PendingFileRegion {
     /// `offset`.
     let unit: Int64
 
-    /// Returns the range that remains after `taken` bytes, or nil if nothing remains.
+    /// Returns the rest of the file region after its first `taken` bytes, or nil if nothing remains. `isUnit` is true
+    /// if the rest starts at a verification boundary, such as the start of a record batch.
     func advanced(_ taken: Int, _ isUnit: Bool) -> PendingFileRegion? {
         precondition(taken <= count, "cannot advance past the end of the file region")
         guard taken < count else { return nil }
@@ -25,8 +26,9 @@ struct PendingFileRegion {
             offset: next, count: count - taken, check: check, unit: isUnit ? next : unit)
     }
 
-    /// Reads about `step` bytes from the start of the range, blocking on disk I/O. With a `check`, it returns whole
-    /// units, so the result can exceed `step` for a large unit. The result is empty if the file ends early.
+    /// Reads about `step` bytes from the start of the file region, blocking on disk I/O. With a `check`, it returns
+    /// whole units (such as record batches), so the result can exceed `step`. The result is empty if the file ends
+    /// early.
     ///
     /// Bytes already sent from the page cache since the last known unit boundary are read again, because verification
     /// must start at a boundary.

@@ -17,7 +17,7 @@ final class Resolver: Sendable {
     typealias Outcome = Result<[SocketAddress], NetworkError>
     private typealias Waiter = (port: UInt16, completion: @Sendable (Outcome) -> Void)
 
-    /// The callers of each lookup in flight, by the bytes of the host name.
+    /// The callers that wait for each in-flight DNS lookup, keyed by host name.
     private let waiters = Mutex<[[UInt8]: [Waiter]]>([:])
     private let lookUp: @Sendable (_ host: String, _ port: UInt16) -> Outcome
 

@@ -11,11 +11,12 @@ struct SendQueue {
     private enum Item {
         case bytes(SharedBytes)
         case file(OpenFileReference, PendingFileRegion)
-        /// A file that is closed or is not a `LinuxFile`. It is read on a worker thread, where a closed file fails.
+        /// A region of a file that cannot be sent with zero-copy, because the file is closed or is not a `LinuxFile`. A
+        /// worker thread reads it, and the read fails if the file is closed.
         case other(any File, PendingFileRegion)
     }
 
-    /// The item at the head of the queue.
+    /// The next item to send from a connection's send queue.
     enum Next {
         case nothing
         case bytes
@@ -111,8 +112,8 @@ struct SendQueue {
         shortenFile(by: sent)
     }
 
-    /// Replaces the start of the head file region with the bytes read from it. If they were verified, the remaining
-    /// region starts at a verification boundary, such as the start of a record batch.
+    /// Replaces the start of the first queued file region with `bytes`, which were read from that region. If they were
+    /// verified, the remaining region starts at a verification boundary, such as the start of a record batch.
     mutating func replaceFile(by bytes: SharedBytes, wereChecked: Bool) {
         shortenFile(by: bytes.count, toUnit: wereChecked)
         if head > 0 {

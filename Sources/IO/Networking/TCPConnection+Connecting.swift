@@ -129,8 +129,8 @@ extension TCPConnection {
         services.failedAddresses.recordFailure(of: address)
     }
 
-    /// Counts received frames. The IP address is confirmed to work once it delivers a second frame. The first frame is
-    /// the ApiVersions response, which the wrong node also sends.
+    /// Counts the frames received from the current IP address, which is confirmed to work after the second frame. The
+    /// first frame proves nothing: it is the ApiVersions response, which any node sends.
     func countTowardsConfirmation(frames count: Int) {
         unconfirmedFrameCount += count
         if unconfirmedFrameCount > 1 { unconfirmedAddress = nil }

@@ -10,8 +10,8 @@ extension TCPConnection {
     /// The time budget for one connection's reads in one event loop iteration. Handling the frames of a single read can
     /// be expensive.
     static let readingMax = Duration.milliseconds(2)
-    /// The bounds for `SO_RCVLOWAT`. If at least the lower bound is missing from a frame, the loop wakes only when the
-    /// rest of the frame, or the upper bound, has arrived.
+    /// The range of values for `SO_RCVLOWAT`, in bytes. While an incomplete frame lacks at least the minimum, the event
+    /// loop wakes only once the rest of the frame, capped at the maximum, has arrived.
     static let lowWaterMarkRange = (16 << 10)...(1 << 20)
 
     func setReading(_ isReading: Bool) {
@@ -135,7 +135,7 @@ extension TCPConnection {
         }
     }
 
-    /// Hands the frames of one read to the handler.
+    /// Passes the frames decoded from one socket read to the connection's handler.
     private func deliver() {
         guard !network.frames.isEmpty else { return }
         if unconfirmedAddress != nil { countTowardsConfirmation(frames: network.frames.count) }

@@ -5,15 +5,16 @@ internal import Platform
 internal import Ports
 
 extension TCPConnection {
-    /// The maximum number of file bytes sent per step. Each step first checks that the bytes are in the page cache.
+    /// The maximum number of file bytes in one zero-copy send. The connection first checks that they are in the page
+    /// cache.
     static let fileStepMax = 1 << 20
-    /// The maximum number of file bytes sent per step with TLS, where file bytes must be read into memory to be
-    /// encrypted.
+    /// The maximum number of file bytes that a TLS connection reads into memory at a time to encrypt and send them.
     static let encryptedStepMax = 256 << 10
-    /// The number of file bytes sent per step to a socket that appears full. A write must fail with EAGAIN before epoll
-    /// reports writability again.
+    /// The number of file bytes that the connection tries to send when the socket buffer appears full. It must still
+    /// write, because epoll reports writability again only after a write has failed with EAGAIN.
     static let fileStepMin = 32 << 10
-    /// Above this queue size the socket is corked (TCP_CORK), so a step's partial packet waits for the next step.
+    /// The send queue size in bytes above which TCP_CORK is set, so that a partial packet is combined with the next
+    /// write.
     static let corkMin = 256 << 10
     /// The maximum number of bytes per flush, for fairness between connections.
     static let flushBytesMax = 4 << 20
@@ -105,8 +106,8 @@ extension TCPConnection {
         }
     }
 
-    /// Returns how many file bytes to send next, up to `most`. Looking up pages that the socket then rejects is wasted
-    /// work, so the step is limited to the free buffer space once the socket has been full.
+    /// Returns how many file bytes to send next, up to `most`. Once the socket buffer has been full, the result is
+    /// limited to its free space, to avoid looking up pages that the socket would not accept.
     private func fileStep(of most: Int) -> Int {
         guard hasBeenFull, most > Self.fileStepMin, let raw = socket?.raw else { return most }
         let freeSpace = Int(martlet_send_buffer_space(raw))

@@ -38,7 +38,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     let options: SocketOptions
     var peer: String
     var handler: (any ConnectionHandler)?
-    /// The IP address in use if the host name has several, until received frames confirm that the address works.
+    /// The connected IP address while it is not yet confirmed to work. Set only if the host name resolves to several
+    /// addresses.
     var unconfirmedAddress: String?
     var unconfirmedFrameCount = 0
 
@@ -251,7 +252,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         reader = FrameReader(options.framing)
     }
 
-    /// Closes the descriptor, if there is one.
+    /// Closes the connection's socket, if it has one.
     func dropSocket() {
         if let watch { network.loop.unwatch(watch) }
         watch = nil

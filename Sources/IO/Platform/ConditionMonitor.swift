@@ -27,7 +27,7 @@ final class ConditionMonitor<State>: @unchecked Sendable {
         unsafe mutex.deallocate()
     }
 
-    /// Changes the state and wakes one waiting thread.
+    /// Modifies the protected value under the lock and wakes one waiting thread.
     func changeAndWakeOne<R>(_ body: (inout State) -> R) -> R {
         _ = unsafe pthread_mutex_lock(mutex)
         let result = body(&state)
@@ -36,7 +36,7 @@ final class ConditionMonitor<State>: @unchecked Sendable {
         return result
     }
 
-    /// Changes the state and wakes every waiting thread.
+    /// Modifies the protected value under the lock and wakes every waiting thread.
     func changeAndWakeAll(_ body: (inout State) -> Void) {
         _ = unsafe pthread_mutex_lock(mutex)
         body(&state)

@@ -23,7 +23,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     static let endOfIterationRoundsMax = 16
 
     public let name: String
-    /// Whether this event loop shares threads with other such loops, which then may run each other's tasks.
+    /// Whether this event loop and the other loops that have this flag may run each other's tasks on their own threads.
     private let sharesThreads: Bool
     /// The lock that a thread holds while it runs an event loop iteration. It is released while the loop sleeps.
     private let iterationLock = Mutex<Void>(())
@@ -45,12 +45,12 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
     private var pendingWakeupsSince = Instant.zero
     /// The maximum time by which this loop delays waking other loops while it posts more tasks.
     private static let wakeupDelayMax = Duration.microseconds(100)
-    /// The maximum number of times per iteration that this loop runs other loops' tasks and handles the replies before
-    /// it polls for events again.
+    /// The maximum number of rounds per iteration in which this event loop runs tasks on behalf of sleeping loops and
+    /// handles their replies. It then polls for events again.
     private static let helpRoundsMax = 8
     /// The sleeping loops that this loop is currently waking or running tasks for.
     private var wakeupsInProgress: [EpollLoop] = []
-    /// The time at which the sleeping thread wakes up if no event arrives.
+    /// The time at which the event loop's sleeping thread wakes up if no event arrives.
     private var sleepsUntil = Instant.zero
 
     public private(set) var now: Instant
@@ -119,7 +119,7 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         }
     }
 
-    /// Makes the calling thread the loop's current thread until `leave` is called.
+    /// Marks the calling thread as the one that runs this event loop, until `leave` is called.
     private func enter() {
         owner.store(SystemThread.currentID, ordering: .relaxed)
         // SAFETY: the thread that runs an iteration holds a strong reference to the loop throughout.

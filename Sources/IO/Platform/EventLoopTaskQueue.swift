@@ -6,7 +6,7 @@ internal import Synchronization
 /// A sender wakes the loop only if the loop is asleep or about to sleep. The same lock protects the sleep flag and the
 /// array, so a wakeup is never lost.
 final class EventLoopTaskQueue: Sendable {
-    /// A posted task. It wraps the closure in a struct for the same reason as `LoopTask`.
+    /// A task posted to an event loop. It wraps the closure in a struct for the same reason as `LoopTask`.
     struct PostedTask: Sendable {
         private let body: @Sendable () -> Void
 

@@ -5,14 +5,14 @@ internal import Synchronization
 
 /// A process-wide count of open file descriptors (files and sockets). It is thread-safe.
 public enum FileDescriptorCounter {
-    /// The initial value accounts for descriptors that are not counted, such as the standard streams and the paths
-    /// that a flusher opens concurrently.
+    /// The number of file descriptors in use. The initial value allows for those that are not counted individually,
+    /// such as the standard streams and the paths that a flusher opens concurrently.
     private static let inUse = Atomic(16 + FlushQueue.maxConcurrentSyncs)
-    /// The descriptor limit as last read from the kernel.
+    /// The process's file descriptor limit as last read from the kernel.
     private static let limit = Atomic(0)
 
-    /// The descriptor availability. The limit is read from the kernel again only if descriptors appear scarce, because
-    /// an operator may have raised it.
+    /// How close the process is to its file descriptor limit. The limit is read from the kernel again only if
+    /// descriptors appear scarce, because an operator may have raised it.
     public static var pressure: FileDescriptorPressure {
         let count = inUse.load(ordering: .relaxed)
         let known = limit.load(ordering: .relaxed)
@@ -20,8 +20,8 @@ public enum FileDescriptorCounter {
         return pressureAtCurrentLimit
     }
 
-    /// The descriptor availability under the kernel's current limit. Unlike `pressure`, it also detects a lowered
-    /// limit.
+    /// How close the process is to its file descriptor limit, which is read from the kernel on each access. Unlike
+    /// `pressure`, this also detects a lowered limit.
     public static var pressureAtCurrentLimit: FileDescriptorPressure {
         // A negative result means that there is no limit.
         let result = Int(martlet_descriptor_limit())

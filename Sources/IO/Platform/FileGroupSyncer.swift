@@ -114,9 +114,9 @@ final class FileGroupSyncer: Sendable {
             && dirtyBytes() <= dirtyBytesMax + Int64(count) * dirtyBytesMaxPerFile
     }
 
-    /// The base limit on dirty page cache bytes for using `syncfs`. It is what a disk writes during a few journal
-    /// commits. `dirtyBytesMaxPerFile` is what it writes during one more commit, which takes 2 to 3 ms with
-    /// concurrent writers.
+    /// The amount of dirty page cache, in bytes, up to which `syncfs` is used. A disk writes about this much during a
+    /// few journal commits. Each file to sync raises the limit by `dirtyBytesMaxPerFile`, which a disk writes during
+    /// one commit (2 to 3 ms with concurrent writers).
     private static let dirtyBytesMax: Int64 = 32 << 20
     private static let dirtyBytesMaxPerFile: Int64 = 1 << 20
 

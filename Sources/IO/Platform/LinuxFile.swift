@@ -21,7 +21,7 @@ public final class LinuxFile: File {
     public let device: UInt64
     private let raw: Int32
     private let uses = ClosableReferenceCount()
-    /// Whether ranges read from disk are tracked until a caller has verified them.
+    /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
     /// Whether the file has ranges that were read from disk and are not verified yet. It lets the zero-copy send path
@@ -60,7 +60,7 @@ public final class LinuxFile: File {
         if uses.release() { closeDescriptor() }
     }
 
-    /// Runs one call on the descriptor, or throws if the file is closed.
+    /// Runs a system call on the file descriptor, or throws if the file is closed.
     @discardableResult
     private func using<R>(
         _ operation: String, _ body: (Int32) throws(FileError) -> R
@@ -76,8 +76,8 @@ public final class LinuxFile: File {
         if uses.close() { closeDescriptor() }
     }
 
-    /// Closes the descriptor. The record of unverified ranges is lost with it, so this method first evicts those ranges
-    /// from the page cache.
+    /// Closes the descriptor. This method first evicts unverified byte ranges from the page cache, because they are no
+    /// longer tracked afterwards.
     private func closeDescriptor() {
         for range in unchecked.withLock({ $0.ranges }) {
             martlet_evict_pages(raw, range.lowerBound, Int64(range.count))

@@ -8,8 +8,9 @@ internal import Ports
 /// 1.5 GB stalls them for half a second on a virtual disk. A large file is therefore truncated in steps, with one
 /// journal commit per step.
 extension LinuxFileSystem {
-    /// The bytes freed per step. One step takes about 4 ms on a disk where 1.5 GB take half a second. No cached page
-    /// spans a step boundary, so data that was sent with zero-copy but not yet read by the peer stays intact.
+    /// The number of bytes truncated per step when a large file is deleted. One step takes about 4 ms on a disk that
+    /// frees 1.5 GB in half a second. No cached page spans a step boundary, so data that was sent with zero-copy but
+    /// not yet read by the peer stays intact.
     private static let bytesPerStep: Int64 = 8 << 20
 
     /// Deletes a file. It frees the space in steps if the file is large, is not open elsewhere, and is on a file system

@@ -32,7 +32,7 @@ public final class LinuxFlusher: Flusher {
 
     public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
-    /// Applies a change to the queue and returns the sync batch that can start as a result, if any.
+    /// Applies `change` to the flush queue and returns the next group of sync requests that can start, if any.
     private func nextSyncBatch(after change: (inout FlushQueue) -> Void) -> FlushQueue.SyncBatch? {
         let now = SystemClock.monotonic()
         return queue.withLock { queue in

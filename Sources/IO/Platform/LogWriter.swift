@@ -5,9 +5,9 @@ internal import CPlatform
 /// When the output does not keep up, the queue drops its oldest lines, because the newest ones explain an exit. The
 /// writer reports the number of dropped lines at the position of the gap.
 public final class LogWriter: Sendable {
-    /// The default limit for the bytes of queued lines.
+    /// The default limit on the total size of queued log lines, in bytes.
     public static let queuedBytesMax = 1 << 20
-    /// How long an exit or a crash waits for queued lines.
+    /// How long an exiting or crashing process waits for its queued log lines to be written.
     private static let flushTimeoutMilliseconds: Int32 = 2_000
 
     private struct State {

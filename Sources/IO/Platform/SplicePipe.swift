@@ -6,7 +6,8 @@ internal import CPlatform
 /// Each pipe belongs to one event loop and is empty between calls.
 public struct SplicePipe: ~Copyable {
     private static let size: Int32 = 1 << 20
-    /// The bytes that `sendfile` moves without a refill. Transfers up to this size use `sendfile` directly.
+    /// The transfer size in bytes above which the pipe is used. Smaller transfers fit the kernel's internal pipe and
+    /// use `sendfile` directly.
     private static let worthwhileMin = 64 << 10
 
     private var readEnd: OwnedDescriptor?

@@ -3,8 +3,8 @@ internal import Model
 /// The byte ranges of a file that were read from disk and have not been verified since. The ranges are sorted, and they
 /// neither overlap nor touch.
 struct UnverifiedRanges {
-    /// The maximum number of ranges. Beyond it, the two closest ranges merge, which only causes the gap between them to
-    /// be verified again.
+    /// The maximum number of unverified byte ranges that are tracked per file. Beyond it, the two closest ranges merge,
+    /// which only causes the gap between them to be verified again.
     static let countMax = 64
 
     private(set) var ranges: [Range<Int64>] = []

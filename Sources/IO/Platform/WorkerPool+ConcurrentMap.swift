@@ -27,7 +27,7 @@ private struct ParallelMapProgress<Outcome> {
 
     init(count: Int) { outcomes = Array(repeating: .none, count: count) }
 
-    /// All results, or nil until every item has finished.
+    /// The results of all items, or nil while any item is unfinished.
     var all: [Outcome]? { ended == outcomes.count ? outcomes.compactMap { $0 } : nil }
 
     mutating func begin() -> Int? {

@@ -18,14 +18,14 @@ public struct NodeQuorumStatus: Equatable, Sendable {
     public let isLeader: Bool
     /// The high watermark of the metadata log, or nil until a leader has reported it.
     public let highWatermark: Offset?
-    /// The leader of the term, if known. It can be this node.
+    /// The quorum leader of the current term, if known. It can be this node.
     public let leader: BrokerID?
     /// The candidate that this node voted for in the term. A leader does not report its vote.
     public let voted: BrokerID?
     /// The offset of the current voter set in the log, or `.none` if the log does not contain it.
     public let votersOffset: Offset
     public let logEnd: Offset
-    /// The time that this node currently adds to its configured Raft timeouts.
+    /// The extra time by which this node currently extends its configured Raft timeouts.
     public let timeoutExtension: Duration
 
     public init(
@@ -92,8 +92,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     }
 }
 
-/// A fingerprint of `LocalReplicaStatus` for cheap change detection. It holds only scalars and needs no reference
-/// counting.
+/// A compact summary of `LocalReplicaStatus`, used to detect cheaply that a replica has changed. It contains only
+/// scalars, so copying it needs no reference counting.
 public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let key: PartitionKey
     public let isLeader: Bool
@@ -111,7 +111,7 @@ public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let directory: ObjectIdentifier
 }
 
-/// The state that one of a broker's loops uses to serve requests as a leader.
+/// The broker epoch, lease and metadata offset as one of the broker's event loops sees them.
 public struct ShardStatus: Sendable {
     /// The broker epoch of the current registration.
     public let epoch: BrokerEpoch

@@ -28,8 +28,8 @@ final class NodeStorage {
         self.bootstrap = bootstrap
     }
 
-    /// Reserves disk space for the metadata log. If the disk is already full, the reserve from the previous run is
-    /// released immediately, because opening logs may need to write.
+    /// Reserves disk space for the metadata log. If the disk is already full, the space that the previous process
+    /// reserved is released immediately, because opening logs may need to write.
     private static func reserveSpace(
         in metadataDirectory: LockedLogDirectory, _ all: [LogDirectoryHandle],
         _ fileSystem: any FileSystem,

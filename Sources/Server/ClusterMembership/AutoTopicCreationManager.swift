@@ -31,7 +31,7 @@ package final class AutoTopicCreationManager {
             names.map { InternalTopics.request(to: $0, node.configuration.settings) }, completion)
     }
 
-    /// Starts to create the topics that a Metadata request named, unless their creation is already in flight. No client
+    /// Starts to create the topics listed in a Metadata request, unless their creation is already in flight. No client
     /// receives the result, so failures are logged.
     package func autoCreate(_ names: [Identifier]) {
         let new = names.filter { waiting[$0] == nil }.prefix(Self.inFlightMax - waiting.count)

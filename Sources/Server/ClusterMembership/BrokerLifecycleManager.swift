@@ -86,7 +86,7 @@ package final class BrokerLifecycleManager {
     /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?
 
-    /// The number of failed attempts since the last successful request.
+    /// The number of registration or heartbeat requests that have failed since the last successful one.
     private var failedAttempts = 0
     /// The number of connections lost since the last heartbeat response or controller change.
     private var connectionLosses = 0
@@ -119,7 +119,8 @@ package final class BrokerLifecycleManager {
         channel.disconnected = { [weak self] reason in self?.connectionLost(reason) }
     }
 
-    /// The incarnation ID to register with, unless a previous process crashed during its own registration.
+    /// The incarnation ID for this broker's registration. If the previous process crashed while registering, `start`
+    /// replaces it with that process's ID.
     var incarnationID: UUID { registration.incarnationID }
 
     /// - Parameters:
@@ -369,7 +370,8 @@ package final class BrokerLifecycleManager {
 }
 
 extension NodeConfiguration {
-    /// True if a deposed controller writes a no-op record before its configured check-quorum timeout expires.
+    /// True if no-op records are written at least once per check-quorum timeout (1.5 times the quorum fetch timeout). A
+    /// deposed controller then attempts a write before that timeout expires.
     package var hasFrequentNoOps: Bool {
         noOpInterval > .zero && noOpInterval <= quorumFetchTimeout * 3 / 2
     }

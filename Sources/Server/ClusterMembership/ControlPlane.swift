@@ -17,7 +17,7 @@ package final class ControlPlane {
     let node: Node
     package let loop: any EventLoop
     let shards: [LoopBound<any MetadataListener>]
-    /// The shards that serve connections: `shards`, and that of the controller listeners if there is one.
+    /// All shards that serve connections: `shards`, plus the shard for the controller listeners if there is one.
     private let servingShards: [LoopBound<any MetadataListener>]
     private let logOwners: [LoopBound<any LogMaintainer>]
     private let stalls: DiskStallMonitor
@@ -39,13 +39,14 @@ package final class ControlPlane {
     package let forwarder: ForwardingManager
     package let isolationMonitor: IsolationMonitor?
     private let controllerRegistration: ControllerRegistrationManager?
-    /// The directories whose registration file is still being written. `whenPersisted` runs when none is left.
+    /// The log directories whose registration file is still being written. `whenPersisted` runs when all of these
+    /// writes have finished.
     private var pendingDirectories: Set<DirectoryID> = []
     private var whenPersisted: (() -> Void)?
     private var persistGeneration = 0
     private var isShuttingDown = false
     private var publishedKRaftVersion: Int16 = 0
-    /// Called when the checkpoint files must be written soon.
+    /// Called to request that the checkpoint files of the log directories be rewritten soon.
     package var checkpointsRequested: (() -> Void)?
     /// Called with the reason after a fatal error.
     package var failed: ((String) -> Void)?
@@ -260,7 +261,8 @@ package final class ControlPlane {
         abortIfNoController(since: loop.now, finish)
     }
 
-    /// Ends the controlled shutdown early if no controller is known for a while, as when the whole cluster stops.
+    /// Ends the controlled shutdown early if no controller is known for `controllerAbsenceMax`, for example when the
+    /// whole cluster stops.
     private func abortIfNoController(since: Instant, _ finish: @escaping () -> Void) {
         guard loop.now - since < Self.controllerAbsenceMax else {
             finish()

@@ -125,9 +125,9 @@ package final class ForwardingManager {
         }
     }
 
-    /// Returns true if the controller handled the request. A Martlet controller that resigns with the request in flight
-    /// returns NOT_CONTROLLER together with the response. The request may have executed, so the client decides whether
-    /// to retry it.
+    /// Returns true if the Envelope response contains a response to relay to the client. This includes NOT_CONTROLLER
+    /// from a Martlet controller that resigned with the request in flight. That request may have executed, so the
+    /// client decides whether to retry it.
     private static func hasResponseToRelay(_ response: EnvelopeResponse) -> Bool {
         response.errorCode == .none
             || (response.errorCode == .notController && response.responseData?.isEmpty == false)
@@ -143,7 +143,8 @@ package final class ForwardingManager {
         }
     }
 
-    /// Returns true if the response has an error that an earlier execution of the same topic change would cause.
+    /// Returns true if the response has an error, such as TOPIC_ALREADY_EXISTS, that an earlier attempt of the same
+    /// request could have caused.
     private static func reportsConflict(_ data: SharedBytes, to header: RequestHeader) -> Bool {
         let version = header.requestApiVersion
         do throws(DecodeError) {

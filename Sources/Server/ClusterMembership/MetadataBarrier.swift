@@ -1,7 +1,8 @@
 internal import Model
 internal import Ports
 
-/// A wait until this broker has applied the metadata records that its local log already contains.
+/// A barrier that delays callers until this broker has applied the metadata records that its local log already
+/// contains.
 ///
 /// A follower appends a record one round trip before it learns that the record is committed, and the controller
 /// responds to the client in between. Without this wait, a client could create a topic and then find that the broker
@@ -36,7 +37,7 @@ package final class MetadataBarrier {
         self.appliedOffset = appliedOffset
     }
 
-    /// Runs `body` when the records now in the log are applied, or after `timeout`.
+    /// Runs `body` once the records that are currently in the metadata log have been applied, or after `timeout`.
     package func wait(_ body: @escaping () -> Void) {
         let last = logEndOffset() - 1
         guard appliedOffset() < last, waiters.count < Self.waitersMax else { return body() }

@@ -10,7 +10,7 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func apply(_ next: MetadataImage, _ delta: MetadataDelta)
     /// Replaces the image of a shard that hosts no partitions.
     func replaceImage(with image: MetadataImage)
-    /// Reports that the next image is a full reload from a snapshot.
+    /// Notifies the shard that the next metadata image is a full reload from a snapshot.
     func snapshotLoaded()
     /// Installs a new authorizer.
     func updateAuthorizer(_ authorizer: Authorizer)
@@ -20,7 +20,7 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func brokerRegistered(at epoch: BrokerEpoch)
     /// Delivers the controller's response to an ISR change.
     func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ verdict: AlterPartitionOutcome)
-    /// Reports the followers that have stopped fetching while this broker has no lease.
+    /// Notifies the shard of the followers that have stopped fetching while this broker's leadership lease is expired.
     func isolationChanged(to status: LeaderIsolationDetector.Status)
     /// Reports that the leadership of `topics` has moved away from an unresponsive broker.
     func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant)

@@ -23,10 +23,10 @@ package final class MetadataPublisher {
     package private(set) var replayedOffset = Offset.none
     private var applied: [Offset]
     private var isArmed = false
-    /// The condition for publishing the first image to the shards.
+    /// Determines when the publisher may send its first metadata image to the shards.
     private var publishingState: PublishingState
     private enum PublishingState {
-        /// The broker is not registered yet.
+        /// No metadata image is published, because the broker is not registered yet.
         case closed
         /// Publishing starts when replay reaches this offset, which is the broker's registration record.
         case opensAt(Offset)
@@ -53,10 +53,11 @@ package final class MetadataPublisher {
     private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// The log end offset at startup. Until replay reaches it, the shards' credentials are newer than the replayed
-    /// ones.
+    /// The end offset of the metadata log at startup. Until replay reaches it, the SCRAM credentials that the shards
+    /// loaded at startup are newer than the replayed ones.
     var storedEnd = Offset.zero
-    /// True once the quorum has delivered committed records. The state on disk alone may lack recent ACLs.
+    /// True once the quorum has delivered committed metadata records. Until then, the metadata loaded from disk may
+    /// lack recent ACLs.
     private var hasReceivedCommits = false
 
     /// The newest image, which the shards may not have applied yet.
@@ -121,8 +122,8 @@ package final class MetadataPublisher {
 
     /// Allows publishing once replay reaches the broker's registration record.
     ///
-    /// Shards receive no earlier image, because it would be stale. They would become leaders in old epochs, which their
-    /// logs must not record, and would delete replicas that were created later.
+    /// An earlier metadata image would be stale. Shards that applied it would become leaders in old leader epochs and
+    /// would delete replicas that were created later.
     func registered(at epoch: BrokerEpoch) {
         guard case .closed = publishingState else { return }
         publishingState = .opensAt(Offset(epoch.rawValue))

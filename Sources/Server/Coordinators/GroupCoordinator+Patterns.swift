@@ -48,16 +48,17 @@ extension GroupCoordinator {
         }
     }
 
-    /// The backoff before matching is retried when the background queue is full.
+    /// The backoff before regex subscription matching is retried when the background queue is full.
     static let retryBackoff = Duration.seconds(1)
 
-    /// Matches the group's patterns against all topic names.
+    /// Schedules matching of the group's regex subscriptions against all topic names.
     func scheduleRegexResolution(_ group: Identifier) {
         // Defer to the end of the loop iteration, because the subscribing member's record may follow this effect.
         context.loop.atEndOfIteration { [weak self] in self?.resolveRegexes(group) }
     }
 
-    /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
+    /// Stores the principal that sent a member's heartbeat. The group's regex subscriptions match only topics that this
+    /// principal may describe.
     package func recordHeartbeat(
         from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool
     ) {
@@ -151,14 +152,16 @@ struct RegexSubscriberPrincipals {
         !awaitingPrincipal.isEmpty && awaitingPrincipal.contains(group)
     }
 
-    /// Stores the group's principal. Returns true if pattern matching was waiting for it.
+    /// Stores the principal of the group's latest subscriber. Returns true if the group's pattern matching was waiting
+    /// for a principal.
     mutating func record(_ principal: Identifier, in group: Identifier) -> Bool {
         if principals.count >= Self.countMax { principals.removeAll() }
         principals[group] = principal
         return awaitingPrincipal.remove(group) != nil
     }
 
-    /// Returns the group's principal. If it is needed but unknown, marks the group as waiting and returns nil.
+    /// Returns the principal of the group's latest subscriber, or the anonymous principal if `isNeeded` is false. If
+    /// the principal is unknown, marks the group as waiting for a heartbeat and returns nil.
     mutating func subscriber(of group: Identifier, needed isNeeded: Bool) -> Identifier? {
         guard isNeeded else { return AclBinding.anonymous }
         if let known = principals[group] { return known }

@@ -118,8 +118,8 @@ package final class GroupCoordinator: Coordinator {
         if !isHeld { body(.none) }
     }
 
-    /// Passes a request to the state machine. `operation` receives a `RequestTicket`, which the state machine uses to
-    /// address its reply to `respond`.
+    /// Passes a request to the coordinator's state machine by calling `operation` with a `RequestTicket` that
+    /// identifies the request. `respond` receives the state machine's reply.
     package func handle(
         _ group: Identifier, _ respond: @escaping (GroupReply) -> Void,
         _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) ->

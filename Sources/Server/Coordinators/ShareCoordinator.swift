@@ -81,8 +81,8 @@ final class ShareCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives a `RequestTicket`, which the state machine uses to
-    /// address its reply to `respond`.
+    /// Passes a request to the coordinator's state machine by calling `operation` with a `RequestTicket` that
+    /// identifies the request. `respond` receives the state machine's reply.
     func handle(
         _ key: ShareStateKey, _ respond: @escaping (ShareStateReply) -> Void,
         _ operation: (inout ShareCoordinatorShard, RequestTicket, Timestamp) -> [ShareStateEffect]

@@ -19,7 +19,7 @@ package final class SharePersister {
     private unowned let coordinatorManager: CoordinatorManager
     private var context: ShardContext { coordinatorManager.context }
     private let channels: BrokerChannels
-    /// The number of pending requests.
+    /// The number of share state requests that have not completed yet.
     private(set) var waitingCount = 0
 
     init(_ coordinatorManager: CoordinatorManager) {

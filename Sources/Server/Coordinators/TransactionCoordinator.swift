@@ -88,8 +88,8 @@ package final class TransactionCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Passes a request to the state machine. `operation` receives a `RequestTicket`, which the state machine uses to
-    /// address its reply to `respond`.
+    /// Passes a request to the coordinator's state machine by calling `operation` with a `RequestTicket` that
+    /// identifies the request. `respond` receives the state machine's reply.
     ///
     /// - Parameter waitsForCompletion: Whether the request waits for a completing transaction to finish.
     func handle(
@@ -112,7 +112,8 @@ package final class TransactionCoordinator: Coordinator {
         context.loop.scheduleTimer(at: deadline) { [weak self] in self?.resumeHeldRequests(id) }
     }
 
-    /// Resumes the held requests for `id` if its transaction has completed or their wait has timed out.
+    /// Resumes the delayed requests of transactional ID `id` if its previous transaction has completed or their wait
+    /// has timed out.
     private func resumeHeldRequests(_ id: Identifier) {
         while runtime.isActive, let next = held[id]?.first {
             guard !stateMachine.isCompleting(id) || next.deadline <= context.loop.now else {
@@ -190,10 +191,11 @@ package final class TransactionCoordinator: Coordinator {
         }
     }
 
-    /// Sends a response that is based on in-memory state and needs no write. If another coordinator has taken over and
-    /// begun a new transaction, a "committed" response could refer to the previous one. Without a lease, this method
-    /// therefore rewrites the state first, which a replaced coordinator cannot commit. Transactions thus keep working
-    /// without a controller.
+    /// Sends a response that the transaction coordinator can build from its in-memory state, without a write.
+    ///
+    /// If this broker's lease has expired, another coordinator may have taken over, and the response could describe an
+    /// old transaction. The method then rewrites the transaction's state to the log before it responds, because a
+    /// replaced coordinator cannot commit that write. Transactions thus keep working without a controller.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
         guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
         if let id = runtime.requestKey(of: ticket),

@@ -35,7 +35,7 @@ final class TransactionMarkerSender {
         var isCurrent: Bool { coordinator.map { $0.rejection == nil } ?? false }
     }
 
-    /// A marker for one partition.
+    /// A transaction marker to write to one partition.
     private struct Marker {
         let transaction: PendingTransaction
         let partition: TopicPartition
@@ -47,7 +47,7 @@ final class TransactionMarkerSender {
     private let channels: BrokerChannels
     private var queues: [BrokerID: [Marker]] = [:]
     private var brokersInFlight: Set<BrokerID> = []
-    /// The number of markers that wait for a retry.
+    /// The number of transaction markers that wait for a retry.
     private(set) var waitingCount = 0
 
     init(_ coordinatorManager: CoordinatorManager) {
@@ -63,7 +63,7 @@ final class TransactionMarkerSender {
     /// Updates the connection to a broker whose registration has changed.
     func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
 
-    /// Queues each marker for the leader of its partition.
+    /// Queues each transaction marker for the leader of its partition.
     private func route(_ markers: [Marker]) {
         var leaders: Set<BrokerID> = []
         var later: [Marker] = []

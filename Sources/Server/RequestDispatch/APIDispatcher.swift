@@ -56,7 +56,7 @@ package final class APIDispatcher: RequestHandler {
 }
 
 extension RequestDispatcher {
-    /// Creates a server that passes requests to the handlers in `table`, which run on `shard`.
+    /// Creates a dispatcher that passes requests to the handlers in `table`, which run on `shard`.
     package convenience init(listener: ListenerContext, shard: Shard, table: APITable) {
         self.init(
             listener: listener, connectionManager: shard.connectionManager,

@@ -61,7 +61,7 @@ extension RequestScope {
             to: count * RequestEntryLimits.memoryPerEntry)
     }
 
-    /// Returns `entries` without those that repeat a key more than `RequestEntryLimits.repeatsMax` times.
+    /// Returns `entries` with each key limited to its first `RequestEntryLimits.repeatsMax` occurrences.
     ///
     /// Describe APIs use this where one entry can produce a large result. Their responses then stay proportional to
     /// the state of the broker. An entry whose key is nil is always kept.
@@ -80,7 +80,7 @@ extension RequestScope {
         return limited
     }
 
-    /// Returns `names` without those that occur more than `RequestEntryLimits.repeatsMax` times.
+    /// Returns `names` with each name limited to its first `RequestEntryLimits.repeatsMax` occurrences.
     package func droppingExcessDuplicates<Name: Hashable>(_ names: [Name]) -> [Name] {
         droppingExcessDuplicates(names) { Optional($0) }
     }

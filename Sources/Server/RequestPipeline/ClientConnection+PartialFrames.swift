@@ -9,12 +9,13 @@ struct PartialFrame {
     /// own request timeout has expired by then.
     static let timeout = Duration.seconds(30)
 
-    /// The largest frame that bypasses the budget on a connection that may be a node's but has not proven it.
+    /// The size in bytes of the largest partial frame that is exempt from the `RequestBudget` when the peer may be
+    /// another node but is not verified yet.
     static let unverifiedPeerBytesMax = 1 << 20
 
     let byteCount: Int
     let startedAt: Instant
-    /// True if the frame is charged to the budget. False while the connection is queued for memory.
+    /// True if the frame is charged to the `RequestBudget`. False while the connection is queued for memory.
     var isCharged = false
 }
 
@@ -30,8 +31,9 @@ extension ClientConnection {
         updateFlowControl()
     }
 
-    /// Whether a frame bypasses the budget. Any client can send a node's software name, which therefore exempts only
-    /// small frames. Small frames on a controller listener never wait, so the quorum does not depend on the budget.
+    /// Returns true if a partial frame is exempt from the `RequestBudget`. Frames from a verified node are always
+    /// exempt. Small frames are also exempt if the peer only claims to be a node, or if they arrive on a controller
+    /// listener, so that the quorum does not depend on the budget.
     private func isExempt(frameOf byteCount: Int) -> Bool {
         guard byteCount <= PartialFrame.unverifiedPeerBytesMax else { return isFromNode == true }
         return mayBeFromNode || server.listener.kind == .controller

@@ -15,7 +15,7 @@ struct ResponseMemoryState {
     static let progressDivisor = 8
     /// How long a request waits for response memory before its connection is closed.
     static let waitMax = Duration.seconds(30)
-    /// The number of requests in flight that a client may have while the budget is full.
+    /// The number of requests in flight that a client may have while the `ResponseBudget` is full.
     static let inFlightWhenFullMax = 8
 
     var reservation: ResponseReservation?
@@ -89,7 +89,8 @@ extension ClientConnection {
         releaseResponseMemory()
     }
 
-    /// Runs the read-only request of `context` again when `size` bytes are reserved for its response.
+    /// Waits until `size` bytes of response memory are reserved, and then handles the read-only request of `context`
+    /// again.
     func waitForResponseMemory(_ size: Int, for context: RequestContext, slot: UInt64) {
         guard !isClosed else { return }
         server.metrics.limitReached(.responseWait)

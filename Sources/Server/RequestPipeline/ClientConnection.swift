@@ -71,7 +71,8 @@ package final class ClientConnection: ConnectionHandler {
             }
         }
     }
-    /// Set while the connection exceeds a limit and has not yet proven to be a broker's.
+    /// The pool that tracks this connection while it exceeds a connection limit and its peer is not yet verified as a
+    /// broker. Nil otherwise.
     weak var provisionalPool: ProvisionalConnections?
     /// The time until which the client is throttled for exceeding its quota.
     private var mutedUntil = Instant.zero
@@ -82,7 +83,7 @@ package final class ClientConnection: ConnectionHandler {
     var partialFrame: PartialFrame?
     var isPartialFrameTimerArmed = false
     package private(set) var isClosed = false
-    /// True if no other received request follows the one that is being started.
+    /// True while the connection starts the last of the requests that it has received.
     private var isStartingLastRequest = false
     /// Fetch requests that are waiting for records.
     private var parkedFetches: [any ParkedFetch] = []
@@ -133,7 +134,7 @@ package final class ClientConnection: ConnectionHandler {
         startRequests(frames)
     }
 
-    /// Starts requests until a limit is reached, and holds the rest.
+    /// Starts the requests in `frames` until the connection reaches one of its limits, and queues the rest.
     ///
     /// - Parameter isScheduled: True if the `TimeSliceScheduler` is running this call.
     private func startRequests(_ frames: [SharedBytes], isScheduled: Bool = false) {
@@ -157,7 +158,7 @@ package final class ClientConnection: ConnectionHandler {
         updateFlowControl()
     }
 
-    /// Whether `frames` may start although the loop's time slice is used up.
+    /// Returns true if the requests in `frames` may start although the loop's time slice is used up.
     private func hasPriority(_ frames: [SharedBytes]) -> Bool {
         guard !isExpensive else { return false }
         return isFromNode == true
@@ -176,8 +177,8 @@ package final class ClientConnection: ConnectionHandler {
             && connection.loop.now >= mutedUntil && hasResponseMemory
     }
 
-    /// Whether the memory for responses allows another request. A connection with few requests in flight and no
-    /// unread responses always proceeds.
+    /// True if the `ResponseBudget` allows this connection to start another request. A connection with few requests in
+    /// flight and no unread responses may always start one.
     private var hasResponseMemory: Bool {
         if chargedBytes > 0 {
             return chargedBytes < Self.unsentMax && !server.responseBudget.isFull
@@ -186,7 +187,7 @@ package final class ClientConnection: ConnectionHandler {
             || !server.responseBudget.isFull
     }
 
-    /// Schedules the held requests to start in a later event loop iteration.
+    /// Schedules the queued requests to start in a later event loop iteration.
     private func scheduleResume() {
         guard !isResumeScheduled else { return }
         isResumeScheduled = true

@@ -40,7 +40,8 @@ package final class ClientMetadataRefresher {
     /// Drops all connections when a simulated process ends.
     package func removeAll() { connections = [:] }
 
-    /// Starts a refresh for the clients of `topics`, in which `leader` lost partitions at `time`.
+    /// Forces a metadata refresh for the clients of `topics`, after `leader` lost the leadership of partitions of those
+    /// topics at `time`.
     package func refreshClients(
         of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant
     ) {

@@ -1,6 +1,6 @@
 package import Model
 
-/// A summary of how a client has used one connection. It determines whether a failover concerns that client.
+/// A summary of how a client has used one connection. It determines whether a leader failover affects that client.
 package struct ConnectionUsage {
     /// The maximum number of topics that are tracked per connection. A connection that uses more counts as using all
     /// topics.
@@ -27,7 +27,7 @@ package struct ConnectionUsage {
     /// True if the client has produced with `acks=0`. It would not notice records that a disconnect drops.
     private var producesWithoutAcks = false
     private var topics: Set<TopicID> = []
-    /// The topic added last. Comparing with it saves hashing for most requests.
+    /// The topic that the connection used most recently. Comparing with it avoids a hash lookup for most requests.
     private var lastTopic: TopicID?
 
     mutating func add(_ topic: TopicID) {
@@ -50,8 +50,9 @@ package struct ConnectionUsage {
         return true
     }
 
-    /// Returns true if the client may still send requests to the broker that led partitions of `moved` until `time`,
-    /// and can be disconnected without losing records.
+    /// Returns true if the broker should close this connection to force a metadata refresh. That is the case if the
+    /// client uses a topic in `moved`, has not requested metadata since the leader change at `time`, and can be
+    /// disconnected without losing records.
     func needsRefresh(of moved: Set<TopicID>, movedAt time: Instant) -> Bool {
         guard refresh == .none, !producesWithoutAcks, follower == nil else { return false }
         if let lastMetadataAt, lastMetadataAt > time { return false }

@@ -34,8 +34,9 @@ final class ProvisionalConnections {
     /// The provisional connections, oldest first.
     private var entries: [Entry] = []
 
-    /// Creates the pool for one event loop. The pools of all loops together use at most half of the descriptors between
-    /// `FileDescriptorPressure.rejectingClients` and `.rejectingAllConnections`, which are a 32nd of the limit.
+    /// Creates the pool of provisional connections for one event loop. All pools together use at most 1/64 of the file
+    /// descriptor limit. That is half of the margin between `FileDescriptorPressure.rejectingClients` and
+    /// `.rejectingAllConnections`.
     init(loop: any EventLoop, descriptorLimit: Int, loopCount: Int) {
         self.loop = loop
         capacity = min(max(descriptorLimit / 64 / loopCount, 1), Self.capacityMax)
@@ -61,7 +62,8 @@ final class ProvisionalConnections {
             Entry(connection: connection, reason: reason, acceptedAt: loop.now, timer: timer))
     }
 
-    /// Returns whether a request may be handled. Rejects the connection unless its first request is a broker's.
+    /// Returns true if a request on a provisional connection may be handled. Rejects the connection unless its first
+    /// request identifies the peer as a broker.
     func allows(_ frame: SharedBytes, on connection: ClientConnection) -> Bool {
         guard let index = entries.firstIndex(where: { $0.connection === connection }),
             !entries[index].isAnnounced
@@ -76,7 +78,7 @@ final class ProvisionalConnections {
         return true
     }
 
-    /// Removes a connection that has closed or that has proven to be a broker's.
+    /// Removes a provisional connection that has closed or whose peer is verified as a broker.
     func remove(_ connection: ClientConnection) { _ = takeEntry(of: connection) }
 
     /// Closes a provisional connection and counts the rejection.

@@ -7,21 +7,24 @@ package import Wire
 /// therefore bound the memory of a request and the time for which it holds an event loop. The broker closes the
 /// connection of a request that exceeds them, as it does for one that exceeds `socket.request.max.bytes`.
 package enum RequestEntryLimits {
-    /// The maximum number of entries in one request for most APIs.
+    /// The default maximum number of entries (array elements and tagged fields) in one request.
     static let defaultMax = 250_000
     /// The maximum number of request entries for APIs that call a coordinator or validate a configuration for each
     /// entry.
     static let costlyMax = 100_000
-    /// The maximum number of request entries for APIs that compare each entry with many others. No limit is lower.
+    /// The maximum number of request entries for APIs that compare each entry with many others. This is the lowest
+    /// entry limit.
     package static let comparedMax = 1_000
-    /// The limit on the number of entries multiplied by the length of the longest string. Handlers copy or hash
-    /// an enclosing name, such as a topic or a group id, once for each partition below it.
+    /// The maximum value of a request's entry count multiplied by the length of its longest string. This limit exists
+    /// because handlers copy or hash a topic name or group ID once for each partition listed under it.
     static let flattenedBytesMax = 64 << 20
-    /// How often a describe request is served for the same resource. Further repetitions are ignored.
+    /// The maximum number of times that one describe request may list the same resource. Further duplicates are
+    /// ignored.
     package static let repeatsMax = 4
     /// The estimated memory of one entry while its request is in flight.
     package static let memoryPerEntry = 256
-    /// Requests with at most this many entries are charged to the `RequestBudget` by their frame alone.
+    /// A request with at most this many entries is charged to the `RequestBudget` only for its frame size, and not for
+    /// its decoded entries.
     package static let unchargedMax = 64
 
     private static let limits: [ApiKey: Int] = [
@@ -37,7 +40,8 @@ package enum RequestEntryLimits {
         .assignReplicasToDirs: ByteReader.elementBudgetDefault,
     ]
 
-    /// APIs whose long strings are values, such as certificates or offset metadata, rather than enclosing names.
+    /// The APIs whose long strings are values, such as certificates or offset metadata, rather than names that a
+    /// handler copies for each entry.
     private static let withLongValues: Set<ApiKey> = [
         .alterConfigs, .incrementalAlterConfigs, .createTopics, .offsetCommit, .txnOffsetCommit,
     ]

@@ -6,8 +6,8 @@ package import ServerCore
 internal import Wire
 
 extension ShardContext {
-    /// The burst allowance, in seconds of quota. It matches Kafka's sampled rate, which starts with all quota windows
-    /// but one.
+    /// The number of seconds of quota that a client may use in one burst: `quota.window.num` - 1 windows, as in Kafka's
+    /// sampled rate.
     var quotaBurstSeconds: Double {
         let windows = brokerSettings.int("quota.window.num")
         return Double(max(windows - 1, 1) * brokerSettings.int("quota.window.size.seconds"))

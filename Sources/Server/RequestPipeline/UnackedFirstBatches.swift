@@ -7,7 +7,8 @@ package import Model
 /// second batch, as Kafka does, and librdkafka would then count the first as delivered. To prevent that loss, the log
 /// must contain an unacknowledged first batch before it accepts a later one (docs/differences-from-kafka.md).
 package struct UnackedFirstBatches {
-    /// The maximum number of batches tracked per connection. Further batches get Kafka's behavior.
+    /// The maximum number of batches tracked per connection. Further batches are not tracked and are accepted as in
+    /// Kafka.
     static let limit = 10_000
 
     /// A producer and a partition. The topic is identified by name or by ID, as in the request.

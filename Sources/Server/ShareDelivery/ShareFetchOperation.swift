@@ -53,7 +53,8 @@ package final class ShareFetchOperation: ParkedFetch {
     private var isInterrupted = false
     private var timer: TimerID?
     private var watches: [LoopBound<ShareFetchWatch>] = []
-    /// The token with which a partition woke this fetch. It is released when the acquisition attempt ends.
+    /// The `ShareWakeupToken` that this fetch received when a partition woke it. The fetch releases the token after it
+    /// has tried to acquire records.
     private var wakeupToken: ShareWakeupToken?
 
     /// - Parameter finish: Called once, with one result per partition.

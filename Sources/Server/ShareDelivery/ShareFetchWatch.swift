@@ -42,7 +42,8 @@ struct ShareWakeupToken: Sendable {
 
 /// The FIFO queue of share fetches that are parked on one partition.
 struct ShareFetchWaiters {
-    /// Each watch, with the partition's change count at the fetch's last attempt.
+    /// The watches of the waiting share fetches, each with the partition's change count when that fetch last tried to
+    /// acquire records.
     private var waiting: [(watch: ShareFetchWatch, seenChangeCount: UInt64)] = []
     /// The queue length at which fired and cancelled watches are removed.
     private var purgeThreshold = 16
@@ -57,14 +58,15 @@ struct ShareFetchWaiters {
         waiting.append((watch, seenChangeCount))
     }
 
-    /// Removes and returns the oldest live watch, or returns nil if there is none or it has already seen `changes`.
+    /// Removes and returns the watch of the longest-waiting share fetch. Returns nil if no fetch is waiting, or if that
+    /// fetch has already seen the change count `changes`.
     mutating func next(after changes: UInt64) -> ShareFetchWatch? {
         waiting.removeFirst(waiting.prefix { $0.watch.isInactive }.count)
         guard let first = waiting.first, first.seenChangeCount != changes else { return nil }
         return waiting.removeFirst().watch
     }
 
-    /// Wakes all fetches, for an event other than new records.
+    /// Wakes all waiting share fetches. Used for events other than the arrival of new records.
     mutating func fireAll() {
         let all = waiting
         waiting = []

@@ -77,8 +77,8 @@ extension SharePartitionDriver {
         return code == .offsetOutOfRange ? .none : code
     }
 
-    /// Reports corruption as for a checksum mismatch. The segment is scrubbed immediately, and the affected records are
-    /// not served until then.
+    /// Reports corrupt data at `offset` to the log scrubber, which checks the segment immediately. The affected records
+    /// are not served until then.
     private func reportCorruption(at offset: Offset) {
         partition.replicaManager.corruptionListener?.reportCorruption(
             in: partition.key, offset..<offset.next)
@@ -198,7 +198,8 @@ private struct SelectedBatches {
         self.minOneBatch = minOneBatch
     }
 
-    /// Returns true if a batch of `count` bytes fits. After a false result, no later batch may be added.
+    /// Returns true if a batch of `count` bytes fits in the response. After a false result, no later batch may be
+    /// added.
     mutating func hasCapacity(for count: Int) -> Bool {
         isFull = count > remainingBytes && !minOneBatch
         return !isFull

@@ -15,11 +15,12 @@ internal import WireMessages
 ///
 /// The driver loads the state before it acquires any records, persists changes, and wakes parked fetches.
 final class SharePartitionDriver {
-    /// The backoff after the state could not be loaded. Members see no error; their fetches wait and return no records.
+    /// The backoff after the share partition's state could not be loaded from the share coordinator. Members see no
+    /// error; their fetches wait and return no records.
     static let loadBackoff = Duration.milliseconds(500)
-    /// The backoff after a state write with an unknown outcome.
+    /// The backoff after a WriteShareGroupState request whose outcome is unknown.
     static let writeBackoff = Duration.milliseconds(500)
-    /// The timeout of a `ShareWakeupToken` that is never released.
+    /// How long the share partition waits for a woken fetch to release its `ShareWakeupToken`.
     static let wakeupTokenTimeout = Duration.seconds(5)
     /// How long a leadership confirmation from the share coordinator remains valid.
     static let confirmationValidity = Duration.milliseconds(50)
@@ -36,7 +37,7 @@ final class SharePartitionDriver {
     var stateMachine: SharePartition?
     private var isLoading = false
     private var nextLoadAt = Instant.zero
-    /// The earliest time of the next state write.
+    /// The earliest time at which the next WriteShareGroupState request may be sent.
     private var nextWriteAt = Instant.zero
     private let createdAt: Instant
 
@@ -56,7 +57,8 @@ final class SharePartitionDriver {
     private var timer: (id: TimerID, due: Instant)?
     private var confirmation = LeadershipConfirmation.none
 
-    /// The progress of a leadership confirmation, which rules out that a newer leader delivers the same records.
+    /// The progress of a check with the share coordinator that this broker is still the partition leader. The check
+    /// prevents two leaders from delivering the same records.
     private enum LeadershipConfirmation {
         case none
         case requested
@@ -74,7 +76,7 @@ final class SharePartitionDriver {
 
     // MARK: Loading
 
-    /// Starts to load the state from the share coordinator, unless it is loaded or loading.
+    /// Starts to load the share partition's state from the share coordinator, unless it is loaded or loading.
     func load() {
         guard stateMachine == nil, !isLoading, !isEnded, let leader = partition.leader,
             context.loop.now >= nextLoadAt
@@ -119,8 +121,9 @@ final class SharePartitionDriver {
         }
     }
 
-    /// Reinitializes persisted state that extends beyond the log end. Only initialization can move the start offset
-    /// back. Without it, the next leader would skip the new records below the old start offset.
+    /// Reinitializes the share partition's persisted state when it extends beyond the log end offset. Only
+    /// initialization can move the share start offset back. Without it, the next leader would skip the new records
+    /// below the old start offset.
     private func reinitialize(with state: ShareState) {
         context.node.log.warn(
             "shareStateBeyondLog",
@@ -174,8 +177,8 @@ final class SharePartitionDriver {
 
     func hasMember(_ member: Identifier) -> Bool { members.contains(member) }
 
-    /// Registers a fetching member. For a new member, checks the state epoch, because the group may have been recreated
-    /// or its offsets altered while it was empty.
+    /// Registers a share group member that fetches from this partition. For a new member, the driver verifies the state
+    /// epoch with the share coordinator, because the group may have been recreated or reset while it was empty.
     func memberJoined(_ member: Identifier) {
         guard members.insert(member).inserted, let epoch = stateMachine?.stateEpoch else { return }
         unconfirmedMembers.insert(member)
@@ -261,7 +264,8 @@ final class SharePartitionDriver {
         }
     }
 
-    /// Discards the in-memory state because a newer leader has read the state, or the group was reset or deleted.
+    /// Discards the share partition's in-memory state after the share coordinator has fenced it: a newer leader has
+    /// taken over, or the group was reset or deleted.
     private func handleFenced(_ error: ErrorCode) {
         context.node.log.info(
             "sharePartitionFenced",
@@ -375,7 +379,8 @@ final class SharePartitionDriver {
         .consumer(readCommitted: stateMachine?.settings.isReadCommitted ?? false, at: nil)
     }
 
-    /// Parks a fetch until records are available and the change count differs from `seenChangeCount`.
+    /// Delays a share fetch until records are available and the share partition's change count differs from
+    /// `seenChangeCount`.
     func watch(_ watch: ShareFetchWatch, seenChangeCount: UInt64) {
         guard !isEnded, changeCount == seenChangeCount || !isAcquirable else { return watch.fire() }
         queue.add(watch, seenChangeCount: seenChangeCount)

@@ -6,7 +6,7 @@ package import Shares
 /// A request to one shard to acquire records for a share group member.
 struct ShareAcquireRequest: Sendable {
     let member: ShareSessionKey
-    /// The acquisition options, with the remaining record limit.
+    /// The options for acquiring records, including the number of records that the member may still acquire.
     var options: ShareAcquireParams
     /// The remaining byte limit of the response.
     var bytesMax: Int
@@ -28,7 +28,8 @@ package struct SharePartitionResult: Sendable {
     var count = 0
     /// The number of available bytes. Set only for `ShareAcquireRequest.isMeasuring`.
     var availableBytes = 0
-    /// The partition's change count when this result was built. Only a later change wakes the fetch.
+    /// The share partition's change count when this result was built. A waiting share fetch is woken only by a later
+    /// change.
     var seenChangeCount: UInt64 = 0
     /// True if the scan reached its batch limit without acquiring a record. The fetch should retry immediately.
     var isScanIncomplete = false

@@ -9,29 +9,32 @@ internal import Model
 /// fenced broker has no deadline, but its session still indicates whether its process is alive.
 struct BrokerHeartbeatManager: Sendable {
     struct BrokerHeartbeatState: Sendable {
-        /// The broker epoch to which this entry belongs. A registration with another epoch replaces the entry.
+        /// The broker epoch to which this heartbeat state belongs. A registration with another epoch replaces the
+        /// state.
         let epoch: BrokerEpoch
         let session: Duration
         var isFenced: Bool
         /// The time of the last heartbeat, or nil before the first heartbeat to this controller.
         var lastHeartbeat: Instant?
         var isConnectionLost = false
-        /// When the broker is fenced unless another heartbeat arrives.
+        /// The time at which the controller fences the broker unless another heartbeat arrives.
         var deadline: Instant
         /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none
-        /// The offset that a fenced broker must replay before it is unfenced. Otherwise it would serve partitions whose
-        /// leadership moved when it was fenced.
+        /// The metadata offset that a fenced broker must replay before it is unfenced. This keeps the broker from
+        /// serving partitions whose leadership moved when it was fenced.
         var fenceOffset: Offset
-        /// The offset that every active broker must replay before this broker may stop. Set during controlled shutdown.
+        /// The metadata offset that every active broker must replay before this broker may stop. Set during controlled
+        /// shutdown.
         var shutdownOffset: Offset?
-        /// The number of heartbeat responses that wait for a commit. The broker sends no further heartbeat until it
-        /// receives the response.
+        /// The number of heartbeat responses that are delayed until metadata records commit. The broker sends no
+        /// further heartbeat until it receives the response.
         var delayedResponses = 0
-        /// The start of the current wait for the broker's next heartbeat, from which the gap between heartbeats is
-        /// measured.
+        /// The time at which the controller began waiting for the broker's next heartbeat. The gap between heartbeats
+        /// is measured from this time.
         var silentSince: Instant?
-        /// The recent peak of the gaps between heartbeats, if the configured session is too short for it; else zero.
+        /// The longest recent gap between a slow broker's heartbeats, used to extend its session timeout. Zero if the
+        /// configured timeout is long enough.
         var slowGap = Duration.zero
 
         /// The broker's effective session timeout. It is extended to twice the recent heartbeat gap for a slow broker.
@@ -39,7 +42,7 @@ struct BrokerHeartbeatManager: Sendable {
             max(session, min(slowGap * 2, BrokerHeartbeatManager.sessionMax))
         }
 
-        /// True if the broker is fenced when `deadline` passes.
+        /// Whether the controller will fence the broker once its heartbeat deadline passes.
         var canExpire: Bool { !isFenced && (delayedResponses == 0 || isConnectionLost) }
 
         /// Records the time between two heartbeats. A gap longer than the session timeout extends the session, and each
@@ -58,7 +61,8 @@ struct BrokerHeartbeatManager: Sendable {
 
     func heartbeatState(of broker: BrokerID) -> BrokerHeartbeatState? { heartbeatStates[broker] }
 
-    /// Tracks a new or changed registration. Also called for every registration when this controller becomes active.
+    /// Updates the heartbeat state for a new or changed broker registration. Also called for every registration when
+    /// this controller becomes active.
     ///
     /// - Parameter offset: The metadata log offset of the change.
     mutating func registered(
@@ -95,7 +99,8 @@ struct BrokerHeartbeatManager: Sendable {
         heartbeatStates[broker]?.delayedResponses += 1
     }
 
-    /// Restarts the session, because the broker could not send a heartbeat before it had the response.
+    /// Restarts a broker's session timeout after a delayed heartbeat response is sent. The broker could not send
+    /// another heartbeat while it waited for that response.
     mutating func delayedResponseSent(to broker: BrokerID, at now: Instant) {
         guard var heartbeatState = heartbeatStates[broker], heartbeatState.delayedResponses > 0
         else { return }
@@ -115,8 +120,8 @@ struct BrokerHeartbeatManager: Sendable {
         }
     }
 
-    /// Shortens the deadline because the broker's heartbeat connection was lost. The broker must send a heartbeat on a
-    /// new connection before `deadline`.
+    /// Shortens a broker's session deadline because its heartbeat connection was lost. The broker must send a heartbeat
+    /// on a new connection before `deadline`.
     mutating func connectionLost(by broker: BrokerID, deadline: Instant) {
         guard var heartbeatState = heartbeatStates[broker] else { return }
         heartbeatState.isConnectionLost = true
@@ -128,8 +133,8 @@ struct BrokerHeartbeatManager: Sendable {
         heartbeatStates[broker]?.shutdownOffset = offset
     }
 
-    /// Extends all deadlines to at least `deadline`. Used when this process was paused or brokers may not have
-    /// discovered this controller yet.
+    /// Extends the session deadlines of all brokers to at least `deadline`. Used when this process was paused or
+    /// brokers may not have discovered this controller yet.
     mutating func extendDeadlines(until deadline: Instant) {
         for (broker, heartbeatState) in heartbeatStates where heartbeatState.deadline < deadline {
             heartbeatStates[broker]?.deadline = deadline
@@ -146,7 +151,7 @@ struct BrokerHeartbeatManager: Sendable {
         return now < lastHeartbeat + heartbeatState.session
     }
 
-    /// The earliest deadline of any unfenced broker.
+    /// The earliest session deadline of any unfenced broker.
     var nextDeadline: Instant? {
         heartbeatStates.values.filter(\.canExpire).map(\.deadline).min()
     }

@@ -60,9 +60,10 @@ extension Controller {
         return ControllerResult(records, removed)
     }
 
-    /// The limit on the number of filters in a DeleteAcls request multiplied by the number of ACLs.
+    /// The maximum number of comparisons for one DeleteAcls request, computed as its filter count times the ACL count.
     static let aclComparisonsMax = 20_000_000
-    /// The limit on the matches of all filters in a DeleteAcls request. The response lists each match.
+    /// The maximum total number of ACLs that the filters of one DeleteAcls request may match. The response lists each
+    /// match.
     static let aclMatchesMax = 100_000
 
     private func checkCount(_ records: [MetadataRecord]) throws(ControllerError) {

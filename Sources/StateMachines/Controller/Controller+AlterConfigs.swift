@@ -169,10 +169,12 @@ extension Controller {
 // MARK: - Checks
 
 extension Controller {
-    /// The limit of dynamic configs of one broker or of the cluster default, which accept unknown keys.
+    /// The maximum number of dynamic configs for one broker or for the cluster-wide default. These resources need a
+    /// limit because they accept unknown keys.
     static let configsPerResourceMax = 1_000
 
-    /// Validates the resource's resulting configs. Only the keys in `touched` must be dynamically updatable.
+    /// Validates the configs that a resource would have after an alteration. Only the keys in `touched` must be
+    /// dynamically updatable.
     private func check(
         _ wanted: [String: String], _ touched: [String], of resource: ConfigResource
     ) throws(ControllerError) -> [String: String] {

@@ -8,7 +8,7 @@ public struct ISRChangeRequest: Sendable {
     public var leaderEpoch: LeaderEpoch
     public var partitionEpoch: PartitionEpoch
     /// The new ISR. Each member has the broker epoch known to the leader, or `.none` if that is unknown (KIP-903). An
-    /// ISR that omits the leader requests a handover to the first member that can lead.
+    /// ISR that omits the leader requests a leadership transfer to the first member that can lead.
     public var isr: [(broker: BrokerID, epoch: BrokerEpoch)]
     /// The leader recovery state as on the wire: 0 for recovered, 1 for recovering.
     public var recoveryState: Int8

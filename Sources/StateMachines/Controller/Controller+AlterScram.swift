@@ -6,7 +6,7 @@ public import Model
 /// A change to one SCRAM credential (KIP-554).
 public enum ScramAlteration: Sendable {
     case remove(ScramCredentialKey)
-    /// Sets a credential. The record holds the keys derived from the password.
+    /// Sets a SCRAM credential. The metadata record contains the keys derived from the password.
     case set(UserScramCredentialRecord)
 
     var key: ScramCredentialKey {
@@ -29,7 +29,7 @@ public enum ScramAlteration: Sendable {
 }
 
 extension Controller {
-    /// The maximum salt length in bytes. Clients generate about 20.
+    /// The maximum length of a SCRAM salt in bytes. Clients generate salts of about 20 bytes.
     static let saltCountMax = 1024
 
     /// Handles AlterUserScramCredentials. The changes for one user apply atomically. The response lists each user once,

@@ -3,7 +3,8 @@ internal import Metadata
 
 /// Atomicity of controller operations: the records of one operation take effect together or not at all.
 extension Controller {
-    /// The maximum number of records per operation. Without metadata transactions, they must fit in one batch.
+    /// The maximum number of metadata records per controller operation. Without metadata transactions, they must fit in
+    /// one batch.
     var recordsMax: Int {
         image.metadataVersion.hasTransactions
             ? ControllerSettings.recordsMax : ControllerSettings.batchRecordsMax

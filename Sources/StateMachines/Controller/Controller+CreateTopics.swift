@@ -86,7 +86,8 @@ extension Controller {
     static let tooManyPartitions = ControllerError(
         .policyViolation, "Excessively large number of partitions per request.")
 
-    /// The number of partitions that one request may have placed, including those of topics that fail afterwards.
+    /// The maximum number of partitions for which one request may compute a replica placement. Partitions of topics
+    /// that later fail validation count too.
     static let placementsMax = 2 * ControllerSettings.recordsMax
 
     static let quotaExceeded = ControllerError(

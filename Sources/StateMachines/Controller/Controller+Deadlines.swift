@@ -4,7 +4,7 @@ public import Model
 
 /// The controller's timer-driven tasks.
 extension Controller {
-    /// The outcome of a timer-driven task, for the driver to report.
+    /// The outcome of one of the controller's timer tasks, such as fencing a broker. The caller reports it.
     public enum TimerTaskOutcome: Hashable, Sendable {
         /// No task was due, or the task changed nothing.
         case nothing
@@ -53,8 +53,8 @@ extension Controller {
         return ControllerResult([], .nothing)
     }
 
-    /// Extends the broker deadlines by `activationGrace` if the timer fired late. This process may have been paused,
-    /// and unread heartbeats may be waiting in its sockets.
+    /// Extends the brokers' session deadlines by `activationGrace` if the controller's timer fired late. This process
+    /// may have been paused, and unread heartbeats may be waiting in its sockets.
     private mutating func extendDeadlinesAfterStall(now: Instant) {
         guard let due = active?.liveness.nextDeadline else { return }
         guard now - due > settings.stallTolerance else { return }

@@ -21,7 +21,8 @@ public struct TopicDeletionResult: Sendable {
         self.error = error
     }
 
-    /// Replaces a success with `error`, for use when the commit is not confirmed in time. An existing error is kept.
+    /// Replaces a successful result with `error`. Used when the metadata records are not committed in time. An existing
+    /// error is kept.
     public func replacingSuccess(with error: ControllerError) -> TopicDeletionResult {
         TopicDeletionResult(name: name, id: id, error: self.error ?? error)
     }
@@ -59,7 +60,8 @@ extension Controller {
         }
     }
 
-    /// Returns the authorization failure, if any. It reveals neither the name for a topic id nor whether a name exists.
+    /// Returns the error result if the client is not authorized to delete the topic. The result reveals neither the
+    /// topic's name (for a request by id) nor whether the topic exists.
     private func authorizationFailure(
         of reference: TopicSelector, _ isAllowed: (Identifier) -> Bool
     ) -> TopicDeletionResult? {

@@ -11,7 +11,8 @@ public struct BrokerHeartbeat: Sendable {
     public var wantsFence: Bool
     public var wantsShutdown: Bool
     public var offlineDirectories: [DirectoryID]
-    /// The cordoned directories, or nil if the broker's version does not report them.
+    /// The log directories that accept no new replicas (cordoned, KIP-1066), or nil if the broker's version does not
+    /// report them.
     public var cordonedDirectories: [DirectoryID]?
 
     public init(
@@ -76,7 +77,8 @@ extension Controller {
         return ControllerResult(draft.records, reply)
     }
 
-    /// Shortens a broker's deadline because the connection that carried its last heartbeat was lost (decision 0004).
+    /// Shortens a broker's session deadline because the connection that carried its last heartbeat was lost (decision
+    /// 0004).
     ///
     /// - Parameter wasClosed: Whether the broker's host closed the connection, which means that the process exited or
     ///   closed the socket. Otherwise a middlebox may have broken only this side, and the broker may keep acting as
@@ -91,8 +93,9 @@ extension Controller {
         active?.liveness.connectionLost(by: broker, deadline: deadline)
     }
 
-    /// Shortens the deadline of the broker that shares a process with the previous active controller. Call this after a
-    /// failover caused by a lost connection to that process. It is treated like a lost heartbeat connection.
+    /// Shortens the session deadline of the broker that runs in the same process as the previous active controller.
+    /// Call this after a failover that was caused by a lost connection to that process. The controller treats the loss
+    /// like a lost heartbeat connection.
     ///
     /// The grace period runs from the connection loss, but the broker also gets time to discover the new controller.
     ///
@@ -105,26 +108,26 @@ extension Controller {
         active?.liveness.connectionLost(by: predecessor, deadline: deadline)
     }
 
-    /// Extends all broker deadlines after a failover caused by a resignation. The previous controller responded to
-    /// heartbeats until it resigned, and no timeout preceded this election. A broker that has not discovered the new
-    /// controller may therefore still hold the lease from its last heartbeat response.
+    /// Extends all brokers' session deadlines after the previous active controller resigned. That controller responded
+    /// to heartbeats until it resigned, so a broker may still hold a leadership lease that it granted.
     public mutating func previousControllerResigned(at resignation: Instant) {
         active?.liveness.extendDeadlines(until: resignation + settings.brokerLease)
     }
 
-    /// Suspends the broker's session while the response to its heartbeat waits for a commit. A slow quorum must not
-    /// count as silence of the broker. Each call needs a call of `delayedHeartbeatResponseSent`.
+    /// Suspends the broker's session timeout while its heartbeat response waits for a metadata commit, so that a slow
+    /// quorum does not get the broker fenced. Pair each call with `delayedHeartbeatResponseSent`.
     public mutating func heartbeatResponseDelayed(to broker: BrokerID) {
         active?.liveness.responseDelayed(to: broker)
     }
 
-    /// Resumes the session that `heartbeatResponseDelayed` suspended.
+    /// Resumes the broker's session timeout, which `heartbeatResponseDelayed` suspended.
     public mutating func delayedHeartbeatResponseSent(to broker: BrokerID, now: Instant) {
         active?.liveness.delayedResponseSent(to: broker, at: now)
     }
 
-    /// Extends the activation grace period on a slow network. The first commit of a term takes two round trips, and a
-    /// broker needs up to three times as long to connect, authenticate and send a heartbeat.
+    /// Gives brokers more time for their first heartbeat to a new controller if the network is slow. The first commit
+    /// of a term takes two round trips, and a broker needs up to three times as long to connect, authenticate and send
+    /// a heartbeat.
     ///
     /// - Parameter duration: The time from the election of this controller to its first commit.
     public mutating func recordActivationLatency(_ duration: Duration, now: Instant) {
@@ -161,7 +164,8 @@ extension Controller {
         return leadsAnyPartition(broker.id) ? .shuttingDown : .stopping
     }
 
-    /// Returns whether the broker leads no partition and all other active brokers have replayed the leader changes.
+    /// Returns whether a broker may complete its controlled shutdown. It must lead no partition, and all other active
+    /// brokers must have replayed the leader changes.
     private func canShutDown(_ broker: BrokerRegistration) -> Bool {
         guard !leadsAnyPartition(broker.id) else { return false }
         guard let liveness = active?.liveness else { return false }

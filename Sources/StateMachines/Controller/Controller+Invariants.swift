@@ -12,8 +12,9 @@ public struct ValidatedMetadataRecords: Sendable {
 /// Invariant checks on everything that the active controller writes. A violation can lose data, so the checks also run
 /// in release builds.
 extension Controller {
-    /// Validates records before they are appended. A violation is a bug, but this method throws instead of trapping:
-    /// the next controller would receive the same request, or replay the same records, and crash too.
+    /// Checks metadata records against the invariants before they are appended. A violation is a bug, but this method
+    /// throws instead of trapping. After a crash, the next controller would receive the same request, or replay the
+    /// same records, and crash too.
     public func check(_ records: [MetadataRecord]) throws(ControllerError)
         -> ValidatedMetadataRecords
     {

@@ -6,7 +6,7 @@ public import Model
 public struct BrokerRegistrationParams: Sendable {
     public var broker: BrokerID
     public var clusterID: String
-    /// An id that is unique to each run of the broker process.
+    /// The incarnation id, which changes each time the broker process starts.
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
     public var features: [FeatureRange]
@@ -73,8 +73,8 @@ extension Controller {
     /// shutdown, the broker is only fenced. After a kill, it also loses its leader eligibility for topics that
     /// acknowledge before fsync. If the registration lacks the previous broker epoch, the shutdown counts as unclean.
     ///
-    /// A broker withdraws its stored registration before it requests a controlled shutdown, so it then reports a
-    /// previous epoch only if the shutdown completed.
+    /// A broker withdraws its stored registration before it requests a controlled shutdown. After the restart, it
+    /// reports a previous epoch only if that shutdown completed.
     private func handlePreviousIncarnation(
         _ known: BrokerRegistration, _ request: BrokerRegistrationParams,
         in draft: inout MetadataDraft

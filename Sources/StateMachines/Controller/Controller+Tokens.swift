@@ -5,7 +5,7 @@ public import Model
 
 /// A request to create a delegation token (KIP-48, KIP-373). Principals have the form `User:ann`.
 public struct NewDelegationToken: Sendable {
-    /// The token id. The caller generates and signs it.
+    /// The delegation token's id, which the caller generates and signs.
     public let id: Identifier
     /// The principal whose permissions the token carries.
     public let owner: Identifier
@@ -30,13 +30,14 @@ public struct NewDelegationToken: Sendable {
 /// Delegation tokens, which let a service act for a user for a limited time without the user's credentials (KIP-48,
 /// KIP-900).
 extension Controller {
-    /// The maximum total bytes of the principal names in a token, which must fit in one record.
+    /// The maximum total size in bytes of a delegation token's principal names. The token must fit in one metadata
+    /// record.
     static let tokenNamesMax = 32 << 10
-    /// The maximum number of tokens per requester. Any authenticated user may create tokens, and every node keeps all
-    /// of them in memory.
+    /// The maximum number of delegation tokens per requester. Any authenticated user may create tokens, and every node
+    /// keeps all of them in memory.
     static let tokensOfRequesterMax = 10_000
 
-    /// Creates a token, which expires unless it is renewed in time.
+    /// Creates a delegation token, which expires unless it is renewed in time.
     public func createToken(
         _ token: NewDelegationToken, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<DelegationTokenRecord> {
@@ -61,7 +62,8 @@ extension Controller {
         return ControllerResult([.delegationToken(record)], record)
     }
 
-    /// Renews a token for `period`, or for `delegation.token.expiry.time.ms` if it is nil. Returns the new expiry time.
+    /// Renews a delegation token for `period`, or for `delegation.token.expiry.time.ms` if it is nil. Returns the new
+    /// expiry time.
     public func renewToken(
         _ id: Identifier?, by principal: Identifier, for period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
@@ -69,7 +71,8 @@ extension Controller {
         return extendExpiry(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)
     }
 
-    /// Sets a token to expire after `period`, or removes it immediately if `period` is nil. Returns the expiry time.
+    /// Sets a delegation token to expire after `period`, or removes it immediately if `period` is nil. Returns the
+    /// expiry time.
     public func expireToken(
         _ id: Identifier?, by principal: Identifier, after period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
@@ -78,7 +81,7 @@ extension Controller {
         return ControllerResult([Self.removalRecord(of: token)], now)
     }
 
-    /// Removes expired tokens.
+    /// Removes expired delegation tokens.
     mutating func removeExpiredTokens(
         now: Instant, date: Timestamp
     ) -> ControllerResult<TimerTaskOutcome> {
@@ -109,7 +112,8 @@ extension Controller {
         }
     }
 
-    /// Returns the token with that id. Throws if it is unknown or expired, or if `principal` may not renew it.
+    /// Returns the delegation token with the given id. Throws if it is unknown or expired, or if `principal` may not
+    /// renew it.
     private func renewableToken(
         _ id: Identifier?, of principal: Identifier, at now: Timestamp
     ) throws(ControllerError) -> DelegationTokenRecord {
@@ -150,7 +154,7 @@ extension ControllerSettings {
     /// Whether the secret key for signing delegation tokens is configured.
     var hasTokens: Bool { broker.text("delegation.token.secret.key")?.isEmpty == false }
 
-    /// The interval between scans for expired tokens.
+    /// The interval between scans for expired delegation tokens.
     var tokenCheckInterval: Duration {
         broker.duration("delegation.token.expiry.check.interval.ms")
     }

@@ -89,7 +89,8 @@ extension Controller {
 // MARK: - Node support
 
 extension Controller {
-    /// Returns a message naming the first node that does not support the level, or nil if all nodes support it.
+    /// Returns an error message that identifies the first node that does not support the feature level, or nil if all
+    /// nodes support it.
     private func reasonNotSupported(_ update: FeatureUpdate, _ quorum: QuorumMembership) -> String?
     {
         let own = BootstrapRecords.finalizable.first { $0.name == update.feature }

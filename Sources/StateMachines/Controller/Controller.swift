@@ -27,7 +27,7 @@ public struct Controller: Sendable {
     private(set) var broker: BrokerSettings
     private(set) var defaults: TopicDefaults
     var random: PRNG
-    /// The replayed state of the committed log.
+    /// The loader that replays the committed records of the metadata log into an image.
     private var log = MetadataBatchLoader()
 
     /// Creates a standby controller.
@@ -55,7 +55,8 @@ public struct Controller: Sendable {
     /// The image at the high watermark, which is safe to expose to clients.
     public var committedImage: MetadataImage { log.published }
 
-    /// The last uncommitted offset on which a new operation would depend, or nil if everything is committed.
+    /// The offset of the last uncommitted metadata record, or nil if all records are committed. The result of a new
+    /// operation depends on the records up to this offset.
     public var lastPendingOffset: Offset? { active?.lastPending }
 
     /// A working copy of the latest metadata image, in which an operation collects its records.
@@ -65,8 +66,8 @@ public struct Controller: Sendable {
 // MARK: - The committed log
 
 extension Controller {
-    /// Replays committed records, whichever controller wrote them. `records` is empty for a batch of control records,
-    /// which only advances the position.
+    /// Replays committed metadata records, regardless of which controller wrote them. For a control batch, `records` is
+    /// empty and only the log position advances.
     public mutating func replayCommitted(
         _ records: [MetadataRecord], endingAt position: MetadataPosition
     ) throws(MetadataReplayError) {
@@ -128,8 +129,8 @@ extension Controller {
         return draft.records
     }
 
-    /// Applies records that were appended to the log, ending at `position`, to the uncommitted image. No other records
-    /// may have been applied since these were validated.
+    /// Applies newly appended metadata records to the uncommitted image. The records end at `position`. No other
+    /// records may have been applied since these were validated.
     public mutating func applyAppendedRecords(
         _ decision: ValidatedMetadataRecords, endingAt position: MetadataPosition, now: Instant
     ) {

@@ -18,7 +18,8 @@ struct ControllerTimers: Sendable {
         tokens = settings.hasTokens ? now + settings.tokenCheckInterval : nil
     }
 
-    /// Postpones the no-op record, because any other record serves equally well to measure metadata lag.
+    /// Postpones the next no-op record after other metadata records were written. No-op records are needed only to
+    /// measure metadata lag while the log is idle.
     mutating func recordsWritten(at now: Instant, _ settings: ControllerSettings) {
         noOp = settings.noOpInterval.map { now + $0 }
     }

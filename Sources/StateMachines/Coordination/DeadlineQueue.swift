@@ -1,6 +1,6 @@
 public import Model
 
-/// A min-heap of deadlines for a state machine, which has no timers of its own and reports its next one to its driver.
+/// A min-heap of deadlines. State machines use it in place of timers, and report the earliest deadline to their caller.
 ///
 /// Entries are never cancelled. To extend a deadline, the owner stores the new time with the subject. When the old
 /// entry fires, the owner sees that it is outdated and adds one for the new time. A heartbeat therefore costs one store

@@ -11,7 +11,7 @@ extension GroupCoordinatorShard {
             || offsets.has(group)
     }
 
-    /// Throws GROUP_MAX_SIZE_REACHED if the shard may not create another group.
+    /// Throws GROUP_MAX_SIZE_REACHED if this coordinator shard has reached its maximum number of groups.
     func checkGroupLimit() throws(GroupRequestError) {
         guard groupCount < groupsMax else {
             throw GroupRequestError(

@@ -103,7 +103,7 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Removes a classic group that was created for a join that never succeeded and that has no offsets.
+    /// Removes a classic group if no member has ever joined it successfully and it has no offsets.
     mutating func removeIfUnused(_ groupID: Identifier) {
         guard let group = classic[groupID], group.phase == .empty, group.generation == 0,
             group.protocolType == nil, group.pendingJoins.isEmpty,

@@ -93,15 +93,16 @@ extension GroupCoordinatorShard {
 
     /// The minimum heartbeat interval for a member that waits for other members to revoke partitions.
     static let shortenedIntervalMin = Duration.milliseconds(250)
-    /// The time that each group member adds to the shortened heartbeat interval. It limits a group to 1,000 such
+    /// The amount per group member by which the shortened heartbeat interval grows. This limits a group to 1,000 such
     /// heartbeats per second.
     private static let shortenedIntervalPerMember = Duration.milliseconds(1)
 
-    /// A margin added to the time until the next target assignment, so that the heartbeat arrives after it.
+    /// A margin added to a waiting member's heartbeat interval, so that its next heartbeat arrives after the target
+    /// assignment is computed.
     static let assignmentDelayMargin = Duration.milliseconds(50)
 
-    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and
-    /// reconciles the member one step toward its target. Returns the reconciled member.
+    /// Writes the member's updated metadata and reconciles the member one step toward its target assignment. The group
+    /// epoch is bumped if the update affects the assignment. Returns the reconciled member.
     mutating func updateAndReconcile(
         _ member: ConsumerMember, owned: PartitionSet?, isReplaced: Bool,
         _ draft: inout ConsumerGroupDraft, _ context: inout GroupEventContext
@@ -156,9 +157,9 @@ extension GroupCoordinatorShard {
         return ConsumerGroupDraft(ConsumerGroup(id: id))
     }
 
-    /// Validates the member's ID, instance ID and epoch. Returns true if it replaces a static member, whose state
-    /// `draft` then transfers. The replaced member must have left temporarily or use the classic protocol, in which
-    /// static members do not announce that they leave.
+    /// Validates the member's ID, instance ID and epoch. Returns true if the member replaces a static member, in which
+    /// case the old member's state is transferred to it in `draft`. The old member must have left temporarily, or use
+    /// the classic protocol, whose static members send no LeaveGroup.
     private func validateMember(
         _ id: Identifier, _ request: ConsumerHeartbeat, _ draft: inout ConsumerGroupDraft,
         _ context: GroupEventContext

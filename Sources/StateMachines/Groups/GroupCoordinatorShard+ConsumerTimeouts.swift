@@ -12,7 +12,8 @@ extension GroupCoordinatorShard {
         member.classic?.sessionTimeout ?? timings(of: group).sessionTimeout
     }
 
-    /// Renews the member's session. Starts its rebalance timeout if it must revoke partitions, or else cancels it.
+    /// Renews the member's session. Starts the rebalance timeout if the member must revoke partitions, and cancels that
+    /// timeout otherwise.
     mutating func updateTimeouts(
         of member: ConsumerMember, in group: Identifier, _ context: inout GroupEventContext
     ) {
@@ -87,8 +88,8 @@ extension GroupCoordinatorShard {
         context.write(draft.records)
     }
 
-    /// Starts session and rebalance timeouts after the partition is loaded, resolves regex subscriptions, and computes
-    /// any pending target assignments.
+    /// Starts session and rebalance timeouts after the `__consumer_offsets` partition is loaded, resolves regex
+    /// subscriptions, and computes any pending target assignments.
     mutating func consumersLoaded(_ context: inout GroupEventContext) {
         for id in consumers.ids {
             for member in consumers.groups[id]?.sortedMembers ?? [] {

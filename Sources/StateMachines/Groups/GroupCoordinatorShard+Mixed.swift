@@ -221,8 +221,8 @@ extension ConsumerGroup {
 }
 
 extension JoinReply {
-    /// Creates the response for a classic member of a consumer group. It names no leader, so the member sends SyncGroup
-    /// next without computing an assignment.
+    /// Creates the JoinGroup response for a classic member of a consumer group. The response specifies no group leader,
+    /// so the member sends SyncGroup next without computing an assignment.
     fileprivate init(_ member: ConsumerMember) {
         self.init()
         generation = member.epoch

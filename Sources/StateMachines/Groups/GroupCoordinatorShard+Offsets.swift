@@ -23,7 +23,8 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Validates each offset of a commit. Returns an error code for each, and the records for the accepted ones.
+    /// Validates each offset of an offset commit request. Returns an error code for each, and the records for the
+    /// accepted ones.
     static func validateOffsets(
         _ request: OffsetCommit, _ context: GroupEventContext
     ) -> (codes: [ErrorCode], records: [GroupRecord]) {
@@ -60,8 +61,8 @@ extension GroupCoordinatorShard {
     }
 
     /// Validates the committer's membership and returns the error, or nil if the commit is allowed. A non-member may
-    /// commit to a group that does not exist, which then only stores offsets. The empty group ID is allowed because old
-    /// consumers without a group commit to it.
+    /// commit to a group that does not exist, which then only stores offsets. An empty string is allowed as the group
+    /// ID, because old consumers without a group commit to it.
     private func validationError(of request: OffsetCommit) -> ErrorCode? {
         if let group = classic[request.groupID] {
             return group.validationError(ofCommit: request.memberIdentity)
@@ -194,7 +195,8 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Returns the time from which an offset's retention period runs, or nil while the offset is in use.
+    /// Returns the start of a committed offset's retention period, or nil if the offset cannot expire because it is in
+    /// use.
     private func retentionStart(
         _ group: Identifier, _ topic: Identifier, _ value: CommittedOffset
     ) -> Timestamp? {
@@ -239,7 +241,8 @@ extension GroupCoordinatorShard {
         max(1, min(batchMax, batchBytes / (group.utf8.count + recordOverhead)))
     }
 
-    /// Writes records for which no request is waiting, in batches of at most `batchMax`.
+    /// Writes records that no client request is waiting for, such as tombstones of expired offsets, in batches of at
+    /// most `batchMax`.
     func write(_ records: [GroupRecord], _ context: inout GroupEventContext) {
         var rest = records[...]
         while let first = rest.first {

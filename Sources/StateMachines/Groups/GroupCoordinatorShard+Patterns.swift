@@ -23,7 +23,8 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Returns the patterns that the driver must resolve for a group, each with the hosts of its subscribers.
+    /// Returns a group's regex subscriptions that must be matched against topic names, each with the hosts of its
+    /// subscribers.
     public func patterns(of group: Identifier) -> [(pattern: Identifier, hosts: Set<Identifier>)] {
         var hosts: [Identifier: Set<Identifier>] = [:]
         for member in (consumers.groups[group]?.members ?? [:]).values {
@@ -34,7 +35,7 @@ extension GroupCoordinatorShard {
         return hosts.sorted { $0.key < $1.key }.map { (pattern: $0.key, hosts: $0.value) }
     }
 
-    /// Returns true if the group already has a stored resolution of the pattern.
+    /// Returns true if the group has already stored the topics that match the regex.
     public func hasResolved(_ pattern: Identifier, in group: Identifier) -> Bool {
         consumers.groups[group]?.patterns[pattern] != nil
     }

@@ -62,8 +62,8 @@ extension GroupCoordinatorShard {
         if let needed { context.write([needed.record], then: .shareStates(needed.task)) }
     }
 
-    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and moves the
-    /// member to its target assignment. Returns the updated member.
+    /// Writes the member's updated metadata and moves the member to its target assignment. The group epoch is bumped if
+    /// the update affects the assignment. Returns the updated member.
     private mutating func updateAndReconcile(
         _ member: ShareMember, _ draft: inout ShareGroupDraft, _ context: inout GroupEventContext
     ) -> ShareMember {
@@ -83,7 +83,7 @@ extension GroupCoordinatorShard {
         return next
     }
 
-    /// Returns the share group with this ID, or a new one if none exists and `time` is set.
+    /// Returns the share group with this ID. If the group does not exist, creates it unless `time` is nil.
     ///
     /// - Parameter time: The current time, or nil if the request may not create a group.
     func shareGroup(
@@ -192,7 +192,8 @@ extension GroupCoordinatorShard {
         context.write(draft.records)
     }
 
-    /// Starts member sessions after the partition is loaded, and computes any pending target assignments.
+    /// Starts member sessions after the `__consumer_offsets` partition is loaded, and computes any pending target
+    /// assignments.
     mutating func sharesLoaded(_ context: inout GroupEventContext) {
         for id in shares.ids {
             for member in shares.groups[id]?.sortedMembers ?? [] {

@@ -84,8 +84,9 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Returns the group if its offsets may be changed; otherwise sends an error response and returns nil. While a
-    /// share coordinator request for the group is in flight, the error is the retriable COORDINATOR_LOAD_IN_PROGRESS.
+    /// Returns the share group if its start offsets may be changed. Otherwise sends an error response and returns nil.
+    /// While a share coordinator request for the group is in flight, the error is the retriable
+    /// COORDINATOR_LOAD_IN_PROGRESS.
     private func emptyShareGroup(
         _ id: Identifier, mayCreate: Bool, _ ticket: RequestTicket,
         _ context: inout GroupEventContext
@@ -131,7 +132,8 @@ extension GroupCoordinatorShard {
 }
 
 extension ShareGroup {
-    /// Returns the topic's partitions that may have share state. While a deletion is incomplete, that is all of them.
+    /// Returns the topic's partitions that may have share state. While the topic's share state is being deleted,
+    /// returns all of its partitions.
     fileprivate func partitionsWithState(of topic: TopicImage) -> [Int32] {
         if let known = states.initialized.byTopic[topic.id] { return known }
         return states.deleting.contains(topic.id) ? Array(0..<Int32(topic.partitionCount)) : []

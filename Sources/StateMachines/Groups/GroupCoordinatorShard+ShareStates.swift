@@ -8,8 +8,8 @@ public import Model
 ///
 /// Each change is logged before it is sent, so that after a failover the new coordinator knows which state may exist.
 extension GroupCoordinatorShard {
-    /// Returns the record and task that initialize the missing share state for `topics`. Returns nil if every partition
-    /// is initialized or has a request in flight.
+    /// Returns the log record and the share coordinator request that initialize the missing share state for `topics`.
+    /// Returns nil if every partition is initialized or has a request in flight.
     mutating func initialize(
         topics: [Identifier], of group: ShareGroup, _ context: GroupEventContext
     ) -> (record: GroupRecord, task: ShareStateTask)? {
@@ -104,9 +104,9 @@ extension GroupCoordinatorShard {
         }
     }
 
-    /// Deletes leftover state that fenced an initialization. An earlier group with the same ID may have left state with
-    /// a higher epoch. The deletion is skipped if another request is in flight or the partition has been initialized
-    /// since. The next heartbeat initializes the state again.
+    /// Deletes old share state whose higher state epoch caused an initialization request to be fenced. An earlier group
+    /// with the same ID may have left this state behind. The deletion is skipped if another request is in flight or the
+    /// partition has been initialized since. The next heartbeat initializes the state again.
     private mutating func deleteFenced(
         _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ group: ShareGroup,
         _ context: inout GroupEventContext
@@ -177,7 +177,7 @@ extension GroupCoordinatorShard {
 }
 
 extension ShareStatePartitionMetadata {
-    /// Returns the state partition metadata after applying the outcome of a task.
+    /// Returns the state partition metadata after applying the result of a share coordinator request.
     fileprivate func applyingOutcome(
         by task: ShareStateTask, _ failures: [PartitionKey: ErrorCode]
     ) -> ShareStatePartitionMetadata {

@@ -59,8 +59,8 @@ extension GroupCoordinatorShard {
         context.reply(ticket, .streams(reply), afterWriting: draft.records)
     }
 
-    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and
-    /// reconciles the member one step toward its target. Returns the reconciled member.
+    /// Writes the member's updated metadata and reconciles the member one step toward its target assignment. The group
+    /// epoch is bumped if the update affects the assignment. Returns the reconciled member.
     private mutating func updateAndReconcile(
         _ member: StreamsMember, _ request: StreamsHeartbeat, _ plan: ConfiguredTopology,
         isReplaced: Bool, hasTopology: Bool, _ draft: inout StreamsGroupDraft,
@@ -114,8 +114,8 @@ extension GroupCoordinatorShard {
         return StreamsGroupDraft(StreamsGroup(id: id))
     }
 
-    /// Validates the member's ID, instance ID and epoch. Returns true if it replaces a static member that left
-    /// temporarily, whose state `draft` then transfers.
+    /// Validates the member's ID, instance ID and epoch. Returns true if the member replaces a static member that left
+    /// temporarily. The old member's state is then transferred to it in `draft`.
     private func validateMember(
         _ request: StreamsHeartbeat, _ draft: inout StreamsGroupDraft, _ context: GroupEventContext
     ) throws(GroupRequestError) -> Bool {

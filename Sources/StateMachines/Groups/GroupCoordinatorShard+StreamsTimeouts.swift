@@ -22,7 +22,8 @@ extension GroupCoordinatorShard {
         context.setTimer(.streamsTarget(group: group), at: context.now + delay)
     }
 
-    /// Renews the member's session. Starts its rebalance timeout if it must revoke tasks, or else cancels it.
+    /// Renews the member's session. Starts the rebalance timeout if the member must revoke tasks, and cancels that
+    /// timeout otherwise.
     mutating func updateTimeouts(
         of member: StreamsMember, inStreams group: Identifier, _ context: inout GroupEventContext
     ) {
@@ -75,8 +76,8 @@ extension GroupCoordinatorShard {
         context.write(draft.records)
     }
 
-    /// Starts session and rebalance timeouts after the partition is loaded, and computes any pending target
-    /// assignments.
+    /// Starts session and rebalance timeouts after the `__consumer_offsets` partition is loaded, and computes any
+    /// pending target assignments.
     mutating func streamsLoaded(_ context: inout GroupEventContext) {
         streams.loaded()
         for id in streams.ids {

@@ -23,8 +23,8 @@ extension GroupCoordinatorShard {
         return TargetAssignmentTask(group, plan, assignmentConfig, number: number)
     }
 
-    /// Cancels a target assignment computation that the driver had no capacity to run. The next heartbeat of a member
-    /// requests it again.
+    /// Cancels a background target assignment computation that could not start for lack of capacity. The next heartbeat
+    /// of a member requests it again.
     public mutating func cancelTargetTask(_ task: TargetAssignmentTask) {
         // A group ID belongs to only one group type, so at most one of these calls has an effect.
         _ = consumers.inFlightTargets.end(task.group, task.number)

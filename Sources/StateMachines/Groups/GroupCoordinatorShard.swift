@@ -36,7 +36,8 @@ public struct GroupCoordinatorShard: Sendable {
 
     // MARK: Loading and replay
 
-    /// Replays a record while the partition loads. `transaction` is the producer ID if the record is transactional.
+    /// Replays one record while the coordinator loads its partition. `transaction` is the producer ID if the record is
+    /// transactional.
     public mutating func load(_ record: GroupRecord, in transaction: ProducerID? = nil) {
         switch record {
         case .classicGroup(let key, let value):
@@ -45,7 +46,7 @@ public struct GroupCoordinatorShard: Sendable {
         }
     }
 
-    /// Replays records that the driver has just appended for a write effect.
+    /// Updates the coordinator's state with records that were just appended to `__consumer_offsets`.
     public mutating func appended(
         _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil
     ) {
@@ -96,7 +97,7 @@ public struct GroupCoordinatorShard: Sendable {
 
     // MARK: Write completion
 
-    /// Runs the follow-up action of a write that has been committed.
+    /// Runs the completion action of a committed write, such as sending its response.
     public mutating func committed(
         _ write: GroupWriteCompletion, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -135,7 +136,7 @@ public struct GroupCoordinatorShard: Sendable {
 
     // MARK: Timers
 
-    /// The time at which the next timer expires, or nil if none is set. The driver must then call `timePassed`.
+    /// The time at which the next timer expires, or nil if none is set. The caller must call `timePassed` at that time.
     public var nextDeadline: Instant? { deadlines.next }
 
     /// Fires expired timers, stopping after the first one that writes records. The remaining timers stay due and fire

@@ -9,7 +9,7 @@ public struct TargetAssignmentTask: Sendable {
     }
 
     public let group: Identifier
-    /// Distinguishes this task from other tasks for the same group ID.
+    /// A number that distinguishes this assignment computation from others for the same group ID.
     let number: UInt64
     private let input: Input
 

@@ -40,7 +40,8 @@ public enum BootstrapRecords {
         }
     }
 
-    /// The features that can be finalized: all supported ones except the `martlet` marker.
+    /// The features that can be finalized: all supported features except `martlet`, which only identifies Martlet
+    /// nodes.
     public static var finalizable: [FeatureRange] {
         supported.filter { $0.name != FeatureName.martlet }
     }

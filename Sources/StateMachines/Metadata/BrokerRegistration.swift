@@ -5,7 +5,8 @@ public struct BrokerRegistration: Equatable, Sendable {
     public let id: BrokerID
     /// The broker epoch: the offset of the registration record. A restarted broker gets a higher one.
     public var epoch: BrokerEpoch
-    /// An id that is unique to each run of the process. It distinguishes a restart from a retried registration.
+    /// The incarnation id, which changes each time the broker process starts. It distinguishes a restart from a retried
+    /// registration.
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
     /// The feature levels that the broker supports, sorted by feature name.

@@ -12,18 +12,19 @@ public struct FeatureRange: Hashable, Sendable {
 /// Names of the features this build knows.
 public enum FeatureName {
     public static let metadataVersion = "metadata.version"
-    /// The Raft layer stores this level in control records, so it never appears in the image.
+    /// The name of the `kraft.version` feature. The Raft layer stores its level in control records, so it never appears
+    /// in the metadata image.
     public static let kraftVersion = "kraft.version"
     public static let eligibleLeaderReplicas = "eligible.leader.replicas.version"
     public static let groupVersion = "group.version"
     public static let transactionVersion = "transaction.version"
     public static let shareVersion = "share.version"
     public static let streamsVersion = "streams.version"
-    /// A marker that every Martlet node lists in its registration and that is never finalized. It lets peers expect a
-    /// heartbeat every 200 ms (docs/differences-from-kafka.md).
+    /// A feature name that identifies a node as Martlet in its registration. The feature is never finalized. It tells
+    /// peers to expect a heartbeat every 200 ms (docs/differences-from-kafka.md).
     public static let martlet = "martlet"
-    /// A marker for a Martlet broker whose static config has `log.flush.before.ack=false`. It is never finalized. Such
-    /// a broker may lose acknowledged records when it is killed.
+    /// A feature name that identifies a Martlet broker whose static config has `log.flush.before.ack=false`. It is
+    /// never finalized. Such a broker may lose acknowledged records when it is killed.
     public static let martletMemory = "martlet.memory"
 
     /// Returns the minimum levels of other features that `feature` requires at `level` (KIP-1022).
@@ -66,7 +67,7 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
 
     public var hasEligibleReplicaRecords: Bool { self >= Self.firstWithEligibleLeaderReplicas }
 
-    /// The levels that added records or fields which the previous level cannot represent.
+    /// The `metadata.version` levels that added record types or fields which the previous level cannot represent.
     private static let changedMetadata: Set<Int16> = [7, 8, 11, 13, 14, 15, 17, 23, 30]
 
     /// Returns whether a downgrade from this level to `lower` could lose metadata (KIP-778).

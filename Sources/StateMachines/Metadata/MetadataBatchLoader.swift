@@ -7,7 +7,7 @@ public import InternalRecords
 /// abort restores the image from before the transaction, which is cheap because images share structure.
 public struct MetadataBatchLoader: Sendable {
     private struct OpenTransaction: Sendable {
-        /// The image before the transaction.
+        /// The metadata image from before the open metadata transaction began.
         let before: MetadataImage
         /// The transaction's changes so far. The list is bounded because the log ends or aborts every transaction.
         var changes: [MetadataChange] = []
@@ -26,7 +26,7 @@ public struct MetadataBatchLoader: Sendable {
     /// The image to publish, which excludes any open transaction.
     public var published: MetadataImage { open?.before ?? latest }
 
-    /// Whether a transaction is open; no snapshot may be taken at such a point.
+    /// Whether a metadata transaction is open. No snapshot may be taken while one is.
     public var isInTransaction: Bool { open != nil }
 
     /// Replays one batch that ends at `position`. After an error, the replayer must not be used again.

@@ -1,6 +1,7 @@
 public import Model
 
-/// The part of the image that one record changed, as tracked by `MetadataDelta`.
+/// Identifies the resource, such as a topic or broker, that one metadata record changed. `MetadataDelta` collects these
+/// changes.
 public enum MetadataChange: Equatable, Sendable {
     /// The record did not change the image.
     case nothing

@@ -3,17 +3,18 @@ public import Model
 
 /// Delegation tokens (KIP-48). The controller and the brokers share these checks, so that they always agree.
 extension MetadataImage {
-    /// Returns the token with the given id, even if it has expired.
+    /// Returns the delegation token with the given id, even if it has expired.
     public func delegationToken(_ id: Identifier) -> DelegationTokenRecord? { delegationTokens[id] }
 
-    /// All tokens, in the order of their ids.
+    /// All delegation tokens, sorted by id.
     public var allDelegationTokens: [DelegationTokenRecord] { delegationTokens.values }
 
     public var delegationTokenCount: Int { delegationTokens.count }
 }
 
 extension DelegationTokenRecord {
-    /// Returns whether the token has expired. An expired token stays in the image until the controller's next scan.
+    /// Returns whether the delegation token has expired. An expired token stays in the image until the controller's
+    /// next scan.
     public func isExpired(at now: Timestamp) -> Bool {
         Timestamp(min(expirationTimestamp, maxTimestamp)) < now
     }

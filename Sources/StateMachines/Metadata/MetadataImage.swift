@@ -10,8 +10,8 @@ public import Model
 /// Only `apply` changes an image. The same records produce the same image on every node, and `snapshot` returns records
 /// that reproduce it.
 public struct MetadataImage: Equatable, Sendable {
-    /// The contents, boxed in a one-element array so that copying the image retains one reference. Otherwise each of
-    /// the dozen maps would retain three, and event loops would contend on those reference counts.
+    /// The image's maps, boxed in a one-element array so that copying the image retains only one reference. Without the
+    /// box, a copy would retain three references per map, and event loops would contend on the reference counts.
     private var tables = [Tables()]
 
     private struct Tables: Equatable, Sendable {
@@ -93,9 +93,9 @@ public struct MetadataImage: Equatable, Sendable {
 
 /// A point in the metadata log between two batches.
 public struct MetadataPosition: Hashable, Sendable {
-    /// The last offset applied, -1 at the start.
+    /// The offset of the last applied metadata record, or -1 if none has been applied.
     public let lastOffset: Offset
-    /// The term of the record at `lastOffset`.
+    /// The Raft term (leader epoch) of the record at `lastOffset`.
     public let term: Term
     /// The append time of the batch that contains `lastOffset`.
     public let timestamp: Timestamp

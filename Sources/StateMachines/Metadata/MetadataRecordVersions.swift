@@ -20,8 +20,8 @@ public struct MetadataRecordVersions: Hashable, Sendable {
         }
     }
 
-    /// Returns the record without the fields that this `metadata.version` cannot represent. The controller builds
-    /// records the same way at every level, and they are stripped here before any node replays them.
+    /// Returns the record without the fields that this `metadata.version` cannot represent. The controller builds the
+    /// same records for every version, and this method removes unsupported fields before any node replays them.
     public func strippingUnsupportedFields(_ record: MetadataRecord) -> MetadataRecord {
         switch record {
         case .registerBroker(var broker):

@@ -1,6 +1,6 @@
 public import Model
 
-/// A map key with a total order that, unlike Swift's hash order, is the same in every run and on every node. Maps
+/// A map key with a total order that, unlike Swift's hash order, is the same in every process and on every node. Maps
 /// iterate in this order, so nodes with equal images write identical bytes.
 public protocol OrderedKey: Equatable, Sendable {
     /// Whether `a` comes before `b`: a strict total order that agrees with `==`.

@@ -14,7 +14,7 @@ extension PartitionImage {
         case recoveringISRIsNotOne
     }
 
-    /// The first invariant this partition breaks; nil for every state a correct controller writes.
+    /// The first invariant that this partition's state violates, or nil if the state is valid.
     public var violation: InvariantViolation? {
         if let leader, !isr.contains(leader) { return .leaderOutsideISR }
         if !isr.allSatisfy(replicas.contains) { return .isrOutsideReplicas }
@@ -28,7 +28,8 @@ extension PartitionImage {
         return nil
     }
 
-    /// Compares all pairs, which is faster than a set because replica lists are short.
+    /// Returns true if a broker appears more than once. It compares all pairs, which is faster than a set for short
+    /// replica lists.
     private static func hasDuplicates(_ brokers: [BrokerID]) -> Bool {
         brokers.indices.contains { brokers[..<$0].contains(brokers[$0]) }
     }

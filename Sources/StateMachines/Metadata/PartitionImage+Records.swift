@@ -72,7 +72,7 @@ extension PartitionImage {
         self = changed
     }
 
-    /// A record that describes this partition in full.
+    /// Returns a `PartitionRecord` with this partition's complete state.
     public func record(for key: PartitionKey) -> PartitionRecord {
         var record = PartitionRecord()
         record.partitionID = key.partition

@@ -15,9 +15,9 @@ public struct PartitionImage: Hashable, Sendable {
     public var eligibleLeaderReplicas: [BrokerID] = []
     /// The last known leader, recorded when the ISR becomes empty. It is elected if the ELR is empty too (KIP-966).
     public var lastKnownELR: [BrokerID] = []
-    /// Replicas a reassignment adds; they are in `replicas` already.
+    /// The replicas that the ongoing reassignment is adding. They are already listed in `replicas`.
     public var addingReplicas: [BrokerID] = []
-    /// Replicas a reassignment removes; they are still in `replicas`.
+    /// The replicas that the ongoing reassignment is removing. They are still listed in `replicas`.
     public var removingReplicas: [BrokerID] = []
     /// The leader, or nil if the partition has none.
     public var leader: BrokerID?

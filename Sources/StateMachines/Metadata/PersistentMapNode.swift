@@ -6,7 +6,8 @@ struct PersistentMapNode<Key: OrderedKey, Value: Sendable>: Sendable {
     /// The maximum number of entries in a leaf or children in a branch. It keeps the tree shallow, while copying a path
     /// stays well under a microsecond per level.
     static var widthMax: Int { 32 }
-    /// The width below which a node borrows from a sibling, or merges with it if both fit in one node.
+    /// The minimum number of entries or children in a B+tree node. A smaller node borrows from a sibling, or merges
+    /// with it if both fit in one node.
     static var widthMin: Int { 8 }
 
     /// The keys of `values` in a leaf, or the separators between `children` in a branch.
@@ -92,7 +93,8 @@ struct PersistentMapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         return nil
     }
 
-    /// Splits a leaf. After an append, only the last key moves right, so that ascending inserts leave full nodes.
+    /// Splits a B+tree leaf. If the new key is the largest, only that key moves to the new leaf, so that ascending
+    /// inserts leave full nodes.
     private mutating func splitLeaf(appended: Bool) -> Split {
         let cut = appended ? keys.count - 1 : keys.count / 2
         var right = PersistentMapNode()

@@ -25,7 +25,7 @@ extension BrokerRegistration {
             cordonedDirectories: record.cordonedLogDirs.map(sorted))
     }
 
-    /// The record for this registration. It lists all registered directories, including offline ones.
+    /// The metadata record for this registration. It lists all registered directories, including offline ones.
     public var record: RegisterBrokerRecord {
         var record = RegisterBrokerRecord()
         record.brokerID = id.rawValue
@@ -85,7 +85,7 @@ extension ControllerRegistration {
             isReadyToMigrate: record.zkMigrationReady)
     }
 
-    /// The record for this registration.
+    /// The metadata record for this registration.
     public var record: RegisterControllerRecord {
         var record = RegisterControllerRecord()
         record.controllerID = id.rawValue

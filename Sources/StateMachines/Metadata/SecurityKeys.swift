@@ -1,7 +1,7 @@
 public import Model
 
-/// The entity to which a client quota applies: pairs of entity type and name, where a nil name is the default
-/// (KIP-546).
+/// The entity to which a client quota applies (KIP-546). It consists of pairs of entity type and name, where a nil name
+/// selects the default entity.
 public struct QuotaEntity: Hashable, Sendable {
     /// An entity type (`user`, `client-id` or `ip`) and a name.
     public struct Part: Hashable, Sendable {

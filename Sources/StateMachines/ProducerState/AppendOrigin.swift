@@ -1,6 +1,6 @@
 /// The source of an appended batch, which determines how it is validated (Kafka's `AppendOrigin`).
 public enum AppendOrigin: Hashable, Sendable {
-    /// A producer: epochs, sequences and duplicates are checked.
+    /// A batch from a producer. Its epoch and sequence numbers are validated, and duplicates are detected.
     case client
     /// A coordinator on this node, writing offsets or transaction markers. Epochs are checked; there are no sequences.
     case coordinator

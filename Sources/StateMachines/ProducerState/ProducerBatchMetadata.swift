@@ -7,7 +7,8 @@ public struct ProducerBatchMetadata: Hashable, Sendable {
     public let lastSequence: Int32
     /// Offset of the last record.
     public let lastOffset: Offset
-    /// Distance from the first record to the last, in offsets and in sequence numbers alike.
+    /// The difference between the offsets of the batch's last and first records. Their sequence numbers differ by the
+    /// same amount.
     public let offsetDelta: Int32
     /// The batch's largest timestamp.
     public let timestamp: Timestamp

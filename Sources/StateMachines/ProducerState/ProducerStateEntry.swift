@@ -45,7 +45,8 @@ public struct ProducerStateEntry: Hashable, Sendable {
         batches.removeAll(keepingCapacity: true)
     }
 
-    /// Restores an older batch of the current epoch, inserting it before the latest one. Call this in offset order.
+    /// Adds an older batch of the current epoch to the batches retained for duplicate detection, just before the latest
+    /// batch. Call this in offset order.
     mutating func restoreBatch(_ batch: ProducerBatchMetadata, epoch: Int16) {
         guard self.epoch == epoch, let last = batches.last else { return }
         guard batch.lastSequence >= 0, batch.lastOffset < last.firstOffset else { return }

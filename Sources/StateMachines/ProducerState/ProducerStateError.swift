@@ -6,7 +6,7 @@ public enum ProducerStateError: Error, Hashable, Sendable {
     case outOfOrderSequence(last: Int32, received: Int32)
     /// The producer was fenced by a newer epoch of the same producer id.
     case fencedEpoch(current: Int16, received: Int16)
-    /// A batch outside a transaction while the producer has one open.
+    /// The producer sent a non-transactional batch while it has an open transaction.
     case transactionOpen(since: Offset)
     /// The marker has a lower coordinator epoch than the previous marker.
     case fencedCoordinator(current: Int32, received: Int32)

@@ -2,7 +2,7 @@ internal import Model
 public import Records
 
 extension ProducerStateTable {
-    /// Validates a batch before it is appended. The table is not modified.
+    /// Validates a batch's producer epoch and sequence numbers before it is appended. The table is not modified.
     ///
     /// The batch's offsets are ignored. A batch without a producer id always passes.
     ///

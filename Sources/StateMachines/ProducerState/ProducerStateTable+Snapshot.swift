@@ -15,7 +15,7 @@ extension ProducerStateTable {
     private static let snapshotVersion: Int16 = 1
     private static let entrySize = 46
 
-    /// Encodes a snapshot that covers all batches below `mapEndOffset`. The file is named after that offset.
+    /// Encodes a producer snapshot that covers all batches below `mapEndOffset`. The file is named after that offset.
     public func snapshot() -> SharedBytes {
         var writer = ByteWriter(capacity: FieldOffset.entries + entries.count * Self.entrySize)
         writer.int16(Self.snapshotVersion)
@@ -77,8 +77,8 @@ extension ProducerStateTable {
         entries.values.contains { $0.lastOffset >= start }
     }
 
-    /// Restores duplicate detection for a batch below the loaded snapshot. A snapshot stores only each producer's last
-    /// batch, but a producer may retry any of its last five. Call this in offset order.
+    /// Restores duplicate detection for a batch that precedes the loaded producer snapshot. A snapshot stores only each
+    /// producer's last batch, but a producer may retry any of its last five. Call this in offset order.
     public mutating func restoreBatch(_ batch: RecordBatchHeader) {
         guard batch.hasProducerID, !batch.isControl, batch.lastOffset < mapEndOffset else { return }
         entries[batch.producerID]?.restoreBatch(
@@ -87,7 +87,7 @@ extension ProducerStateTable {
 }
 
 extension ProducerStateEntry {
-    /// Decodes one snapshot entry. Returns nil if a value is invalid or an offset is not below `end`.
+    /// Decodes one entry of a producer snapshot. Returns nil if a value is invalid or an offset is not below `end`.
     fileprivate init?(_ bytes: SharedBytes, below end: Offset) {
         let producerID = ProducerID(bytes.integer(at: 0))
         let lastSequence: Int32 = bytes.integer(at: 10)

@@ -52,11 +52,11 @@ extension Raft {
 
     /// Limits that are not configurable.
     enum Limit {
-        /// The highest term to which a request may make a replica jump. This prevents a single message from exhausting
-        /// the range of terms.
+        /// The highest Raft term that a replica adopts from a request regardless of its own term. The limit prevents a
+        /// single message from exhausting the range of terms.
         static let term = Term(Int32.max - 1_000_000)
-        /// How far a request's term may be ahead of the local term once it exceeds `term`. A replica that has missed
-        /// more elections discovers the leader by fetching.
+        /// The maximum amount by which a request's term may exceed the local term. It applies only to terms above
+        /// `Limit.term`. A replica that has missed more elections discovers the leader by fetching.
         static let missedElectionsMax: Int32 = 1_000
         /// The last term for which an election may start, so that incrementing the term never overflows.
         static let lastTerm = Term(Int32.max - 1)

@@ -10,8 +10,8 @@ extension Raft {
     public typealias Peer = RaftPeer
     public typealias VotersRecord = RaftVotersRecord
 
-    /// An action that the state machine asks the driver to perform. The driver completes each effect before it starts
-    /// the next, and must not deliver an event while any effect is pending.
+    /// An I/O action that the Raft state machine asks its caller (the driver) to perform. The driver completes each
+    /// effect before it starts the next, and must not deliver an event while any effect is pending.
     public enum Effect: Equatable, Sendable {
         /// Write `quorum-state` and fsync it. No later effect may start until the file is durable (Raft §5).
         case persist(ElectionState)

@@ -32,8 +32,7 @@ extension Raft {
         }
     }
 
-    /// Handles a response in which the leader reports that it no longer leads, because it restarted or is shutting
-    /// down.
+    /// Handles a response from a node that is no longer the leader, because it restarted or is shutting down.
     private mutating func handleNotLeaderResponse(now: Instant) {
         leaderSteppedDown(now: now)
         suspectLeaderFailure(now: now)

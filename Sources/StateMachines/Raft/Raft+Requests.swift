@@ -154,8 +154,8 @@ extension Raft {
     }
 
     /// Shortens the fetch timeout, so that this voter starts an election soon unless the leader responds to a Fetch.
-    /// The timeout is picked randomly from the upper half of `connectionGrace`. Without this jitter, all followers
-    /// would start together and split the vote.
+    /// The new timeout is a random value between half of `connectionGrace` and all of it. Without this jitter, all
+    /// followers would start an election together and split the vote.
     mutating func suspectLeaderFailure(now: Instant) {
         let timeout = random.jittered(configuration.connectionGrace / 2)
         withFollowerState { follower in

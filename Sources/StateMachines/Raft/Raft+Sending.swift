@@ -82,8 +82,8 @@ extension Raft {
             maxBytes: configuration.fetchBytesMax)
     }
 
-    /// Sends a Fetch to a random voter or bootstrap server to discover the leader. Every Fetch response names the
-    /// leader known to its sender.
+    /// Sends a Fetch to a random voter or bootstrap server to discover the leader. Every Fetch response includes the
+    /// current leader as known to the responding node.
     ///
     /// Retries are frequent at first, so that an election is noticed quickly. After a fetch timeout, the backoff grows
     /// to a sixteenth of the time spent searching, so that a quorum without a leader is not flooded with requests.

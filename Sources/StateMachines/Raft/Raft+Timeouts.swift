@@ -15,8 +15,9 @@ extension Raft {
     /// Records how long a sync of the log took.
     public mutating func logSyncTook(_ duration: Duration) { backoff.syncCompleted(in: duration) }
 
-    /// Records how long a `.persist` effect took. The replica neither sent nor received during that time, so its
-    /// deadlines move by as much. Unlike an event, this call is allowed while effects are pending.
+    /// Extends the replica's deadlines by the time that it took to fsync `quorum-state` (the `.persist` effect),
+    /// because the replica could not send or receive meanwhile. Unlike event methods, this method may be called while
+    /// effects are pending.
     public mutating func persistTook(_ duration: Duration) {
         // The file and its directory are synced one after the other.
         backoff.syncCompleted(in: duration / 2)
@@ -40,8 +41,8 @@ extension Raft {
         }
     }
 
-    /// Reports the state of the request in flight to `peer`. The driver calls this before `deadlineReached`, so that
-    /// neither connection setup nor the transfer of a large response counts as silence.
+    /// Reports progress of the request in flight to `peer`, which restarts its timeout. Call this before
+    /// `deadlineReached`, so that connection setup or the transfer of a large response does not cause a timeout.
     ///
     /// - Parameters:
     ///   - expectedAt: One round trip after the request was written to an established connection.
@@ -55,7 +56,7 @@ extension Raft {
         withFollowerState { $0.fetchDeadline = max($0.fetchDeadline, deadline) }
     }
 
-    /// Updates the backoff with the latency of a response.
+    /// Updates the adaptive timeouts (`TimeoutBackoff`) with the latency of a response.
     mutating func recordLatency(
         _ inFlight: PeerRequestManager.InFlightRequest, _ response: Response, from peer: Peer,
         now: Instant

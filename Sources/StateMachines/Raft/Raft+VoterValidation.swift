@@ -63,7 +63,8 @@ extension Raft {
         return endpoints.first { $0.listener == listener }?.address
     }
 
-    /// Rejects a change until a record of this term is committed, because an earlier leader's change may still surface.
+    /// Rejects a voter set change until a record of the current term is committed. Before that, a change by an earlier
+    /// leader could still take effect.
     func rejectionIfTermIsUncommitted() -> Response.VoterChangeResponse? {
         guard hasCommittedInTerm else {
             return voterChangeError(
@@ -83,8 +84,8 @@ extension Raft {
         return rejectionIfChangeIsPending()
     }
 
-    /// Rejects a change while another is pending. Consecutive voter sets must differ by one voter so that their
-    /// majorities overlap, and concurrent changes would break that.
+    /// Rejects a voter set change while another is pending. Consecutive voter sets must differ by one voter so that
+    /// their majorities overlap, and concurrent changes would break that.
     func rejectionIfChangeIsPending() -> Response.VoterChangeResponse? {
         guard case .leader(let state) = role, state.change == nil else {
             return voterChangeError(

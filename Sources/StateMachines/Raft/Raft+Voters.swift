@@ -159,8 +159,8 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Returns the details that a static voter last sent in UpdateRaftVoter, provided that they support `level` and
-    /// match the directory id with which the voter now fetches.
+    /// Returns the voter information that a static voter last sent in UpdateRaftVoter. Returns nil if the voter does
+    /// not support `level` or now fetches with a different directory id.
     private func reportedVoter(of voter: VoterSet.Voter, supporting level: Int16) -> VoterSet.Voter?
     {
         guard case .leader(let state) = role else { return nil }
@@ -249,7 +249,7 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Completes the pending change if the high watermark has passed its record.
+    /// Completes the pending voter set change if the high watermark has passed its record.
     mutating func completeVoterChangeIfCommitted(_ effects: inout [Effect]) {
         guard case .leader(let state) = role, let change = state.change,
             case .written(let at) = change.step, at < highWatermark ?? .none
@@ -259,7 +259,8 @@ extension Raft {
         effects.append(.reply(token, .change(.init(knownLeader: knownLeader))))
     }
 
-    /// Fails the pending change. A record that was already appended stays in the log and may still be committed.
+    /// Fails the pending voter set change. A record that was already appended stays in the log and may still be
+    /// committed.
     mutating func failVoterChange(_ error: ErrorCode, _ message: String, _ effects: inout [Effect])
     {
         guard case .leader(let state) = role, let change = state.change else { return }
@@ -285,7 +286,7 @@ extension VoterChange {
 }
 
 extension Leader {
-    /// Stores the details that a static voter sent in UpdateRaftVoter.
+    /// Stores the endpoints and supported versions that a static voter sent in UpdateRaftVoter.
     fileprivate mutating func recordVoterUpdate(_ voter: VoterSet.Voter) {
         voterUpdates.removeAll { $0.key.id == voter.key.id }
         let at = voterUpdates.firstIndex { $0.key.id > voter.key.id } ?? voterUpdates.endIndex

@@ -53,7 +53,7 @@ public struct Raft: Sendable {
     /// The election state in the most recent `persist` effect.
     var persisted: ElectionState
     var reportedLeadership: LeaderAndTerm
-    /// Whether the last `leadershipChanged` effect named a leader whose address was unknown.
+    /// Whether the last `leadershipChanged` effect reported a leader whose address was unknown.
     var wasLeaderAddressUnknown = false
     var random: PRNG
 
@@ -154,8 +154,8 @@ public struct Raft: Sendable {
 
     public var isLeader: Bool { role.name == .leader }
 
-    /// Returns whether this replica is the leader and a majority has fetched recently enough that its fetch timeouts
-    /// will not expire for another quarter of the timeout.
+    /// Returns whether this replica is the leader and a majority of voters has fetched within the last three quarters
+    /// of the fetch timeout.
     public func hasActiveMajority(at now: Instant) -> Bool {
         guard case .leader(let state) = role else { return false }
         let since = now - configuration.fetchTimeout * 3 / 4
@@ -245,9 +245,9 @@ public struct Raft: Sendable {
             && (isVoter || isRemovalUncommitted)
     }
 
-    /// Whether the latest voter set removes this replica but is not known to be committed. This replica may have the
-    /// only copy of that record, in which case it denies its vote to the other voters and they may be unable to elect a
-    /// leader. It therefore still campaigns, without counting its own vote (Ongaro's dissertation §4.2.2).
+    /// Whether this replica's removal from the voter set is in its log but not known to be committed. The replica then
+    /// still starts elections, without counting its own vote (Ongaro's dissertation §4.2.2). It may have the only copy
+    /// of that record, so it would deny its vote to the other voters, which might be unable to elect a leader.
     private var isRemovalUncommitted: Bool {
         !isVoter && log.voters.latestOffset >= highWatermark ?? .zero
             && log.voters.previousVoters.contains(key)

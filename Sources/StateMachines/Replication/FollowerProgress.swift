@@ -14,7 +14,8 @@ struct FollowerProgress: Equatable, Sendable {
     /// The follower's log start offset, or `.none` before its first fetch.
     var logStart = Offset.none
 
-    /// Starts as caught up, so that the follower has the full maximum lag time to send its first fetch.
+    /// Creates the progress of a follower. The follower initially counts as caught up, so that it has the full maximum
+    /// lag time to send its first fetch.
     init(id: BrokerID, now: Instant) {
         self.id = id
         caughtUpAt = now

@@ -36,13 +36,13 @@ public struct FollowerReplica: Sendable {
         self.highWatermark = min(highWatermark, logEnd)
     }
 
-    /// Records that fetched batches were appended up to `end`.
+    /// Advances the follower's log end offset to `end` after fetched batches were appended.
     public mutating func appended(upTo end: Offset) {
         precondition(end >= logEnd, "an append must not shorten the log")
         logEnd = end
     }
 
-    /// Records that the log below `end` may be acknowledged to the leader.
+    /// Advances the follower's fetch offset to `end`, which acknowledges the records below it to the leader.
     public mutating func acknowledged(upTo end: Offset) {
         precondition(end <= logEnd, "only written records can be acknowledged")
         acknowledgedEnd = max(acknowledgedEnd, end)
@@ -71,7 +71,7 @@ public struct FollowerReplica: Sendable {
             ? min(leaderEnd, ownEnd, logEnd) : min(ownEnd, logEnd)
     }
 
-    /// Records that the log was truncated to `end`.
+    /// Updates the follower's offsets after its log was truncated to `end`.
     public mutating func truncated(to end: Offset) {
         precondition(end <= logEnd, "truncation must not extend the log")
         logEnd = end
@@ -79,8 +79,8 @@ public struct FollowerReplica: Sendable {
         highWatermark = min(highWatermark, end)
     }
 
-    /// Records that the log was emptied and restarts at `offset`, because the leader has deleted the earlier records.
-    /// `acknowledgedEnd` is lower than `offset` if the new start has not been synced yet.
+    /// Updates the follower's offsets after its log was fully truncated to start at `offset`, because the leader has
+    /// deleted the earlier records. `acknowledgedEnd` is lower than `offset` if the new start has not been synced yet.
     public mutating func restarted(at offset: Offset, acknowledgedEnd: Offset) {
         precondition(
             acknowledgedEnd <= offset, "the acknowledged end must not exceed the log end offset")
@@ -89,7 +89,7 @@ public struct FollowerReplica: Sendable {
         highWatermark = offset
     }
 
-    /// Records a new log start offset. All records below it were committed. Returns true if the high watermark
+    /// Applies a new log start offset. All records below it were committed. Returns true if the high watermark
     /// advanced.
     public mutating func logStartAdvanced(to offset: Offset) -> Bool {
         precondition(offset <= logEnd, "the log start offset must not exceed the log end offset")

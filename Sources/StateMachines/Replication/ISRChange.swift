@@ -71,7 +71,7 @@ public struct ReplicaAssignmentState: Equatable, Sendable {
         leader: .none, leaderEpoch: .none, partitionEpoch: PartitionEpoch(-1), replicas: [],
         inSyncReplicas: [])
 
-    /// The same state with another list of replicas.
+    /// Returns a copy of this partition state with a different replica list.
     public func with(replicas: [BrokerID]) -> ReplicaAssignmentState {
         ReplicaAssignmentState(
             leader: leader, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch,

@@ -11,7 +11,7 @@ public import Model
 public struct LeaderIsolationDetector: Sendable {
     /// The followers that have stopped fetching. Both sets are empty while the broker has a lease.
     public struct Status: Equatable, Sendable {
-        /// Followers that stopped without closing their connections. They may be running under a new leader.
+        /// Followers that stopped fetching without closing their connections. They may be fetching from a new leader.
         public var unreachable: Set<BrokerID> = []
         /// Followers that closed their connections, which happens when a process exits.
         public var disconnected: Set<BrokerID> = []
@@ -23,15 +23,16 @@ public struct LeaderIsolationDetector: Sendable {
         public var isEmpty: Bool { unreachable.isEmpty && disconnected.isEmpty }
     }
 
-    /// How long the lease must be held without interruption before the timeout returns to its initial value.
+    /// How long the broker must hold its leadership lease without interruption before the isolation timeout is reset to
+    /// its initial value.
     public static let backoffReset = Duration.seconds(60)
-    /// The maximum time between a follower's disconnect and the start of its missing fetches for the disconnect to
-    /// count as their cause.
+    /// A follower counts as disconnected, rather than unreachable, if it closed a connection no earlier than this long
+    /// before it stopped fetching.
     static let disconnectWindow = Duration.seconds(5)
 
     /// The followers that had stopped fetching at the last call of `evaluate`.
     public private(set) var status = Status()
-    /// The current timeout, including backoff.
+    /// How long a follower may send no Fetch before it is reported as stopped, including any backoff.
     public private(set) var timeout: Duration
     private let initialTimeout: Duration
     private let timeoutMax: Duration
@@ -47,7 +48,8 @@ public struct LeaderIsolationDetector: Sendable {
         self.timeoutMax = max(timeout, timeoutMax)
     }
 
-    /// Records a Fetch request. The caller may omit requests that arrive while the lease is held.
+    /// Tracks the arrival of a follower's Fetch request. The caller may skip this call while the broker holds its
+    /// leadership lease.
     public mutating func followerFetched(_ follower: BrokerID, now: Instant) {
         lastFetch[follower] = now
     }
@@ -57,7 +59,7 @@ public struct LeaderIsolationDetector: Sendable {
         lastDisconnect[follower] = now
     }
 
-    /// Updates `status`. The caller invokes this method periodically.
+    /// Determines which followers have stopped fetching, and updates `status`. Call this method periodically.
     ///
     /// - Parameter successors: returns the brokers that could take over a partition that this broker leads. It is not
     ///   called while the broker is healthy.

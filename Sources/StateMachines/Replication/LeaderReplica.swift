@@ -90,8 +90,8 @@ public struct LeaderReplica: Sendable {
         logEnd = end
     }
 
-    /// Counts the leader's own records below `end` toward the high watermark. They are synced, or only written if the
-    /// topic does not require a sync. Returns true if the high watermark advanced.
+    /// Counts the leader's own records below `end` toward the high watermark. Call this once they are synced, or once
+    /// they are written if the topic requires no sync. Returns true if the high watermark advanced.
     public mutating func acknowledgedBySelf(upTo end: Offset) -> Bool {
         precondition(end <= logEnd, "only appended records can be acknowledged")
         guard end > ownAcknowledgedEnd else { return false }
@@ -306,8 +306,8 @@ public struct LeaderReplica: Sendable {
             || (pendingChange?.members.contains { $0.id == replica } ?? false)
     }
 
-    /// The lowest acknowledged end among the maximal ISR and `pendingRemovals`, or nil while any of them has not
-    /// fetched yet.
+    /// The lowest offset acknowledged by the replicas in the maximal ISR and in `pendingRemovals`, or nil while any of
+    /// them has not fetched yet.
     private var lowestAcknowledgedEnd: Offset? {
         var lowest = ownAcknowledgedEnd
         for follower in followers

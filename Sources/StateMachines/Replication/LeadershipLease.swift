@@ -53,21 +53,22 @@ public struct LeadershipLease: Hashable, Sendable {
         /// this broker detecting the disconnect later than the controller.
         var remainingAfterDisconnect: Duration { connectionGrace / 2 }
 
-        /// The part of a new controller's grace period that remains if this broker learns of it one heartbeat late.
+        /// The lease time left after a controller change: the new controller's grace period minus one heartbeat
+        /// interval. The broker may learn of the change that much later.
         var remainingAfterControllerChange: Duration {
             max(activationGrace - heartbeatInterval, .zero)
         }
     }
 
     private let timeouts: Timeouts
-    /// The expiry granted by the last heartbeat response, before any reduction for a disconnect.
+    /// The lease expiry time granted by the last heartbeat response, before any reduction for a disconnect.
     private var granted = Instant.zero
     /// The time at which the heartbeat connection failed, or nil if a heartbeat has succeeded since.
     private var disconnectedAt: Instant?
     /// When the lease ends.
     public private(set) var expiry = Instant.zero
     /// The time by which the next heartbeat response is expected, based on recent heartbeat latency. On a slow quorum
-    /// or network, each lease expires before its response arrives, although the broker is not fenced.
+    /// or network, a lease can expire before the response that renews it arrives, although the broker is not fenced.
     public private(set) var renewalDeadline = Instant.zero
     /// The recent peak of the heartbeat latency.
     private var latency = Duration.zero
@@ -96,8 +97,8 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: now + timeouts.remainingAfterDisconnect)
     }
 
-    /// Restores part of the lease because the reconnect was refused. The controller is down and cannot fence the
-    /// broker.
+    /// Restores lease time that a disconnect removed, after the controller refused the reconnect. A controller that is
+    /// down cannot fence the broker.
     public mutating func controllerIsDown() {
         guard let disconnectedAt else { return }
         expiry = min(granted, max(expiry, disconnectedAt + timeouts.activationGrace))

@@ -29,7 +29,7 @@ public final class Authorizer: Sendable {
     public let hasLoadedAcls: Bool
     private let literal: [Resource: [AclBinding]]
     private let prefixed: [Resource: [AclBinding]]
-    /// The lengths in bytes of the prefixed patterns of each resource type.
+    /// The distinct prefix lengths, in bytes, of the PREFIXED ACLs of each resource type.
     private let prefixLengths: [AclResourceType: Set<Int>]
     /// The parsed address ranges of ACL hosts that use CIDR notation.
     private let networks: [Identifier: CIDRRange]

@@ -25,7 +25,7 @@ public struct SASLServerAuthenticator: Sendable {
         var exchange: SASLServerExchange
         /// Whether tokens arrive in SaslAuthenticate requests rather than as raw frames.
         let isFramed: Bool
-        /// The error message if the attempt must fail regardless of the client's tokens.
+        /// The error message if the authentication attempt must fail regardless of the client's SASL tokens.
         let pendingError: String?
     }
 
@@ -37,7 +37,8 @@ public struct SASLServerAuthenticator: Sendable {
     /// The decision on whether to serve a request.
     public enum RequestDecision: Hashable, Sendable {
         case allowed
-        /// The request is not allowed in this state, and the connection must be closed. The payload is for the log.
+        /// The request is not allowed in this state, and the connection must be closed. The associated value is the
+        /// message to log.
         case illegalState(String)
         /// The session has expired.
         case expired

@@ -25,7 +25,7 @@ public struct PersisterStateBatch: Equatable, Sendable {
             deliveryCount: deliveryCount)
     }
 
-    /// The ordering key for progress. Delivery counts only increase, and later states have higher numbers.
+    /// A key that orders state batches by delivery progress: first by delivery count, then by delivery state.
     private var progress: (Int16, Int8) { (deliveryCount, deliveryState) }
 
     fileprivate func isFurther(than other: PersisterStateBatch) -> Bool {

@@ -14,8 +14,8 @@ public struct ShareCoordinatorShard: Sendable {
     /// The maximum number of state batches per share partition; more would not fit in one record. Partition leaders
     /// limit their in-flight records to the same number (`SharePartition.inFlightRecordsMax`).
     public static let batchesMax = 40_000
-    /// The valid start offsets, where -1 means not yet known. The upper bound, which no real log reaches, allows us
-    /// to count the records after the start offset without overflow.
+    /// The range of valid share partition start offsets, where -1 means not yet known. The upper bound prevents
+    /// overflow when the records after the start offset are counted; no real log reaches it.
     static let startOffsets = Offset.none...(Offset(.max) - Int64(Int32.max))
     /// The maximum number of share partitions that one maintenance round snapshots or deletes.
     static let maintenanceBatchMax = 100
@@ -35,10 +35,10 @@ public struct ShareCoordinatorShard: Sendable {
     /// The offset after the last replayed record.
     private var end = Offset.zero
     private var deadlines = DeadlineQueue<Timer>()
-    /// The share partitions that are due for a snapshot or deletion. The next to process is last.
+    /// The share partitions that are due for a snapshot or deletion. They are taken from the end of the array.
     private var maintenanceQueue: [ShareStateKey] = []
 
-    /// A timer of the shard.
+    /// A timer of the coordinator shard.
     private enum Timer: Sendable {
         case prune
         case maintenance
@@ -55,7 +55,7 @@ public struct ShareCoordinatorShard: Sendable {
 
     // MARK: Loading and replay
 
-    /// Replays a record while the partition loads.
+    /// Replays one record while the coordinator loads its partition.
     public mutating func load(_ record: ShareStateRecord, at offset: Offset) {
         let key = ShareStateKey(record.group, record.partition)
         switch record.content {
@@ -70,7 +70,8 @@ public struct ShareCoordinatorShard: Sendable {
         }
     }
 
-    /// Applies changes whose records the driver has just appended. `end` is the offset after the last of them.
+    /// Applies state changes whose records were just appended to the coordinator's log. `end` is the offset after the
+    /// last of them.
     public mutating func appended(_ changes: [ShareStateChange], upTo end: Offset) {
         var offset = end - Int64(changes.count)
         for change in changes {
@@ -112,7 +113,7 @@ public struct ShareCoordinatorShard: Sendable {
         deadlines.add(.extraMaintenance, at: now)
     }
 
-    /// The time at which the next timer expires, or nil if none is set. The driver must then call `timePassed`.
+    /// The time at which the next timer expires, or nil if none is set. The caller must call `timePassed` at that time.
     public var nextDeadline: Instant? { deadlines.next }
 
     /// Fires all expired timers.
@@ -139,11 +140,12 @@ public struct ShareCoordinatorShard: Sendable {
         return effects
     }
 
-    /// The first offset that replay needs: the oldest of the share partitions' latest snapshots.
+    /// The lowest offset that is needed to rebuild the coordinator's state. It is the offset of the oldest snapshot
+    /// record that is still current for a share partition.
     private var firstNeeded: Offset { entries.values.lazy.map(\.snapshot).min() ?? end }
 
-    /// Deletes the state of deleted partitions and snapshots cold share partitions that block log pruning. Processes at
-    /// most `maintenanceBatchMax` per call.
+    /// Deletes the state of deleted partitions and writes new snapshots for idle share partitions whose old snapshots
+    /// prevent log pruning. Processes at most `maintenanceBatchMax` share partitions per call.
     private mutating func runMaintenance(
         _ now: Instant, _ time: Timestamp, _ exists: (PartitionKey) -> Bool
     ) -> [ShareStateEffect] {

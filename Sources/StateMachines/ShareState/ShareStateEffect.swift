@@ -3,7 +3,8 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// An action that the share coordinator's state machine returns for its driver to perform. Effects run in order.
+/// An action that the share coordinator's state machine returns for its caller to perform, such as a log append or a
+/// response. Effects run in order.
 public enum ShareStateEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the share partition are committed.
     case reply(RequestTicket, ShareStateReply)

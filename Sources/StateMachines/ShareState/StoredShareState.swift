@@ -10,7 +10,8 @@ public struct StoredShareState: Equatable, Sendable {
     public var leaderEpoch = LeaderEpoch.zero
     /// The offset below which all records are acknowledged or archived, or -1 if consumption has not started.
     public var startOffset = Offset.none
-    /// The number of finished records at or after the start offset, used to compute lag; -1 if unknown (KIP-1226).
+    /// The number of acknowledged or archived records at or after the start offset, used to compute lag; -1 if unknown
+    /// (KIP-1226).
     public var deliveryCompleteCount: Int32 = -1
     public var batches = PersisterStateBatches()
     /// A counter that increases with each snapshot.
@@ -94,7 +95,7 @@ public struct ShareStateWrite: Equatable, Sendable {
     public var leaderEpoch = LeaderEpoch.none
     /// The new start offset, or -1 to leave it unchanged.
     public var startOffset = Offset.none
-    /// The new number of finished records, or -1 to leave it unchanged.
+    /// The new number of acknowledged or archived records at or after the start offset, or -1 to leave it unchanged.
     public var deliveryCompleteCount: Int32 = -1
     public var batches: [PersisterStateBatch] = []
 

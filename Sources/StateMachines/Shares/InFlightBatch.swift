@@ -11,7 +11,8 @@ struct InFlightBatch: Equatable, Sendable {
         /// Any member may acquire the records.
         case available
         case acquired(AcquisitionLock)
-        /// The member has acknowledged the records. The outcome applies once persisted; until then the lock holds.
+        /// The member has acknowledged the records. The member keeps its acquisition lock until the acknowledgement is
+        /// persisted.
         case acknowledging(AcquisitionLock, PersistedRecordState, isSent: Bool)
         case acknowledged
         /// The records will never be delivered again.
@@ -24,13 +25,14 @@ struct InFlightBatch: Equatable, Sendable {
     /// The delivery count, including the current delivery.
     var deliveryCount: Int16
     var state: State
-    /// The persistence status of a change for which no request is waiting, such as a lock expiry.
+    /// Whether a state change of these records has been persisted. It tracks only changes that no client request waits
+    /// for, such as a lock expiry.
     var persistence = PersistenceStatus.saved
 
     enum PersistenceStatus: Sendable {
         case saved
         case unsaved
-        /// The change is part of the write in flight.
+        /// The state change has been sent to the share coordinator, and the response is pending.
         case sent
     }
 

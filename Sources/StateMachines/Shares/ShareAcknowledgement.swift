@@ -2,7 +2,7 @@ public import Model
 
 /// The type of a member's acknowledgement. Raw values are those of the wire protocol.
 public enum AcknowledgeType: Int8, Sendable, CaseIterable {
-    /// The offset has no record.
+    /// The acknowledged offset is a gap in the log, with no record.
     case gap = 0
     /// The record was processed successfully.
     case accept = 1

@@ -3,7 +3,8 @@ public import Model
 /// The parameters of a member's share fetch that control record acquisition.
 public struct ShareAcquireParams: Sendable {
     public let member: Identifier
-    /// The maximum number of records. Unless `isStrict`, a log batch that starts below the limit is acquired in full.
+    /// The maximum number of records to acquire. Unless `isStrict` is set, the last log batch is acquired in full even
+    /// if it exceeds this limit.
     public var recordsMax: Int
     /// True if `recordsMax` is an exact limit (KIP-1206, `record_limit` mode).
     public let isStrict: Bool
@@ -64,8 +65,8 @@ public struct ShareAcquisition: Sendable {
     private(set) var capacity: Int64 = 0
     /// The number of records in the current log batch.
     private(set) var batchCount: Int64 = 0
-    /// True if the acquisition holds suspected poison records, whose delivery failed repeatedly. It then holds no other
-    /// records.
+    /// True if the acquired records are suspected poison records, whose delivery failed repeatedly. Such records are
+    /// never acquired together with other records.
     private(set) var hasSuspects = false
     private var isClosed = false
 
@@ -88,11 +89,12 @@ public struct ShareAcquisition: Sendable {
         capacity = isStrict ? recordsMax - count : .max
     }
 
-    /// Ends the current log batch. An acquisition that holds suspected poison records is closed, so that they are not
-    /// delivered with records of other batches.
+    /// Finishes acquiring from the current log batch. If suspected poison records were acquired, no further batches are
+    /// added, so that those records are delivered separately.
     mutating func endBatch() { if hasSuspects { close() } }
 
-    /// Returns how many more suspected poison records the acquisition may take.
+    /// Returns how many more suspected poison records (records whose delivery failed repeatedly) this fetch may
+    /// acquire.
     func capacityForSuspects(atMost quota: Int64) -> Int64 {
         count == 0 || hasSuspects ? max(quota - count, 0) : 0
     }

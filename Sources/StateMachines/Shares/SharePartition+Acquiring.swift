@@ -53,7 +53,7 @@ extension SharePartition {
         searchFrom = min(searchFrom, first)
     }
 
-    /// Acquires available records below `endOffset`, which were delivered or skipped before.
+    /// Acquires records below `endOffset` that are available for redelivery.
     private mutating func acquireAvailable(
         _ range: Range<Offset>, for acquisition: inout ShareAcquisition
     ) {

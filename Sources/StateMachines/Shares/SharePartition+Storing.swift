@@ -1,12 +1,14 @@
 public import Coordination
 public import Model
 
-/// Persistence of the delivery state. One write is in flight at a time, and changes made meanwhile share the next.
+/// Persistence of the delivery state. One write is in flight at a time, and changes made in the meantime are batched
+/// into the next write.
 extension SharePartition {
-    /// Returns the next update to persist, or nil if a write is in flight or nothing has changed. After a non-nil
-    /// result, the caller must call `writeEnded`.
+    /// Returns the next share state update to persist, or nil if a write is in flight or nothing has changed. After a
+    /// non-nil result, the caller must call `writeEnded`.
     ///
-    /// The update has the start offset that applies once the write succeeds, and omits all batches below it.
+    /// The update carries the start offset that takes effect when the write succeeds. It omits all batches below that
+    /// offset.
     public mutating func beginWrite() -> SharePartitionStateUpdate? {
         guard needsWrite, inFlightWriteWaiters == nil else { return nil }
         needsWrite = false
@@ -29,7 +31,8 @@ extension SharePartition {
             startOffset: from, finishedCount: endOffset - from - liveCount, batches: batches)
     }
 
-    /// Completes the state write in flight. Returns the identifiers of the requests whose acknowledgements it carried.
+    /// Handles the result of a write to the share coordinator. Returns the tickets of the requests whose
+    /// acknowledgements were in that write.
     public mutating func writeEnded(isStored: Bool, now: Instant) -> [RequestTicket] {
         guard let tickets = inFlightWriteWaiters else {
             preconditionFailure("a write must be in flight")
@@ -65,7 +68,7 @@ extension SharePartition {
         return tickets
     }
 
-    /// True if a write is in flight or needed.
+    /// True if a write to the share coordinator is in flight, or if there are changes that still need one.
     public var hasPendingWrite: Bool { inFlightWriteWaiters != nil || needsWrite }
 
     func assertInvariants() {

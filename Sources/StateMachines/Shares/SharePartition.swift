@@ -31,7 +31,7 @@ public struct SharePartition: Sendable {
     /// The state epoch. It increases when an operator resets the group's offsets, which invalidates earlier state.
     public let stateEpoch: Int32
     public var settings: ShareSettings
-    /// A time no later than the next lock expiry, or nil if no lock can expire.
+    /// A lower bound on the time at which the next acquisition lock expires, or nil if no lock can expire.
     public internal(set) var nextDeadline: Instant?
 
     var inFlightBatches = InFlightBatches()

@@ -42,12 +42,14 @@ public struct ShareSessionCache: Sendable {
     /// The session epoch of a request that closes a session.
     public static let lastEpoch: Int32 = -1
 
-    /// The limit on unknown partitions per session. They may be new and appear with the next metadata update.
+    /// The maximum number of partitions in a share session that this broker does not know. Such partitions are kept
+    /// because they may appear in the next metadata update.
     static let unknownPartitionsMax = 1000
 
     private struct Session {
         var epoch: Int32 = 1
-        /// The number of fetches after the first. It determines the rotation of the partitions.
+        /// The number of fetches in this share session after the first. It determines how far the partition order is
+        /// rotated.
         var rotation = 0
         var partitions: [PartitionKey] = []
         var known: Set<PartitionKey> = []

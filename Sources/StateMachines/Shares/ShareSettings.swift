@@ -8,7 +8,7 @@ public struct ShareSettings: Equatable, Sendable {
     public enum AutoOffsetReset: Equatable, Sendable {
         case earliest
         case latest
-        /// Starts at the records that are this old (`by_duration`).
+        /// Starts at the offset whose timestamp is the given duration before the current time (`by_duration`).
         case age(Duration)
     }
 
@@ -16,7 +16,8 @@ public struct ShareSettings: Equatable, Sendable {
     public var lockDuration = Duration.seconds(30)
     /// The delivery count limit. A record that is released after this many deliveries is archived.
     public var deliveryCountLimit = 5
-    /// The limit on in-flight records per partition. A batch that starts below the limit is acquired in full.
+    /// The maximum number of in-flight records per share partition. The last batch is acquired in full even if it
+    /// exceeds this limit.
     public var inFlightMax = 2000
     public var autoOffsetReset = AutoOffsetReset.latest
     public var isReadCommitted = false

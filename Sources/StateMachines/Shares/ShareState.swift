@@ -24,7 +24,8 @@ public struct ShareState: Equatable, Sendable {
             stateEpoch: stateEpoch, startOffset: min(startOffset, end), batches: retained)
     }
 
-    /// The entire state as one write, for a share partition that has nothing else persisted.
+    /// The complete state as one update for the share coordinator, used when nothing else is persisted for the share
+    /// partition.
     public var asFullWrite: SharePartitionStateUpdate {
         let finished = batches.filter { $0.outcome != .available }
         return SharePartitionStateUpdate(

@@ -115,8 +115,8 @@ extension TransactionCoordinatorShard {
         }
     }
 
-    /// Rewrites the ID's unchanged state and sends `reply` when that write commits. The commit proves that no other
-    /// coordinator has taken over `id`. Returns nil if the ID is unknown or its transaction is completing.
+    /// Confirms that this coordinator still owns the transactional ID, by rewriting its unchanged state and sending
+    /// `reply` when that write commits. Returns nil if the ID is unknown or its transaction is completing.
     public func confirmOwnership(
         _ id: Identifier, _ ticket: RequestTicket, _ reply: TransactionReply
     ) -> TransactionEffect? {
@@ -212,7 +212,8 @@ extension TransactionMetadata {
         request.bumpsEpoch ? validateWithEpochBump(request) : validateWithoutEpochBump(request)
     }
 
-    /// Validates an EndTxn that does not bump the epoch. Only the state shows whether the request is a retry.
+    /// Validates an EndTxn request that does not bump the producer epoch. Retries are detected from the transaction
+    /// state alone.
     private func validateWithoutEpochBump(_ request: EndTransactionParams) -> EndTxnValidation {
         guard request.producer.id == producerID else { return .rejected(.invalidProducerIdMapping) }
         guard isHeld(by: request.producer) else { return .rejected(.producerFenced) }
@@ -227,8 +228,8 @@ extension TransactionMetadata {
         }
     }
 
-    /// Validates an EndTxn that bumps the epoch (KIP-890). The previous epoch indicates a retry. The current epoch ends
-    /// the next transaction, and may abort one that has no partitions.
+    /// Validates an EndTxn request that bumps the producer epoch (KIP-890). A request with the previous epoch is a
+    /// retry. A request with the current epoch ends a new transaction, and may abort it even if it has no partitions.
     private func validateWithEpochBump(_ request: EndTransactionParams) -> EndTxnValidation {
         let (id, epoch) = (request.producer.id, request.producer.epoch)
         guard !isNextProducerID(id) else { return .rejected(.concurrentTransactions) }

@@ -16,22 +16,23 @@ public struct TransactionCoordinatorShard: Sendable {
     /// The maximum total size in bytes of the expired transactional IDs that one write deletes. It is half of the
     /// default `max.message.bytes`, and one ID may take 32 KB.
     static let expiredBytesMax = 512 << 10
-    /// The backoff before retrying a failed completion write, and between batches of expired IDs.
+    /// The backoff before retrying a failed write of CompleteCommit or CompleteAbort. It is also the delay between two
+    /// batches of expired transactional ID deletions.
     static let retryBackoff = Duration.milliseconds(100)
 
     public var settings: TransactionSettings
     public private(set) var transactions: [Identifier: TransactionMetadata] = [:]
     /// The number of transactional IDs in each state. It is updated incrementally, because a scan may be too slow.
     public private(set) var counts: [TransactionMetadata.State: Int] = [:]
-    /// The IDs with an ongoing transaction, which are checked for timeouts.
+    /// The transactional IDs with an ongoing transaction, which are checked for timeouts.
     private var ongoing: Set<Identifier> = []
-    /// Expired IDs that still have to be deleted. The next to delete is last.
+    /// The expired transactional IDs that still have to be deleted. They are taken from the end of the array.
     private var expiredIDs: [Identifier] = []
     /// The partitions that still need a marker, for each transaction whose outcome is decided.
     var pendingMarkers: [Identifier: Set<TopicPartition>] = [:]
     private var deadlines = DeadlineQueue<Timer>()
 
-    /// A timer of the shard.
+    /// A timer of the coordinator shard.
     enum Timer: Sendable {
         /// The periodic check for timed-out transactions.
         case timeouts
@@ -45,7 +46,7 @@ public struct TransactionCoordinatorShard: Sendable {
 
     // MARK: Loading and replay
 
-    /// Replays a record while the partition loads.
+    /// Replays one record while the coordinator loads its partition.
     public mutating func load(_ record: TransactionRecord) {
         setState(record.id, record.value.flatMap(TransactionMetadata.init))
     }
@@ -73,7 +74,7 @@ public struct TransactionCoordinatorShard: Sendable {
         return effects
     }
 
-    /// Applies changes whose records the driver has just appended.
+    /// Applies state changes whose records were just appended to the coordinator's log.
     public mutating func appended(_ changes: [TransactionChange]) {
         for change in changes {
             setState(change.id, change.after)
@@ -94,8 +95,8 @@ public struct TransactionCoordinatorShard: Sendable {
         return effects
     }
 
-    /// Handles a failed append. The driver responds to any waiting request. A failed completion write has no such
-    /// request, so the shard retries it.
+    /// Handles a failed append to `__transaction_state`. A failed write of CompleteCommit or CompleteAbort is retried.
+    /// For other writes, the caller sends the error to the waiting client.
     public mutating func failed(_ changes: [TransactionChange], now: Instant) {
         for change in changes where pendingMarkers[change.id]?.isEmpty == true {
             deadlines.add(.completion(change.id), at: now + Self.retryBackoff)
@@ -126,8 +127,8 @@ public struct TransactionCoordinatorShard: Sendable {
         ]
     }
 
-    /// Records that `partitions` have the marker of `markerRequest` or no longer exist. Completes the transaction after
-    /// the last partition.
+    /// Marks `partitions` as done for `markerRequest`, because their transaction markers were written or they no longer
+    /// exist. Completes the transaction once no partition remains.
     public mutating func markersWritten(
         _ markerRequest: TransactionMarkerRequest, in partitions: [TopicPartition], time: Timestamp
     ) -> [TransactionEffect] {
@@ -159,7 +160,7 @@ public struct TransactionCoordinatorShard: Sendable {
 
     // MARK: Timers
 
-    /// The time at which the next timer expires, or nil if none is set. The driver must then call `timePassed`.
+    /// The time at which the next timer expires, or nil if none is set. The caller must call `timePassed` at that time.
     public var nextDeadline: Instant? { deadlines.next }
 
     /// Fires all expired timers.

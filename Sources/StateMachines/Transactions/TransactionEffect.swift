@@ -2,8 +2,8 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// An action that the transaction coordinator's state machine returns for its driver to perform. Effects run in
-/// order.
+/// An action that the transaction coordinator's state machine returns for its caller to perform, such as a log append
+/// or a response. Effects run in order.
 public enum TransactionEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the transactional ID are committed.
     case reply(RequestTicket, TransactionReply)
@@ -21,7 +21,7 @@ public struct TransactionChange: Equatable, Sendable {
     public let id: Identifier
     /// The new state, or nil if the transactional ID is deleted.
     public let after: TransactionMetadata?
-    /// The version in which the value is stored.
+    /// The schema version of the record value in `__transaction_state`.
     public let recordVersion: Int16
 
     /// True if the change decides the transaction's outcome (PrepareCommit or PrepareAbort).

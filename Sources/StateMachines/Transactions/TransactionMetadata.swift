@@ -18,9 +18,10 @@ public struct TransactionMetadata: Equatable, Sendable {
         case prepareAbort = 3
         case completeCommit = 4
         case completeAbort = 5
-        /// Never stored. It exists because a state filter in a request may name it.
+        /// Kafka's `Dead` state. This coordinator never stores it, but a request's state filter may specify it.
         case dead = 6
-        /// Never stored, because this coordinator fences the old producer and aborts its transaction in one step.
+        /// Kafka's `PrepareEpochFence` state. It is never stored, because this coordinator fences the old producer and
+        /// aborts its transaction in one step.
         case prepareEpochFence = 7
 
         /// The states that a coordinator writes to the log.
@@ -52,7 +53,8 @@ public struct TransactionMetadata: Equatable, Sendable {
 
     public var producerID: ProducerID
     public var epoch: Int16 = 0
-    /// The previous epoch if the producer requested the bump itself, which lets it retry (KIP-360). Not stored.
+    /// The producer epoch before the last bump that the producer requested. It lets the producer retry InitProducerId
+    /// (KIP-360), and is not persisted.
     var lastEpoch: Int16 = -1
     /// The producer ID that was in use before the last epoch overflow.
     var previousProducerID = ProducerID.none
@@ -69,7 +71,8 @@ public struct TransactionMetadata: Equatable, Sendable {
 
     var isEpochExhausted: Bool { epoch >= Self.epochMax }
 
-    /// Returns true if `id` is `nextProducerID`. The producer already knows it but must wait for the completion.
+    /// Returns true if `id` is the new producer ID that takes effect when this transaction completes. The producer
+    /// already knows this ID but may not use it until then.
     func isNextProducerID(_ id: ProducerID) -> Bool {
         nextProducerID != .none && id == nextProducerID
     }

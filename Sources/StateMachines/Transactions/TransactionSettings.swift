@@ -7,7 +7,8 @@ public struct TransactionSettings: Equatable, Sendable {
     public var timeoutInterval = Duration.seconds(10)
     public var idExpiration = Duration.hours(168)
     public var expiryInterval = Duration.hours(1)
-    /// The version of log values. They have tagged fields from `transaction.version` 1 on.
+    /// The schema version of record values in `__transaction_state`. The values have tagged fields if
+    /// `transaction.version` is 1 or higher.
     public var recordVersion: Int16 = 0
 
     public init() {}

@@ -129,7 +129,8 @@ public enum Tools {
         return ExitCode.success
     }
 
-    /// The text of `martlet help`. Only the lines of tools are indented: `make install` reads the names from them.
+    /// Returns the text of `martlet help`. Only the lines that list a tool are indented, because `make install` reads
+    /// the tool names from the indented lines.
     static func overview() -> String {
         let width = (all.map { $0.name.count }.max() ?? 0) + 2
         func row(_ name: String, _ summary: String) -> String {
@@ -158,7 +159,8 @@ public enum Tools {
         all.flatMap { $0.scripts } + JavaOnlyProgram.all.map(\.script) + ["kafka-run-class.sh"]
     }
 
-    /// Suggests similar tool names. `name` may be written like a Kafka script or like a flag.
+    /// Returns a spelling suggestion for an unknown tool name. Leading dashes, `kafka-` and `.sh` in `name` are
+    /// ignored.
     static func suggestion(for name: String) -> String {
         var word = name.drop { $0 == "-" }
         if word.hasPrefix("kafka-") { word = word.dropFirst("kafka-".count) }

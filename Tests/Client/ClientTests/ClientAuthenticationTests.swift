@@ -76,7 +76,7 @@ struct ClientAuthenticationTests {
         #expect(!error.isRetriable)
     }
 
-    @Test func `the client re-authenticates before its session expires and holds new requests`()
+    @Test func `the client re-authenticates before its SASL session expires and queues requests meanwhile`()
         throws
     {
         var harness = ClientTestHarness(ClientTestHarness.Cluster(), configuration: Self.ann)

@@ -26,7 +26,7 @@ struct ConnectionTests {
         #expect(harness.callResults[id] == .some(nil))
     }
 
-    @Test func `a bootstrap connection is reused for the node with the same address`()
+    @Test func `the client reuses its bootstrap connection for the broker with the same address`()
         throws
     {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
@@ -181,7 +181,7 @@ struct ConnectionTests {
     }
 
     @Test
-    func `a request fails immediately when a broker client connects to a controller listener`()
+    func `a request meant for a broker fails immediately if the client reaches a controller listener`()
         throws
     {
         var cluster = ClientTestHarness.Cluster()

@@ -24,7 +24,7 @@ struct ConsumerGroupTests {
         return harness
     }
 
-    @Test func `a member's first heartbeat has all fields and later ones only the changed fields`()
+    @Test func `a member's first heartbeat has all fields and later heartbeats have only changed fields`()
         throws
     {
         var harness = try makeHarness { $0.remoteAssignor = "range" }
@@ -47,7 +47,7 @@ struct ConsumerGroupTests {
         #expect(harness.core.position(of: Self.t1) == 5)
     }
 
-    @Test func `a member revokes one partition and reports it while keeping the others`() throws {
+    @Test func `a member acknowledges a revoked partition in a heartbeat and keeps its other partitions`() throws {
         var harness = try makeHarness()
         try harness.respondToConsumerGroupHeartbeat(epoch: 1, assigned: [0, 1])
         try harness.respondToConsumerGroupHeartbeat(epoch: 1)
@@ -67,7 +67,7 @@ struct ConsumerGroupTests {
         #expect(harness.core.assignment == [Self.t0])
     }
 
-    @Test func `a revoked partition returns no buffered or in-flight records`()
+    @Test func `poll returns no buffered or in-flight records for a revoked partition`()
         throws
     {
         var harness = try makeHarness()

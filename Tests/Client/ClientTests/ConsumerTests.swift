@@ -188,7 +188,7 @@ struct ConsumerTests {
     }
 
     @Test(arguments: [ErrorCode.corruptMessage, .unknownServerError])
-    func `a transient fetch error is reported only if it persists`(code: ErrorCode) throws {
+    func `the consumer reports a retriable fetch error only if the error persists`(code: ErrorCode) throws {
         var harness = makeHarness()
         harness.core.assign([(Self.t0, .offset(7))])
         try harness.run()
@@ -229,7 +229,7 @@ struct ConsumerTests {
         #expect(try values(harness.core.take()) == ["0=a"])
     }
 
-    @Test func `the consumer returns records again after a rewind`() throws {
+    @Test func `the consumer redelivers records after its position is rewound`() throws {
         var harness = makeHarness()
         harness.core.assign([(Self.t0, .offset(0))])
         try harness.run()

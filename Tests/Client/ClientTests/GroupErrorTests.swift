@@ -10,7 +10,7 @@ import WireMessages
 struct GroupErrorTests {
     static let partition = TopicPartition("t", 0)
 
-    @Test func `an offset fetch that times out reports its time limit`() throws {
+    @Test func `the timeout error of an offset fetch includes the timeout duration`() throws {
         var harness = ClientTestHarness.group()
         harness.core.committed(
             [Self.partition], operationID: 1, within: .seconds(5), now: harness.now)

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Murmur2 key partitioning")
 struct Murmur2Tests {
-    /// Computed with kafka-python 3.0.12.
+    /// Murmur2 test vectors, computed with kafka-python 3.0.12.
     static let vectors: [([UInt8], UInt32, Int32)] = [
         ([], 275_646_681, 9),
         (Array("a".utf8), 2_731_586_172, 4),

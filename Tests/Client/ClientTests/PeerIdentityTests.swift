@@ -44,7 +44,7 @@ struct PeerIdentityTests {
     @Test(
         arguments: [(1, "ours", true), (2, "ours", false), (1, "theirs", false)]
             as [(Int32, String, Bool)])
-    func `a connection becomes ready only if it reaches the expected node`(
+    func `a client connection becomes ready only if the peer has the expected node ID`(
         node: Int32, cluster: String, isReady: Bool
     ) throws {
         var network = makeNetwork()
@@ -57,7 +57,7 @@ struct PeerIdentityTests {
     }
 
     @Test(arguments: [1, 2] as [Int32])
-    func `a bootstrap connection is reused only for the node that it reached`(node: Int32) throws {
+    func `a bootstrap connection is reused for a broker only if the peer has that node ID`(node: Int32) throws {
         var network = makeNetwork()
         #expect(try connect(&network, to: .bootstrap(0), reaching: node))
         network.update(nodes: [(BrokerID(1), address)], now: .zero)

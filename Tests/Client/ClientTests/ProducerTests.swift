@@ -140,8 +140,9 @@ struct ProducerTests {
         #expect(batches.allSatisfy { $0.isCRCValid() })
     }
 
-    /// Brokers do not keep the sequence numbers of all batches that they have written.
-    @Test func `a sequence error fails a batch that an earlier attempt may have written`() throws {
+    /// A broker remembers only a producer's latest batches, so a sequence error does not prove that a batch was not
+    /// written.
+    @Test func `OUT_OF_ORDER_SEQUENCE_NUMBER fails a retried batch that may already have been written`() throws {
         var harness = makeHarness()
         _ = try harness.send("t", 0, token: 9)
         try harness.advanceTime(by: .milliseconds(5))
@@ -162,7 +163,7 @@ struct ProducerTests {
         #expect(harness.deliveries.last?.outcome == .written(baseOffset: 7, appendTime: .none))
     }
 
-    @Test func `the producer retries without backoff at the leader named in the error response`()
+    @Test func `the producer retries without backoff when an error response identifies the new leader`()
         throws
     {
         var harness = makeHarness()
@@ -253,7 +254,7 @@ struct ProducerTests {
             ])
     }
 
-    @Test func `a full buffer rejects records and signals when it has space again`() throws {
+    @Test func `the producer rejects records while its buffer is full and signals when space is available`() throws {
         var harness = makeHarness { $0.bufferBytes = 500 }
         let value = String(repeating: "x", count: 300)
         #expect(try harness.send("t", 0, value: value) == .appended)
@@ -356,7 +357,7 @@ struct ProducerTests {
         #expect(harness.deliveries.last?.outcome == .written(baseOffset: 13, appendTime: .none))
     }
 
-    @Test func `batches that follow a split batch are resent after both halves`() throws {
+    @Test func `after the producer splits an oversized batch, it resends later batches after both halves`() throws {
         var harness = makeHarness { $0.batchBytes = 220 }
         _ = try harness.send("t", 0)
         try harness.advanceTime(by: .milliseconds(5))
@@ -412,7 +413,7 @@ struct ProducerTests {
         #expect(harness.pendingRequests.count == 1)
     }
 
-    @Test func `a fatal InitProducerId error fails waiting records and is retried for new records`()
+    @Test func `a fatal InitProducerId error fails queued records, and a later send retries the request`()
         throws
     {
         var harness = makeHarness()

@@ -91,7 +91,7 @@ struct ShareConsumerTests {
         #expect(harness.hasPendingRequest(.shareGroupHeartbeat))
     }
 
-    @Test func `an unsupported share heartbeat is reported as share groups being disabled`() throws
+    @Test func `a share consumer reports that share groups are disabled if its heartbeat is unsupported`() throws
     {
         for isSilent in [false, true] {
             var harness = ClientTestHarness.share()
@@ -158,7 +158,7 @@ struct ShareConsumerTests {
         #expect(harness.outcomes == ["t-0:0-1=accept"])
     }
 
-    @Test func `acquired offsets without records are acknowledged as gaps`() throws {
+    @Test func `a share consumer acknowledges acquired offsets that have no records as gaps`() throws {
         var harness = ClientTestHarness.share()
         try harness.joinAndPoll()
         // Compaction removed offsets 1 and 2 and the offsets after the last batch.
@@ -238,7 +238,7 @@ struct ShareConsumerTests {
             ])
     }
 
-    @Test func `a record with a renewed lock is returned again by the next poll`() throws {
+    @Test func `a share consumer's next poll returns a record again after its acquisition lock is renewed`() throws {
         var harness = ClientTestHarness.share { $0.acknowledgementMode = .explicit }
         try harness.joinAndPoll()
         try harness.respondToShareFetch([ClientTestHarness.batch(at: 0, ["a", "b"])], [(0, 1, 1)])
@@ -276,7 +276,7 @@ struct ShareConsumerTests {
 
     // MARK: Failures and reassignment
 
-    @Test func `a broken connection fails pending acknowledgements and starts a new session`()
+    @Test func `a broken connection fails pending acknowledgements and starts a new share session`()
         throws
     {
         var harness = ClientTestHarness.share()
@@ -315,7 +315,7 @@ struct ShareConsumerTests {
         #expect(try harness.respondToShareFetch().shareSessionEpoch == 0)
     }
 
-    @Test func `a share consumer switches immediately to the leader named in an error response`()
+    @Test func `a share consumer switches immediately to the new leader given in an error response`()
         throws
     {
         var harness = ClientTestHarness.share(topics: ["t": [1, 2]])

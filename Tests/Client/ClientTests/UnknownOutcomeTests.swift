@@ -15,7 +15,7 @@ struct UnknownOutcomeTests {
             OutgoingRequest(request), to: .node(2), within: .seconds(30), now: harness.now)
     }
 
-    @Test func `a response is marked as a retry if an earlier attempt lost its response`() throws {
+    @Test func `the client flags a response as retried if the response to an earlier attempt was lost`() throws {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
         let id = call(CreateTopicsRequest(), on: &harness)
         try harness.run()
@@ -26,7 +26,7 @@ struct UnknownOutcomeTests {
         #expect(harness.callResponses[id]?.isRetry == true)
     }
 
-    @Test func `a response is not marked as a retry if no earlier attempt was sent`() throws {
+    @Test func `the client does not flag a response as retried if no earlier attempt was sent`() throws {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
         harness.cluster.unreachable = [2]
         let id = call(CreateTopicsRequest(), on: &harness)
@@ -50,7 +50,8 @@ struct UnknownOutcomeTests {
         #expect(error.description.hasSuffix("closed: reset"))
     }
 
-    /// Returns whether the last of `codes` is attributed to an earlier attempt.
+    /// Records `codes` as the results of successive attempts at a topic operation. Returns whether the last error may
+    /// have been caused by an earlier attempt.
     private func isAttributed(
         _ kind: TopicOperationRetryState.Kind, before: TopicOperationRetryState.TopicState,
         _ codes: [ErrorCode],
@@ -68,26 +69,26 @@ struct UnknownOutcomeTests {
         #expect(isAttributed(.create, before: .absent, [first, .topicAlreadyExists]))
     }
 
-    @Test func `creating a topic after a lost response fails only if the topic existed before`() {
+    @Test func `a CreateTopics retry after a lost response fails only if the topic existed beforehand`() {
         let codes = [ErrorCode.topicAlreadyExists]
         #expect(isAttributed(.create, before: .absent, codes, afterLostResponse: true))
         #expect(!isAttributed(.create, before: .partitions(1), codes, afterLostResponse: true))
     }
 
-    @Test func `creating an existing topic fails if no attempt had an unknown outcome`() {
+    @Test func `creating an existing topic fails if no earlier attempt could have created it`() {
         #expect(!isAttributed(.create, before: .absent, [.topicAlreadyExists]))
         #expect(
             !isAttributed(
                 .create, before: .absent, [.throttlingQuotaExceeded, .topicAlreadyExists]))
     }
 
-    @Test func `deleting a topic after an unknown outcome fails only if it never existed`() {
+    @Test func `a DeleteTopics retry after a timeout fails only if the topic never existed`() {
         let codes = [ErrorCode.requestTimedOut, .unknownTopicOrPartition]
         #expect(isAttributed(.delete, before: .partitions(1), codes))
         #expect(!isAttributed(.delete, before: .absent, codes))
     }
 
-    @Test func `adding partitions after an unknown outcome fails only if they existed before`() {
+    @Test func `a CreatePartitions retry after a timeout fails only if the partitions existed beforehand`() {
         let codes = [ErrorCode.requestTimedOut, .invalidPartitions]
         #expect(isAttributed(.addPartitions(total: 3), before: .partitions(2), codes))
         #expect(!isAttributed(.addPartitions(total: 3), before: .partitions(3), codes))

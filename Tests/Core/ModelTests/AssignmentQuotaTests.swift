@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Balanced quotas and range assignment")
 struct AssignmentQuotaTests {
-    @Test func `a balanced assignment counts the items that members already have`() {
+    @Test func `the quota for a balanced assignment counts the items already assigned to each member`() {
         #expect(taken([3, 1, 2], of: BalancedAssignmentQuota(of: 7, having: [3, 0, 0])) == [1])
         // Five items among three members: only the first two may receive a second item.
         #expect(
@@ -12,7 +12,8 @@ struct AssignmentQuotaTests {
         #expect(taken([4, 2, 1], of: BalancedAssignmentQuota(of: 4, having: [4, 0])) == [1])
     }
 
-    /// Returns the entries of `counts` for which `share` allows another item.
+    /// Offers one more item to each member in turn, where `counts` lists how many items each member has. Returns the
+    /// counts of the members that the quota `share` accepts.
     private func taken(_ counts: [Int], of share: BalancedAssignmentQuota) -> [Int] {
         var share = share
         return counts.filter { share.tryAssign(having: $0) }

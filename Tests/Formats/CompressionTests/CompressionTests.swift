@@ -58,7 +58,7 @@ struct CompressionTests {
     }
 
     @Test(arguments: CompressionCodec.allCases)
-    func `decompression throws limitExceeded when the output exceeds the limit`(
+    func `decompression throws limitExceeded when the output exceeds the size limit`(
         codec: CompressionCodec
     ) throws {
         let bomb = try codec.compress(SharedBytes([UInt8](repeating: 0, count: 5_000_000)))
@@ -88,7 +88,7 @@ struct CompressionTests {
     }
 
     @Test(arguments: compressingCodecs)
-    func `decompressing corrupt input never traps or exceeds the limit`(codec: CompressionCodec)
+    func `decompressing corrupt input never traps or exceeds the output size limit`(codec: CompressionCodec)
         throws
     {
         var random = PRNG(seed: UInt64(codec.rawValue))
@@ -161,7 +161,7 @@ struct CompressionTests {
         0x00,
     ]
 
-    /// The same text with xerial framing, generated with kafka-python.
+    /// "martlet " repeated twelve times, as Snappy with xerial framing. Generated with kafka-python.
     static let xerialSnappy: SharedBytes = [
         0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
         0x01, 0x00, 0x00, 0x00, 0x10, 0x60, 0x1c, 0x6d, 0x61, 0x72, 0x74, 0x6c, 0x65, 0x74, 0x20,

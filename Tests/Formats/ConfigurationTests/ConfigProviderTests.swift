@@ -21,7 +21,7 @@ struct ConfigProviderTests {
         }["a"]
     }
 
-    @Test func `a config variable is resolved by the provider that it names`() throws {
+    @Test func `a config variable is resolved by the config provider given in its prefix`() throws {
         #expect(try filled("${env:KAFKA_X}") == "<environment ^KAFKA_  KAFKA_X>")
         #expect(try filled("${file:/etc/s:key}") == "<file - /etc/s key>")
         #expect(try filled("${file:/etc/s:a:b}") == "<file - /etc/s a:b>")

@@ -122,7 +122,7 @@ struct TLSSettingsTests {
                 == .pkcs12File("/new", password: "a"))
     }
 
-    @Test func `listener-prefixed configs are described by full name with passwords hidden`()
+    @Test func `a listener-prefixed config is described with its prefix, and password values are hidden`()
         throws
     {
         let node = try node(

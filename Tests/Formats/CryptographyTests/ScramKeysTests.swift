@@ -16,7 +16,7 @@ struct ScramKeysTests {
 
     private let salt = "5b6d99689d12358eeca04b141236fa81"
 
-    /// User `user`, password `pencil`, 4096 iterations.
+    /// The RFC example uses the user name `user`, the password `pencil` and 4096 iterations.
     @Test func `SCRAM-SHA-256 keys match the proof and signature in the RFC 7677 example`() throws {
         let salted = try ScramMechanism.sha256.saltedPassword(
             "pencil", salt: bytes(salt), iterations: 4096)

@@ -30,7 +30,7 @@ struct FastPathRecordTests {
         return SharedBytes(array)
     }
 
-    @Test func `the fast-path record parser agrees with the full parser or consumes nothing`()
+    @Test func `the fast-path record parser either matches the full parser or consumes no input`()
         throws
     {
         var random = PRNG(seed: 1_224)

@@ -75,7 +75,7 @@ enum GoldenBatches {
         0010000604046b3301000200aa0a3ac4a72206
         """)
 
-    /// The batches that differ by codec only.
+    /// The same three records as a batch in each compression codec.
     static let all = [plain, gzip, snappy, lz4, zstd]
 
     /// The batches written by librdkafka.

@@ -42,7 +42,7 @@ struct RecordCursorTests {
         #expect(found[1].headers == [])
     }
 
-    @Test func `records take their offsets and log append time from the batch`() throws {
+    @Test func `decoded records get their offsets and log append time from the batch header`() throws {
         var batch = try RecordBatchView(GoldenBatches.zstd.detached())
         batch.stamp(baseOffset: 500)
         batch.stamp(timestampType: .logAppendTime, maxTimestamp: 77)

@@ -83,7 +83,7 @@ struct LogTests {
         #expect(sink.lines[0].utf8.count < 1200)
     }
 
-    @Test func `repeated log events from a peer are rate-limited and the rest are counted`() {
+    @Test func `repeated log events from a peer are rate-limited and suppressed events are counted`() {
         let sink = RecordingLogSink()
         let logging = sink.logging()
         let log = logging.log("net")
@@ -97,7 +97,7 @@ struct LogTests {
         #expect(sink.lines.last?.hasSuffix("peer=10.0.0.5:9 suppressed=4") ?? false)
     }
 
-    @Test func `the number of suppressed log lines is reported even if no event follows`() {
+    @Test func `the count of suppressed log lines is reported even if nothing else is logged`() {
         let sink = RecordingLogSink()
         let logging = sink.logging()
         for _ in 0..<3 { logging.log("net").write(.warn, "invalidFrame", peer: "a") }

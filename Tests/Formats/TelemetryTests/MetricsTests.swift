@@ -36,7 +36,7 @@ struct MetricsTests {
         #expect(text(metrics).contains("isrshrinks_total 6\n"))
     }
 
-    @Test func `a lag metric reports the maximum of its gauges instead of the sum`() {
+    @Test func `a lag metric with several gauges reports their maximum instead of their sum`() {
         let metrics = Metrics()
         metrics.gauge(MetricCatalog.fetcherMaxLag, "Replica").set(7)
         metrics.gauge(MetricCatalog.fetcherMaxLag, "Replica").set(9)

@@ -32,7 +32,7 @@ struct PropertiesTests {
         }
     }
 
-    @Test func `an override replaces a property and must have the form key=value`() throws {
+    @Test func `a property override must have the form key=value and replaces the existing value`() throws {
         var properties = try Properties(parsing: "a=1")
         try properties.override("a=2=3")
         #expect(properties["a"] == "2=3")
@@ -52,7 +52,7 @@ struct PropertiesTests {
         #expect(try Properties(parsing: stored)["z key"] == properties["z key"])
     }
 
-    @Test func `form feeds are escaped in keys and values`() throws {
+    @Test func `form feeds are escaped in property keys and values`() throws {
         var properties = Properties()
         properties["a\u{0C}b"] = "\u{0C}c"
         #expect(properties.text == "a\\fb=\\fc\n")

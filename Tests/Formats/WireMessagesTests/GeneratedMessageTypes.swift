@@ -39,7 +39,7 @@ enum GeneratedMessageTypes {
         return files
     }
 
-    /// A type at one version, with its schema.
+    /// A test case: a generated message type at one version, with its schema.
     struct Case {
         let type: any WireMessage.Type
         let schema: Message
@@ -47,7 +47,7 @@ enum GeneratedMessageTypes {
         var name: String { "\(type.schemaName) v\(version)" }
     }
 
-    /// Every type at every version.
+    /// One test case for each version of each generated message type.
     static let cases: [Case] = types.flatMap { type in
         guard let schema = schemas[type.schemaName] else {
             preconditionFailure("no schema for \(type.schemaName)")

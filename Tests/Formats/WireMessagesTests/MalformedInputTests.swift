@@ -5,7 +5,8 @@ import Wire
 import WireMessages
 import WireSchema
 
-/// Decodes arbitrary bytes. Returns true if that throws a typed error or produces a message that round-trips.
+/// Decodes arbitrary bytes as a message. Returns true if decoding either throws a typed error or produces a message
+/// that round-trips.
 private func survive<M: WireMessage>(
     _ type: M.Type, _ bytes: SharedBytes, _ version: Int16
 ) -> Bool {
@@ -103,7 +104,7 @@ struct MalformedInputTests {
         }
     }
 
-    @Test func `decoding fails when the element budget is exceeded`() {
+    @Test func `decoding fails when a message has more array elements than the reader allows`() {
         // Metadata v9 with two-byte topics: an empty name and an empty tagged section.
         var writer = ByteWriter()
         writer.unsignedVarint(30_001)

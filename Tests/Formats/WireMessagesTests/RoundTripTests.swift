@@ -74,8 +74,9 @@ struct RoundTripTests {
         #expect(checked == Set(GeneratedMessageTypes.cases.map(\.name)))
     }
 
-    /// Writes field values by name for `independent_codec.py check` if MARTLET_WIRE_DUMP names a file.
-    @Test func `random messages are exported on request for the Python reference codec`() throws {
+    /// If MARTLET_WIRE_DUMP is set to a file path, the test writes random messages there for `independent_codec.py
+    /// check`.
+    @Test func `setting MARTLET_WIRE_DUMP exports random messages for the Python reference codec`() throws {
         guard let path = ProcessInfo.processInfo.environment["MARTLET_WIRE_DUMP"] else { return }
         var lines = ""
         for it in GeneratedMessageTypes.cases {

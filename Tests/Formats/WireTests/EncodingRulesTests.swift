@@ -14,7 +14,7 @@ private func bytes<M: WireMessage>(_ message: M, _ version: Int16) throws -> [UI
 
 @Suite("Encoding rules")
 struct EncodingRulesTests {
-    @Test func `encoding rejects a non-default value for a field that the version lacks`() {
+    @Test func `encoding rejects a non-default value for a field that the API version does not have`() {
         let replica = FetchRequest(replicaState: .init(replicaID: 3))
         #expect(throws: EncodeError.fieldNotInVersion("FetchRequest.ReplicaState", 14)) {
             _ = try bytes(replica, 14)
@@ -25,11 +25,11 @@ struct EncodingRulesTests {
         }
     }
 
-    @Test func `encoding drops an ignorable field that the version lacks`() throws {
+    @Test func `encoding drops an ignorable field that the API version does not have`() throws {
         #expect(try bytes(FetchRequest(rackID: "r"), 10) == bytes(FetchRequest(), 10))
     }
 
-    @Test func `encoding rejects null for a field that is not nullable in the version`() {
+    @Test func `encoding rejects null for a field that is not nullable in that API version`() {
         #expect(throws: EncodeError.unexpectedNull("MetadataRequest.Topics")) {
             _ = try bytes(MetadataRequest(topics: nil), 0)
         }
@@ -54,7 +54,7 @@ struct EncodingRulesTests {
         #expect(decoded.errorMessage == "x" + String(repeating: "é", count: 16_383))
     }
 
-    @Test func `every decoded string can be encoded again`() throws {
+    @Test func `decoding rejects a string that exceeds 32767 bytes once its invalid UTF-8 is replaced`() throws {
         func decode(invalidBytes count: Int) throws -> String? {
             var writer = ByteWriter()
             writer.int16(Int16(count))

@@ -26,7 +26,7 @@ struct FramingTests {
             ])
     }
 
-    @Test func `a request header has a limited number of tagged fields`() throws {
+    @Test func `the number of tagged fields in a request header is limited`() throws {
         func header(tags: Int) throws -> RequestHeader {
             var writer = ByteWriter()
             writer.int16(ApiKey.fetch.rawValue)

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Log compaction with corruption, truncation and data loss")
 struct CleaningFailureTests {
-    @Test func `truncating the log closes a running compaction and removes its swap files`() throws
+    @Test func `truncating the log aborts a running compaction and removes its swap files`() throws
     {
         var test = try TestLog()
         try test.append([("a", "1"), ("a", "2")])
@@ -45,7 +45,7 @@ struct CleaningFailureTests {
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".cleaned") })
     }
 
-    /// The CRC does not cover these fields.
+    /// The batch CRC does not cover the base offset or the leader epoch, so it cannot detect their corruption.
     @Test func `compaction fails at a batch with a corrupt base offset or leader epoch`() throws {
         var test = try TestLog()
         for value in 0..<4 { try test.append([("a", "\(value)"), ("b", "\(value)")]) }
@@ -67,7 +67,7 @@ struct CleaningFailureTests {
     }
 
     /// The event loop that closes the job must not block on the sync of a whole segment.
-    @Test func `a compaction job can be closed while one of its steps is syncing`() throws {
+    @Test func `a log truncation safely aborts a compaction that is in the middle of an fsync`() throws {
         var test = try TestLog()
         try test.append([("a", "1"), ("a", "2")])
         try test.close()

@@ -224,7 +224,8 @@ struct CleaningCrashTests {
         }
     }
 
-    /// The steps before the swap must not depend on the order in which directory changes reach the disk.
+    /// Until compaction swaps in the new segment, crash safety must not depend on the order in which directory changes
+    /// reach the disk.
     @Test(arguments: 0..<10)
     func
         `a crash before the segment swap loses no records, whichever unsynced renames are lost`(
@@ -252,7 +253,7 @@ struct CleaningCrashTests {
     }
 
     @Test(arguments: 0..<6)
-    func `a pending compacted segment does not reappear after a truncation and a crash`(seed: Int)
+    func `a compacted segment awaiting its swap does not reappear after a truncation and a crash`(seed: Int)
         throws
     {
         for steps in 0..<24 {

@@ -160,7 +160,7 @@ struct CleaningTests {
         #expect(try test.clean() == nil)
     }
 
-    @Test func `compaction keeps a tombstone until the delete horizon set by its first compaction`()
+    @Test func `compaction sets a tombstone's delete horizon once and keeps the tombstone until then`()
         throws
     {
         var rules = CleanerConfig()
@@ -183,7 +183,7 @@ struct CleaningTests {
         #expect(try test.contents().map(\.key) == ["b", "last", "last"])
     }
 
-    @Test func `compaction removes aborted records first and their markers in a later round`()
+    @Test func `compaction removes aborted records first and their abort markers in a later pass`()
         throws
     {
         var rules = CleanerConfig()
@@ -220,7 +220,7 @@ struct CleaningTests {
 
     @Test
     func
-        `an aborted record does not supersede a value, even with its marker in the active segment`()
+        `compaction keeps a key's committed value when a later write of that key was aborted`()
         throws
     {
         var test = try TestLog()
@@ -287,7 +287,8 @@ struct CleaningTests {
         #expect(test.log.producers?.entry(7)?.lastSequence == 0)
     }
 
-    /// Without this, a former leader would keep uncommitted records if the new leader had copied the compacted log.
+    /// If compaction lost the epoch start offsets and a new leader had replicated the compacted log, a former leader
+    /// would fail to truncate its uncommitted records.
     @Test func `compaction preserves the start offset of each leader epoch`() throws {
         var test = try TestLog()
         for value in ["1", "2"] { try test.append([("a", value)]) }
@@ -303,7 +304,7 @@ struct CleaningTests {
     }
 
     @Test
-    func `segments emptied by compaction do not expire early and are merged in the next round`()
+    func `segments emptied by compaction do not expire early and are merged by the next compaction`()
         throws
     {
         var configuration = LogConfiguration()
@@ -341,7 +342,7 @@ struct CleaningTests {
         #expect(try test.logToClean(rules, at: 1500)?.isDue(rules) == true)
     }
 
-    @Test func `compaction takes several rounds when the offset map is too small for all keys`()
+    @Test func `compaction takes several passes when the offset map is too small for all keys`()
         throws
     {
         var test = try TestLog()
@@ -401,7 +402,7 @@ struct CleaningTests {
         #expect(try test.logToClean(rules, at: 5500)?.end == 1)
     }
 
-    @Test func `key fingerprints match the SipHash reference vectors`() {
+    @Test func `the key hashes that compaction uses match the SipHash reference vectors`() {
         let secret = KeyFingerprint.Secret(
             first: 0x0706_0504_0302_0100, second: 0x0f0e_0d0c_0b0a_0908)
         let empty = KeyFingerprint(of: .empty, secret)

@@ -8,7 +8,8 @@ import Testing
 
 @Suite("Digest comparison of compacted replicas")
 struct CompactedDigestTests {
-    /// Returns the header of a two-record batch for each of `offsets`. Those in `thinned` lack their second record.
+    /// Returns the header of a two-record batch for each of `offsets`. Batches whose offset is in `thinned` have lost
+    /// their second record to compaction.
     private func headers(
         at offsets: [Int64], thinned: Set<Int64> = [], withHorizon: Set<Int64> = []
     ) throws -> [RecordBatchHeader] {
@@ -50,7 +51,7 @@ struct CompactedDigestTests {
         return marks
     }
 
-    @Test func `digest comparison ignores ranges that either replica has compacted`() throws {
+    @Test func `comparing replica log digests ignores offset ranges that either replica has compacted`() throws {
         let whole = try headers(at: [0, 2, 4, 6, 8, 10])
         let compacted = [
             try headers(at: [0, 2, 4, 6, 10]), try headers(at: [6, 8, 10]),
@@ -67,7 +68,7 @@ struct CompactedDigestTests {
     }
 
     @Test
-    func `digest comparison detects a difference in a range that neither replica has compacted`()
+    func `comparing replica log digests detects a difference in an uncompacted offset range`()
         throws
     {
         let one = marks(try headers(at: [0, 4, 6, 8, 10]), after: [4, 8])

@@ -131,7 +131,7 @@ struct LogDirectoryTests {
         #expect(try directory.takeContents().logStarts == offsets)
     }
 
-    @Test func `a checkpoint without a checksum shows that Kafka last used the directory`() throws {
+    @Test func `a checkpoint file without a checksum marks the log directory as last written by Kafka`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         #expect(try !directory.takeContents().wasWrittenByKafka)
@@ -146,7 +146,7 @@ struct LogDirectoryTests {
         #expect(try !directory.takeContents().wasWrittenByKafka)
     }
 
-    @Test func `a checkpointed log that is absent and was not deleted is reported as missing`()
+    @Test func `a partition listed in a checkpoint file is reported as missing if its log has vanished`()
         throws
     {
         let system = try makeSystem()

@@ -35,8 +35,8 @@ struct MidLogCorruptionTests {
         }
     }
 
-    /// Corrupts each byte of a batch, including fields outside the CRC. A leader epoch that is too high is detected at
-    /// the next batch.
+    /// The test corrupts each byte of a batch in turn, including fields that the CRC does not cover. Recovery detects a
+    /// leader epoch that is too high when it reads the next batch.
     @Test(arguments: [false, true])
     func `an unreplicated log fails to open if it is corrupt in the middle`(isRolled: Bool)
         throws
@@ -63,9 +63,10 @@ struct MidLogCorruptionTests {
         #expect(midLogCorruption(in: test)?.position == bytes.count / 5 * 4)
     }
 
-    /// Zeros can be a lost write, but only if all the following batches were written within a short time.
+    /// Recovery treats zeroed sectors as a torn write only if all later batches were written within a short time.
+    /// Otherwise it reports corruption.
     @Test(arguments: [1000, 3_600_000] as [Int64])
-    func `zeroed sectors are truncated as a torn write only if the later batches are recent`(
+    func `zeroed sectors in a log count as a torn write only if the batches after them are recent`(
         timestampStep: Int64
     ) throws {
         var test = try makeTest(timestampStep: timestampStep)

@@ -54,7 +54,7 @@ struct PartitionLogAppendingTests {
         #expect(try test.readAll().count == 1)
     }
 
-    @Test func `an empty log accepts a whole batch that contains its log start offset`() throws {
+    @Test func `an empty follower log accepts a replicated batch that straddles its log start offset`() throws {
         let test = try TestLog()
         try test.log.truncateFully(andStartAt: 5, now: 0)
         let batch = makeBatch([1, 2, 3], at: 4, epoch: 1)
@@ -65,7 +65,7 @@ struct PartitionLogAppendingTests {
         #expect(slice.count == batch.sizeInBytes)
     }
 
-    @Test func `a leader epoch without records is tracked until a truncation or restart`() throws {
+    @Test func `a leader epoch without records stays in the epoch cache until a truncation or restart`() throws {
         var test = try TestLog()
         try test.append([1], epoch: 3)
         try test.log.beginEpoch(5)
@@ -97,9 +97,9 @@ struct PartitionLogAppendingTests {
         #expect(try test.readAll().count == 2)
     }
 
-    /// The unsynced data may be lost even though the next sync succeeds.
+    /// After a failed fsync, the unsynced data may be lost even if the next fsync succeeds, so a retry is not safe.
     @Test(arguments: ["sync", "syncDirectory"])
-    func `a sync that fails for lack of space is not reported as a retriable full disk`(
+    func `an fsync that fails with ENOSPC is not reported as a retriable disk-full error`(
         operation: String
     ) throws {
         var test = try TestLog()

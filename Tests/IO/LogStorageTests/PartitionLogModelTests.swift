@@ -140,7 +140,8 @@ struct PartitionLogModelTests {
             if !keepEverything { earlier = [] }
         }
 
-        /// Checks that the recovered log is a prefix of what was written, and reaches the durable offset `promised`.
+        /// Checks that the recovered log is a prefix of what was written, and that it extends at least to the durable
+        /// offset `promised`.
         mutating func settle(atLeast promised: Offset) throws {
             let found = try test.readAll()
             #expect(test.log.logStartOffset == 0)

@@ -16,7 +16,7 @@ struct PartitionLogReadingTests {
         return test
     }
 
-    @Test func `sequential log reads need only a few disk calls each`() throws {
+    @Test func `sequential log reads need only a few disk I/O calls each`() throws {
         let test = try makeTest(batches: 2000)
         var offset: Offset = 0
         var calls: [Int] = []
@@ -43,7 +43,7 @@ struct PartitionLogReadingTests {
         #expect(found.map(\.baseOffset) == (0..<2700).map { Offset($0) })
     }
 
-    @Test func `a read near the log end makes no disk calls`() throws {
+    @Test func `a read near the log end offset performs no disk I/O`() throws {
         let test = try makeTest()
         let before = test.system.calls
         for offset in 1..<Int64(49) {

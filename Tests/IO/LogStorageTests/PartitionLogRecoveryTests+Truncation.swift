@@ -6,7 +6,7 @@ import Testing
 
 /// Recovery of logs that were intentionally truncated before the crash.
 extension PartitionLogRecoveryTests {
-    /// Crashes at each step of the truncation, before the lower recovery point is checkpointed.
+    /// The test injects a crash at each step of a log truncation, before the lowered recovery point is checkpointed.
     @Test(arguments: 0..<24, [true, false])
     func `a crash during a truncation is not reported as data loss`(steps: Int, isPowerLost: Bool)
         throws
@@ -35,7 +35,7 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.recoveryReport.hasLostSyncedData)
     }
 
-    @Test func `a log truncation becomes durable only through a sync that starts after it`() throws
+    @Test func `a log truncation becomes durable only after an fsync that started after the truncation`() throws
     {
         var test = try makeTest()
         let earlier = try #require(test.log.prepareFlush())
@@ -49,7 +49,7 @@ extension PartitionLogRecoveryTests {
             test.log.isTruncationUnsynced, "the process may have been killed after a truncation")
     }
 
-    @Test func `data loss is detected again once a truncation has been checkpointed`() throws {
+    @Test func `recovery detects a loss of synced data that occurs after a checkpointed truncation`() throws {
         var test = try makeTest()
         try test.checkpoint()
         test.log.recoveryPointWritten(10)

@@ -55,7 +55,8 @@ struct PartitionLogRecoveryTests {
         #expect(try test.readAll().count == 3)
     }
 
-    /// Corrupts a record or the last offset delta, in a batch in the middle or at the end of the segment.
+    /// The test corrupts a record (byte 70) or the last offset delta (byte 26) of one batch. That batch is in the
+    /// middle (index 2) or at the end (index 4) of the segment.
     @Test(arguments: [70, 26], [2, 4])
     func `recovery does not truncate at a corrupt batch below the recovery point`(
         byte: Int, batch: Int
@@ -79,7 +80,8 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    /// Byte 70 is in a record, and byte 26 is in the last offset delta. Batch 4 is the last one in the log.
+    /// The test corrupts a record (byte 70) or the last offset delta (byte 26) of one batch. That batch is in the
+    /// middle (index 2) or at the end (index 4) of the log.
     @Test(arguments: [70, 26], [2, 4])
     func `recovery keeps a corrupt batch below the recovery point in the active segment`(
         byte: Int, batch: Int
@@ -133,8 +135,8 @@ struct PartitionLogRecoveryTests {
         #expect(log.logEndOffset == 7)
     }
 
-    /// Startup removes only the stale batches of a lost truncation, which follow the segment's last batch. A batch with
-    /// a flipped bit, and the batches after it, are left for the scrubber.
+    /// If a crash undid a truncation, recovery removes the stale batches left at the end of the segment. Recovery does
+    /// not remove a batch with a flipped bit or the batches after it, which are left for the scrubber.
     @Test(arguments: 0..<5, [100, 4096])
     func `startup does not truncate a batch with a corrupt base offset`(
         index: Int, indexInterval: Int
@@ -167,7 +169,7 @@ struct PartitionLogRecoveryTests {
         return false
     }
 
-    /// Covers batches within one segment and across several segments.
+    /// The arguments are segment sizes that put the producer's batches in one segment or spread them over several.
     @Test(arguments: [1 << 20, 300])
     func `a producer's last five batches are detected as duplicates after a clean restart`(
         segmentBytes: Int
@@ -344,7 +346,7 @@ struct PartitionLogRecoveryTests {
         #expect(try test.append([1]).firstOffset == 3)
     }
 
-    /// This is the case of a new replica of a partition whose records have all been deleted.
+    /// A new replica has an empty log with a non-zero start offset if all of the partition's records have been deleted.
     @Test func `an empty log keeps its non-zero start offset across crashes and restarts`() throws {
         var test = try TestLog()
         try test.log.truncateFully(andStartAt: 10, now: 0)
@@ -365,7 +367,7 @@ struct PartitionLogRecoveryTests {
     /// A lagging follower restarts its log at the leader's start offset, and crashes at each disk operation along the
     /// way.
     @Test(arguments: 0..<20, [true, false])
-    func `a crash in a full truncation leaves the old or the new log`(steps: Int, isPowerLost: Bool)
+    func `recovery succeeds after a crash at any step of a full log truncation`(steps: Int, isPowerLost: Bool)
         throws
     {
         var test = try makeTest()
@@ -387,8 +389,8 @@ struct PartitionLogRecoveryTests {
         return [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, UInt8(rest.count + 4), 1, 2, 3, 4] + rest
     }
 
-    /// The old message is at the start, followed by v2 batches in this and later segments. Covers clean and unclean
-    /// shutdowns.
+    /// The log starts with a v0 or v1 message, followed by v2 batches in the same and later segments. The test covers
+    /// clean and unclean shutdowns.
     @Test(arguments: [0, 1] as [UInt8], [true, false])
     func `a log with v0 or v1 messages fails to open and is not modified`(
         magic: UInt8, wasCleanShutdown: Bool

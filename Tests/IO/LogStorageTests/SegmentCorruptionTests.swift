@@ -153,7 +153,7 @@ struct SegmentCorruptionTests {
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `a lagging replica can repair a segment if it has the corrupt range`() throws {
+    @Test func `a corrupt segment can be repaired from a lagging replica that has the affected offsets`() throws {
         let whole = try written()
         let test = try written()
         try flip(3, of: 150, "log", test)
@@ -220,8 +220,9 @@ struct SegmentCorruptionTests {
         return (test, whole)
     }
 
-    /// A replica that compacts later still has removed values, which would reappear without their tombstones.
-    @Test func `repairing a compacted segment restores only the batches that it contained`()
+    /// A replica that has not been compacted yet still has deleted values. Copying them would make them reappear
+    /// without their tombstones.
+    @Test func `repairing a compacted segment does not restore batches that compaction removed`()
         throws
     {
         let (test, whole) = try compacted()
@@ -373,7 +374,7 @@ struct SegmentCorruptionTests {
         return try (0..<bytes.count / 34).map { _ in try AbortedTransaction(from: &reader) }
     }
 
-    @Test func `digest comparison detects a replica whose batch has a different CRC or epoch`()
+    @Test func `comparing replica log digests detects a batch with a different CRC or leader epoch`()
         throws
     {
         let (scan, _) = try damage(written())
@@ -399,7 +400,7 @@ struct SegmentCorruptionTests {
     }
 
     @Test
-    func `an active segment with ongoing appends is scanned after a roll and a checkpoint`()
+    func `the integrity scan covers an active segment only after it is rolled and checkpointed`()
         throws
     {
         var test = try written()
@@ -433,7 +434,7 @@ struct SegmentCorruptionTests {
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `no repair starts for a segment that was truncated after its scan`() throws {
+    @Test func `no repair starts for a segment that was truncated after its integrity scan`() throws {
         let test = try written()
         let (scan, _) = try damage(test)
         #expect(test.log.containsSegment(scan))

@@ -61,7 +61,7 @@ struct SnapshotStoreTests {
         #expect(try store.list() == [id(100, 1)])
     }
 
-    @Test func `the quorum state survives a power failure`() throws {
+    @Test func `the KRaft quorum state file survives a power failure`() throws {
         for seed in 0..<20 {
             let system = MemoryFileSystem(seed: UInt64(seed))
             try system.createDirectory("/data", withParents: true)

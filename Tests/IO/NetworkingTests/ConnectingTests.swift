@@ -40,7 +40,7 @@ struct ConnectingTests {
     }
 
     @Test(arguments: ["", "0.0.0.0", "::"], ["127.0.0.1", "::1"])
-    func `a wildcard listener accepts both families and reports IPv4 peers as IPv4`(
+    func `a wildcard listener accepts IPv4 and IPv6 clients and reports IPv4 peers as IPv4`(
         wildcard: String, host: String
     ) throws {
         let server = try LoopbackTestServer(host: wildcard)
@@ -179,7 +179,7 @@ struct ConnectingTests {
         listener.close()
     }
 
-    @Test func `the accept callback can send data and close before the connection starts`() throws {
+    @Test func `the accept callback can send data on a new connection and close it immediately`() throws {
         let server = try LoopbackTestServer(prepare: { _, connection in
             connection.send([.bytes([5])])
             connection.close(discarding: false)
@@ -206,7 +206,7 @@ struct ConnectingTests {
         _ = try server.accepted.take()
     }
 
-    @Test func `a listener distributes 1,000 connections evenly across its loops`() throws {
+    @Test func `a listener distributes 1,000 connections evenly across its event loops`() throws {
         let server = try LoopbackTestServer(
             SocketOptions(framing: LoopbackTestServer.framing, backlog: 1024), loops: 2,
             prepare: { recorder, _ in

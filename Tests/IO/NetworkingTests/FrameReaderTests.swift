@@ -113,7 +113,7 @@ struct FrameReaderTests {
         #expect(feed.reader.heldByteCount == 0)
     }
 
-    @Test func `a frame's initial buffer is capped at a multiple of the longest complete frame`()
+    @Test func `a new frame's buffer is capped at a multiple of the longest frame received so far`()
         throws
     {
         var feed = ReaderHarness(.lengthPrefixed(limit: 100 << 20))

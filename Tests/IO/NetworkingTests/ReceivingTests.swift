@@ -40,7 +40,8 @@ struct ReceivingTests {
         #expect(frames[1] == [9])
     }
 
-    /// `SO_RCVLOWAT` delays the wakeup until the missing bytes arrive. That must not stall with a small receive buffer.
+    /// The server uses `SO_RCVLOWAT` to wait for the rest of a frame. The connection must not stall if the socket's
+    /// receive buffer is smaller than the frame.
     @Test(arguments: [0, 4_096, 100_000])
     func `a large frame that arrives in small packets is delivered complete`(receiveBuffer: Int)
         throws

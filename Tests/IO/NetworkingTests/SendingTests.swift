@@ -60,8 +60,8 @@ struct SendingTests {
         #expect(try server.loops[0].run { handle.connection.unsentByteCount } == 0)
     }
 
-    /// Returns a check for units of `size` bytes that each start with their index. It reports unit `corruptUnit` as
-    /// corrupt.
+    /// Returns a verifier that treats a file region as blocks of `size` bytes, each starting with its index. The
+    /// verifier reports the block with index `corruptUnit` as corrupt.
     private func check(_ size: Int, corruptUnit: Int = -1) -> FileRegionVerifier {
         FileRegionVerifier { bytes in
             var whole = 0
@@ -73,7 +73,7 @@ struct SendingTests {
         }
     }
 
-    @Test func `data read from disk is verified and corrupt data is never sent`() throws {
+    @Test func `file data read from disk for sending is verified, and corrupt data is never sent`() throws {
         defer { cleanUp() }
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port)
@@ -110,7 +110,7 @@ struct SendingTests {
     }
 
     @Test
-    func `verification of sent file data starts at a batch boundary and handles large batches`()
+    func `a file region is verified in whole batches before it is sent, even if a batch is large`()
         throws
     {
         let content = (0..<100).map { UInt8($0 / 10) }
@@ -146,7 +146,7 @@ struct SendingTests {
         #expect(left?.advanced(70, true) == nil)
     }
 
-    @Test func `verification of sent file data uses bounded reads when its start is far behind`()
+    @Test func `verifying a file region uses bounded reads even if it must start far before the region`()
         throws
     {
         let size = 100_000
@@ -201,7 +201,7 @@ struct SendingTests {
         #expect((peer.receive(content.count) == content) as Bool)
     }
 
-    @Test func `file data that a slow peer did not accept never leaks to another connection`()
+    @Test func `file data queued for a slow peer is never sent on another connection`()
         throws
     {
         defer { cleanUp() }
@@ -245,7 +245,7 @@ struct SendingTests {
         #expect(error.reason.contains("short"))
     }
 
-    @Test func `data for a slow peer is queued and the handler is notified when it drains`() throws
+    @Test func `data for a slow peer is queued and the handler is notified when the queue drains`() throws
     {
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)

@@ -190,7 +190,7 @@ struct TLSTests {
         #expect(peer.receive(1) ?? [] == [])
     }
 
-    @Test func `a TLS connection keeps working after it moves to another loop`() throws {
+    @Test func `a TLS connection keeps working after it moves to another event loop`() throws {
         let server = try LoopbackTestServer(try options(node), loops: 2)
         let (client, _) = try server.connect(
             try options(certificates.settings()), host: "localhost")

@@ -7,7 +7,7 @@ struct CgroupCPULimitTests {
     @Test(
         arguments: [("max 100000", nil), ("50000 100000", 1), ("250000 100000", 3), ("1 0", nil)]
             as [(String, Int?)])
-    func `a cgroup v2 quota is rounded up to whole CPUs`(quota: String, limit: Int?) {
+    func `a cgroup v2 CPU quota is rounded up to whole CPUs`(quota: String, limit: Int?) {
         let files = [
             "/proc/self/cgroup": "0::/\n",
             "/proc/self/mountinfo": "30 20 0:26 / /sys/fs/cgroup ro shared:4 - cgroup2 cgroup rw\n",
@@ -16,7 +16,7 @@ struct CgroupCPULimitTests {
         #expect(CgroupCPULimit.read { files[$0] } == limit)
     }
 
-    @Test func `a smaller quota of an ancestor cgroup applies`() {
+    @Test func `the CPU limit comes from an ancestor cgroup if that cgroup has a smaller quota`() {
         let files = [
             "/proc/self/cgroup": "0::/pod/container\n",
             "/proc/self/mountinfo": "30 20 0:26 / /cg rw - cgroup2 cgroup rw\n",
@@ -26,7 +26,7 @@ struct CgroupCPULimitTests {
     }
 
     @Test(arguments: [("400000", 4), ("-1", nil)] as [(String, Int?)])
-    func `a cgroup v1 quota is found where a container mounts its own cgroup`(
+    func `the cgroup v1 CPU quota is read from a container's own cgroup mount`(
         quota: String, limit: Int?
     ) {
         let files = [

@@ -29,7 +29,7 @@ struct EpollLoopTests {
         #expect(seen.withLock { $0 } == [[Int]](repeating: Array(0..<posts), count: threads))
     }
 
-    @Test func `the cached loop time is fixed within an iteration while the clock advances`() throws
+    @Test func `an event loop's cached time stays fixed within an iteration while the clock advances`() throws
     {
         let running = try RunningLoop()
         let loop = running.loop
@@ -64,7 +64,7 @@ struct EpollLoopTests {
         }
     }
 
-    /// Covers tasks posted both before and after the loop drains its task queue.
+    /// The test posts tasks both before and after the event loop drains its task queue.
     @Test func `the event loop runs tasks that it posts to itself in any phase of an iteration`()
         throws
     {
@@ -93,7 +93,7 @@ struct EpollLoopTests {
         withExtendedLifetime(descriptor) {}
     }
 
-    @Test func `an event loop wakes for a batched task from a non-loop thread or a stopping loop`()
+    @Test func `a batched task wakes an event loop when posted by a plain thread or by a stopping loop`()
         throws
     {
         let receiver = try RunningLoop()

@@ -35,14 +35,14 @@ struct EventLoopThreadSharingTests {
         throw BlockingTestQueue<R>.TimedOut()
     }
 
-    @Test func `an event loop runs a task for a sleeping event loop on its own thread`() throws {
+    @Test func `with thread sharing, a busy event loop's thread runs a task posted to a sleeping loop`() throws {
         let (helper, helped) = (first.loop, second.loop)
         #expect(try runOnSleepingLoop { helped.isCurrent && !helper.isCurrent })
         #expect(try first.run { helper.isCurrent && !helped.isCurrent })
         #expect(try second.run { helped.isCurrent && !helper.isCurrent })
     }
 
-    @Test func `a timer scheduled from another loop's thread wakes the owning loop's thread`()
+    @Test func `a timer scheduled on another event loop's thread wakes the thread of the timer's own loop`()
         throws
     {
         let (loop, fired) = (second.loop, BlockingTestQueue<Duration>())
@@ -55,7 +55,7 @@ struct EventLoopThreadSharingTests {
         }
     }
 
-    @Test func `a loop exits when its stop request runs on another loop's thread`() throws {
+    @Test func `an event loop exits even if its stop request runs on another event loop's thread`() throws {
         let loop = second.loop
         try runOnSleepingLoop {}
         _ = try runOnSecondLoop { loop.stop() }
@@ -83,7 +83,7 @@ struct EventLoopThreadSharingTests {
         }
     }
 
-    @Test func `event loops that share threads run serially and lose no tasks`() throws {
+    @Test func `event loops that share threads each run their tasks serially and lose none`() throws {
         /// A counter that only its own loop accesses, without a lock.
         final class Count: @unchecked Sendable { var value = 0 }
         let loops = try [first, second, RunningLoop(isInTeam: true), RunningLoop(isInTeam: true)]

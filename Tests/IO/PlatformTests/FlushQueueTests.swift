@@ -18,7 +18,7 @@ final class FlushQueueTests {
         queue.begin(at: Instant(nanoseconds: nanoseconds))
     }
 
-    @Test func `up to 16 files are synced concurrently and further requests form one group`() throws
+    @Test func `the flusher syncs up to 16 files concurrently and batches further sync requests`() throws
     {
         requestSync(0..<15)
         let first = try #require(begin())
@@ -31,7 +31,7 @@ final class FlushQueueTests {
         #expect(begin()?.requests.count == 2 && !queue.hasQueuedWork)
     }
 
-    @Test func `a large sync group runs exclusively and later requests do not overtake it`() throws
+    @Test func `a large batch of sync requests runs alone, and later requests wait for it`() throws
     {
         requestSync(0..<1)
         let small = try #require(begin())
@@ -44,7 +44,7 @@ final class FlushQueueTests {
         #expect(begin() == nil)
     }
 
-    @Test func `a file is never synced by two requests concurrently`() throws {
+    @Test func `the flusher never syncs the same file for two requests concurrently`() throws {
         requestSync(0..<2)
         let first = try #require(begin())
         requestSync(1..<3)
@@ -70,7 +70,7 @@ final class FlushQueueTests {
         #expect(begin() == nil)
     }
 
-    @Test func `the flusher reports the start time of its oldest sync and ignores blocking tasks`()
+    @Test func `the flusher reports when its oldest running sync started, excluding blocking tasks`()
         throws
     {
         requestSync(0..<1)
@@ -88,7 +88,7 @@ final class FlushQueueTests {
         #expect(queue.busySince == nil)
     }
 
-    @Test func `the flusher reports a blocking task as a delay only while a sync waits for it`() {
+    @Test func `the flusher reports itself as blocked only while a sync waits behind a blocking task`() {
         queue.add {}
         #expect(begin(at: 30) != nil)
         queue.markSyncsComplete()

@@ -52,7 +52,7 @@ struct LinuxFlusherTests {
         #expect(isOnLoop)
     }
 
-    @Test(arguments: [1, 3, 100]) func `requests in one sync group fail independently`(count: Int)
+    @Test(arguments: [1, 3, 100]) func `sync requests that the flusher batches together fail independently`(count: Int)
         throws
     {
         let loop = try RunningLoop()
@@ -104,7 +104,7 @@ struct LinuxFlusherTests {
         #expect(try done.take() == nil)
     }
 
-    @Test func `a missing directory fails only the sync request that names it`() throws {
+    @Test func `a missing directory fails only the sync request for that directory`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()

@@ -54,7 +54,7 @@ struct TimerHeapTests {
         #expect(heap.count == 1)
     }
 
-    @Test func `the timer heap defers timers that were scheduled while expired timers run`() {
+    @Test func `a timer scheduled while expired timers are firing does not fire in the same pass`() {
         var heap = TimerHeap()
         _ = heap.arm(at: .zero) {}
         let mark = heap.nextSequenceNumber

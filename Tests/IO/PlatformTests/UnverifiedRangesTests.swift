@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Unverified file ranges")
 struct UnverifiedRangesTests {
-    @Test func `adjacent unverified ranges merge on insert and split on removal`() {
+    @Test func `adjacent unverified byte ranges of a file merge on insert and split on removal`() {
         var ranges = UnverifiedRanges()
         ranges.insert(10..<20)
         ranges.insert(30..<40)
@@ -22,7 +22,7 @@ struct UnverifiedRangesTests {
         #expect(ranges.isEmpty)
     }
 
-    @Test func `unverified ranges match a set of offsets under random operations`() {
+    @Test func `a file's unverified byte ranges match a reference set under random operations`() {
         var (ranges, places) = (UnverifiedRanges(), Set<Int64>())
         var random = PRNG(seed: 7)
         for _ in 0..<2_000 {
@@ -41,7 +41,7 @@ struct UnverifiedRangesTests {
         }
     }
 
-    @Test func `the two closest unverified ranges merge when the range limit is exceeded`() {
+    @Test func `the two closest unverified byte ranges merge when a file has too many ranges`() {
         var ranges = UnverifiedRanges()
         for index in 0..<UnverifiedRanges.countMax {
             ranges.insert(Int64(index * 100)..<Int64(index * 100 + 10))

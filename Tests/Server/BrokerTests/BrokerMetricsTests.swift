@@ -39,7 +39,8 @@ struct BrokerMetricsTests {
         PrometheusEncoder.render(node.metrics.snapshot(at: loop.now)).utf8 ?? ""
     }
 
-    /// Leads a partition with replicas 1 and 2 and ISR [1]. If `isAdding`, a reassignment is adding replica 2.
+    /// Makes the broker the leader of a partition with replicas 1 and 2 and ISR [1]. If `isAdding` is true, a
+    /// reassignment is adding replica 2.
     private func lead(isAdding: Bool) throws {
         var (topic, partition) = (TopicRecord(), PartitionRecord())
         topic.name = "orders"

@@ -53,7 +53,7 @@ struct BrokerStorageTests {
         #expect(storage.chooseLogDirectory() == nil)
     }
 
-    @Test func `a removed log's entries are cleared only by a checkpoint started after removal`() {
+    @Test func `a removed log's checkpoint entries are cleared only by a checkpoint started after removal`() {
         let directory = storage.directories[0]
         let (first, next) = (TopicPartition("first", 0), TopicPartition("next", 0))
         let before = directory.beginCheckpointRound()
@@ -70,7 +70,7 @@ struct BrokerStorageTests {
         #expect(!directory.hasStaleCheckpoints(first) && directory.hasStaleCheckpoints(next))
     }
 
-    @Test func `releasing a replica from an empty log directory traps`() async {
+    @Test func `removing a replica from an empty log directory crashes the process`() async {
         await #expect(processExitsWith: .failure) {
             let storage = BrokerStorageTests().storage
             storage.removeReplica(storage.directories[0])

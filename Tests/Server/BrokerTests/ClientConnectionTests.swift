@@ -82,7 +82,7 @@ struct ClientConnectionTests {
         #expect(try !isRead(after: [Self.consumerFetch]))
     }
 
-    @Test func `a connection without ClusterAction is not read when request memory is exhausted`()
+    @Test func `a connection without the ClusterAction ACL is not read when request memory is exhausted`()
         throws
     {
         let rule = AclBinding(
@@ -151,9 +151,9 @@ struct ConnectionBackpressureTests {
         #expect(transport.isReading)
     }
 
-    /// Without this limit, a few unauthenticated clients that never finish their frames could exhaust the node's
-    /// memory.
-    @Test func `a large frame is not read while other partial frames use up the memory budget`() {
+    /// Without a memory budget for partial frames, a few unauthenticated clients that never finish sending a request
+    /// could exhaust the node's memory.
+    @Test func `a large request is not read while partly received requests use up the memory budget`() {
         let budget = node.partialFrameBudget
         let (first, holder) = connect()
         holder.frameStarted(frameOf: budget.limit, on: first)
@@ -168,7 +168,7 @@ struct ConnectionBackpressureTests {
         #expect(budget.used == 0)
     }
 
-    @Test func `a connection is closed if its partial frame blocks other connections too long`() {
+    @Test func `a connection is closed if its partly received request blocks other connections too long`() {
         let (first, holder) = connect()
         holder.frameStarted(frameOf: node.partialFrameBudget.limit, on: first)
         let (second, waiter) = connect()
@@ -183,7 +183,7 @@ struct ConnectionBackpressureTests {
     }
 
     @Test
-    func `a client that identifies as a node bypasses the memory budget only for small frames`() {
+    func `a client that claims to be a cluster node bypasses the memory budget only for small requests`() {
         let (transport, connection) = connect()
         connection.identity.software = ClientSoftware(
             name: PeerAPIVersions.softwareName, version: "1")
@@ -194,7 +194,7 @@ struct ConnectionBackpressureTests {
         #expect(node.partialFrameBudget.used == PartialFrame.unverifiedPeerBytesMax + 1)
     }
 
-    @Test func `a controller listener charges only large frames to its memory budget`() {
+    @Test func `a controller listener counts only large requests against its memory budget`() {
         let controller = RequestDispatcher(
             listener: ListenerContext(name: "CONTROLLER", kind: .controller), shard: shard,
             table: .supported)

@@ -109,7 +109,8 @@ private struct CompactedReplica {
 
 @Suite("Log compaction on a replica")
 struct CompactedReplicaTests {
-    /// Otherwise the copy could keep the deleted value after compaction removed the tombstone from the source log.
+    /// If compaction ran during the move, it could remove a tombstone from the source log while the copy keeps the
+    /// deleted value.
     @Test func `a log is not compacted while it is copied to another log directory`() throws {
         let replica = try CompactedReplica([
             "replica.alter.log.dirs.io.max.bytes.per.second=100000"
@@ -126,7 +127,7 @@ struct CompactedReplicaTests {
         #expect(try replica.deleted() == nil)
     }
 
-    /// Recovery after a restart would treat the offset gaps as corruption and truncate the log there.
+    /// Recovery would treat compaction's offset gaps above the recovery point as corruption and truncate the log there.
     @Test func `a log is not compacted above its checkpointed recovery point`() throws {
         let replica = try CompactedReplica()
         let (shard, log) = (replica.shard, replica.partition.log)

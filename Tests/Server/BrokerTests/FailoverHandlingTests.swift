@@ -17,7 +17,7 @@ import WireMessages
 @testable import RequestPipeline
 @testable import ServerCore
 
-/// Broker 1 leads `local-0` and follows broker 2 for `remote-0`. It has no lease.
+/// Failover tests in which broker 1 leads `local-0`, follows broker 2 for `remote-0`, and has no leadership lease.
 @Suite("Failover handling in a broker")
 struct FailoverHandlingTests {
     /// A client's connection to the broker.
@@ -149,14 +149,14 @@ struct FailoverHandlingTests {
         loop.run(.milliseconds(100))
     }
 
-    @Test func `the responding broker names itself as the controller in Metadata`() throws {
+    @Test func `a broker reports itself as the controller in its Metadata response`() throws {
         shard.controllerID = 2
         let client = TestClient(of: shard)
         try client.requestMetadata(of: "local")
         #expect(try client.response(MetadataResponse.self)?.controllerID == 1)
     }
 
-    @Test func `a Metadata response is held until a disconnected leader is replaced`() throws {
+    @Test func `a Metadata response is delayed until a disconnected leader is replaced`() throws {
         shard.context.node.disconnectedLeaders.disconnected(2, now: loop.now)
         let (affected, other) = (TestClient(of: shard), TestClient(of: shard))
         try affected.requestMetadata(of: "remote")
@@ -172,7 +172,7 @@ struct FailoverHandlingTests {
         #expect(try affected.leader() == 1)
     }
 
-    @Test func `a held Metadata response names the old leader if no election follows`() throws {
+    @Test func `a delayed Metadata response returns the old leader if no new leader is elected`() throws {
         shard.context.node.disconnectedLeaders.disconnected(2, now: loop.now)
         let client = TestClient(of: shard)
         try client.requestMetadata(of: "remote")
@@ -239,7 +239,7 @@ struct FailoverHandlingTests {
     }
 
     @Test
-    func `a forced metadata refresh completes in-flight requests but not the next Produce`()
+    func `a forced metadata refresh disconnects a client only after its in-flight requests complete`()
         throws
     {
         let client = TestClient(of: shard)

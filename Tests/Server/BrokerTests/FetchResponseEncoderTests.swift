@@ -73,7 +73,7 @@ struct FetchResponseRendererTests {
     }
 
     @Test(arguments: Int16(4)...18)
-    func `the rendered Fetch response is byte-identical to the generated encoder's output`(
+    func `the optimized Fetch response encoder produces the same bytes as the generated encoder`(
         version: Int16
     ) throws {
         let reference: TopicReference = version >= 13 ? .id(topicID) : .name("orders")

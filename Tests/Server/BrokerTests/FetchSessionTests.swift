@@ -47,7 +47,7 @@ struct FetchSessionTests {
         #expect(it.readOrder() == [0, 1, 2])
     }
 
-    @Test func `a fetch session tracks the last sent high watermark if the fetcher reports one`() {
+    @Test func `a fetch session tracks the high watermark it last sent to a fetcher that reports its own`() {
         let it = session(0..<1)
         var fetchTarget = target(1, from: 9)
         fetchTarget.knownHighWatermark = 3
@@ -112,7 +112,7 @@ struct FetchSessionTests {
         }
     }
 
-    @Test func `a full fetch session cache evicts a session only if it is old or for a follower`() {
+    @Test func `a full fetch session cache evicts only old sessions, unless a follower needs the slot`() {
         var cache = FetchSessionCache(slots: 2)
         var next: UInt64 = 0
         func open(_ isFollower: Bool, _ seconds: Int64) -> Int32? {

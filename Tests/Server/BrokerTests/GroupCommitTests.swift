@@ -64,7 +64,7 @@ struct GroupCommitTests {
         replica.loop.run(.zero)
     }
 
-    @Test func `all writes of one event loop iteration share one sync request`() throws {
+    @Test func `all writes of one event loop iteration share one fsync request`() throws {
         try write(0, 1, 0)
         #expect(flusher.pendingSyncs == [["orders-1", "orders-2"]])
         flusher.end(0)
@@ -72,7 +72,7 @@ struct GroupCommitTests {
         #expect(flusher.pendingSyncs.isEmpty && partitions.map(\.log.durableOffset) == [3, 2])
     }
 
-    @Test func `a partition does not wait for the sync of another partition`() throws {
+    @Test func `a partition does not wait for the fsync of another partition`() throws {
         try write(0)
         try write(1)
         try #require(flusher.pendingSyncs == [["orders-1"], ["orders-2"]])
@@ -80,7 +80,7 @@ struct GroupCommitTests {
         #expect(partitions.map(\.log.durableOffset) == [1, 2])
     }
 
-    @Test func `all writes that arrive during a sync share one follow-up sync`() throws {
+    @Test func `all writes that arrive during an fsync share one follow-up fsync`() throws {
         for _ in 0..<5 { try write(0) }
         #expect(flusher.pendingSyncs.count == 1)
         flusher.end(0)

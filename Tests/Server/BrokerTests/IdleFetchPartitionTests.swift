@@ -117,7 +117,7 @@ struct IdleFetchPartitionTests {
     }
 
     @Test(arguments: [false, true])
-    func `an incremental fetch reads only written partitions and returns them together`(
+    func `an incremental fetch reads only partitions with new records and returns them together`(
         isFollower: Bool
     ) throws {
         let reader = try isFollower ? open(replica: 2, isr: [1, 2]) : open()
@@ -137,7 +137,7 @@ struct IdleFetchPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    @Test func `records are returned again if the fetch offset did not advance`() throws {
+    @Test func `an incremental fetch returns the same records again if the fetch offset did not advance`() throws {
         let reader = try open()
         try write(to: 7)
         for _ in 0..<2 {
@@ -156,7 +156,7 @@ struct IdleFetchPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    @Test func `a write to a forgotten partition does not complete a fetch, but others still do`()
+    @Test func `only writes to partitions that are still in the fetch session complete a delayed fetch`()
         throws
     {
         let reader = try open()
@@ -226,7 +226,7 @@ struct IdleFetchPartitionTests {
 
     /// Regression test for simulation seed 1362. The follower has truncated its log but may not send its new fetch
     /// offset until its checkpoint is written.
-    @Test func `a diverged follower's fetch offset is ignored once the log start passes it`() throws
+    @Test func `the leader ignores a diverged follower's fetch offset even after the log start reaches it`() throws
     {
         let reader = try open(replica: 2)
         let partition = try partition(7)
@@ -243,7 +243,7 @@ struct IdleFetchPartitionTests {
         #expect(partition.leader?.acknowledgedEnd(of: 2) == nil)
     }
 
-    @Test func `a follower gets new records in a fetch session that it opened as a consumer`()
+    @Test func `a fetch session opened as a consumer still returns new records when used by a follower`()
         throws
     {
         let reader = try open(isr: [1, 2])

@@ -43,7 +43,7 @@ struct InternalTopicsTests {
         #expect(createdConfig("orders") == ["partitions": "-1", "replicas": "-1"])
     }
 
-    @Test func `an auto-created topic uses the defaults in the broker's own file`() {
+    @Test func `an auto-created topic uses the defaults from the broker's configuration file`() {
         let lines = ["num.partitions": "4", "default.replication.factor": "2"]
         #expect(createdConfig("orders", lines) == ["partitions": "4", "replicas": "2"])
     }

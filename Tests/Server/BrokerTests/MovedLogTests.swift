@@ -8,7 +8,7 @@ import Records
 import TestSupport
 import Testing
 
-/// The source log has six records in leader epoch 0.
+/// Tests that resume a replica's move between log directories. The source log has six records in leader epoch 0.
 @Suite("Resuming a future replica after a restart")
 struct FutureReplicaResumeTests {
     /// Returns the log end offset of a future replica that holds `offsets`, after the move resumes.
@@ -46,7 +46,7 @@ struct FutureReplicaResumeTests {
 
 @Suite("Moving a compacted log")
 struct MovedCompactedLogTests {
-    @Test func `a moved compacted log keeps its move marker until the next checkpoint`()
+    @Test func `a compacted log moved to another directory keeps its marker file until the next checkpoint`()
         throws
     {
         let replica = try VirtualReplica(6, ["log.cleanup.policy=compact"])

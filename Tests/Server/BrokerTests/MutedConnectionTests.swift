@@ -25,7 +25,7 @@ struct MutedConnectionTests {
         func close(discarding: Bool) {}
     }
 
-    @Test func `a muted connection is not read and its buffered requests wait for the throttle`()
+    @Test func `a throttled connection is not read, and its buffered requests wait until the throttle ends`()
         throws
     {
         let loop = ManualLoop()

@@ -14,7 +14,7 @@ struct ProducePartTests {
     }
 
     @Test(arguments: [(CompressionCodec.none, 1), (.gzip, 64), (.zstd, 64)])
-    func `the estimated cost of a compressed batch is 64 times its size`(
+    func `the estimated processing cost of a compressed batch is 64 times its size`(
         codec: CompressionCodec, factor: Int
     ) throws {
         var options = RecordBatchBuilder.Options()
@@ -26,7 +26,7 @@ struct ProducePartTests {
         #expect(weight(of: records) == records.count * factor)
     }
 
-    @Test func `the estimated cost of data shorter than a batch header is its size in bytes`() {
+    @Test func `the estimated processing cost of produce data shorter than a batch header is its size`() {
         #expect(weight(of: [7, 7, 7]) == 3)
     }
 }

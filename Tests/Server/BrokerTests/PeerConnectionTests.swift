@@ -92,7 +92,7 @@ struct PeerConnectionTests {
         #expect(connection.isOpen)
     }
 
-    @Test func `no request is sent to the wrong node or cluster, and the next request reconnects`()
+    @Test func `a peer connection sends no request to the wrong node or cluster and reconnects on the next`()
     {
         server.identity = NodeIdentity(nodeID: BrokerID(3), clusterID: "ours")
         #expect(
@@ -144,7 +144,7 @@ struct PeerConnectionTests {
         }
     }
 
-    @Test func `retries reach a peer whose handshake and responses exceed the request timeout`() {
+    @Test func `retries eventually succeed against a peer that responds more slowly than the request timeout`() {
         delayResponses(by: .seconds(3))
         var outcomes: [Bool] = []
         while outcomes.count < 10, outcomes.last != true {
@@ -158,7 +158,7 @@ struct PeerConnectionTests {
         #expect(outcomes.last == true)
     }
 
-    @Test func `a connection attempt is replaced if its handshake is lost`() {
+    @Test func `a peer connection starts a new connection attempt if its handshake gets no response`() {
         network.servers[9092] = { _, _ in }
         #expect(send(AllocateProducerIdsRequest(), 0...0) == .timedOut)
         delayResponses(by: .zero)

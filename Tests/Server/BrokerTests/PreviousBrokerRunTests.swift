@@ -24,20 +24,20 @@ struct PreviousRunTests {
         #expect(PreviousBrokerRun([nil]).epoch == .none)
     }
 
-    @Test func `a registration attempt that the previous process left unconfirmed is resumed`() {
+    @Test func `a restarted broker resumes a registration that its previous process left unconfirmed`() {
         let run = PreviousBrokerRun([stored(5, dead), stored(5, dead)])
         #expect(run.epoch == 5)
         #expect(run.pendingIncarnationID == dead)
     }
 
-    @Test func `a registration attempt is discarded if the log directories disagree`() {
+    @Test func `a stored broker registration attempt is discarded if the log directories disagree on it`() {
         #expect(PreviousBrokerRun([stored(5, dead), stored(5)]).pendingIncarnationID == nil)
         let run = PreviousBrokerRun([stored(5, dead), stored(6)])
         #expect(run.pendingIncarnationID == nil)
         #expect(run.epoch == .none)
     }
 
-    @Test func `the previous epoch and registration attempt are discarded after data loss`() {
+    @Test func `the stored broker epoch and registration attempt are discarded after data loss`() {
         var run = PreviousBrokerRun([stored(5, dead)])
         run.markDataLost()
         #expect(run.epoch == .none)

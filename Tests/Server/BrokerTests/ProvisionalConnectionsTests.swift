@@ -26,7 +26,7 @@ struct ProvisionalConnectionsTests {
 
     private let loop = VirtualLoop()
     private let server: RequestDispatcher
-    /// The pool of connections over the limit, which holds at most two in these tests.
+    /// The connections that were provisionally accepted above the connection limit. These tests allow at most two.
     private let pool: ProvisionalConnections
 
     init() throws {
@@ -63,7 +63,7 @@ struct ProvisionalConnectionsTests {
         #expect(impostor.isClosed)
     }
 
-    @Test func `a connection over the limit times out unless it sends an inter-broker request`()
+    @Test func `a connection over the connection limit times out unless it sends an inter-broker request`()
         throws
     {
         let (follower, announced) = (try connect(as: "broker-2"), try connect(as: "broker-3"))

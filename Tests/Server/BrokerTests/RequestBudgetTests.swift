@@ -19,7 +19,7 @@ struct RequestBudgetTests {
         budget.enqueueWaiter { [admitted] in admitted.record(waiter) }
     }
 
-    @Test func `no connection waits while the request budget has capacity`() {
+    @Test func `no connection waits while the request memory budget has capacity`() {
         budget.acquire(99)
         #expect(!budget.isFull)
         #expect(!enqueue(1))
@@ -27,7 +27,7 @@ struct RequestBudgetTests {
         #expect(admitted.all == [])
     }
 
-    @Test func `waiters for the request budget are admitted one at a time in FIFO order`() {
+    @Test func `connections waiting for request memory resume one at a time in FIFO order`() {
         budget.acquire(150)
         #expect(budget.isFull)
         for waiter in 1...3 { #expect(enqueue(waiter)) }
@@ -46,7 +46,7 @@ struct RequestBudgetTests {
         #expect(budget.used == 0)
     }
 
-    @Test func `the request budget returns to zero after 1000 requests release their memory`() {
+    @Test func `request memory usage returns to zero after 1000 requests release their memory`() {
         for size in 1...1000 { budget.acquire(size) }
         for waiter in 1...1000 { #expect(enqueue(waiter)) }
         for size in 1...1000 { budget.release(size) }

@@ -105,7 +105,7 @@ struct ResponseLimitTests {
         withExtendedLifetime((filler, holder, waiter)) {}
     }
 
-    @Test func `a reading client stays connected while another response waits for memory`() {
+    @Test func `a client that is reading its response stays connected while another one waits for memory`() {
         let (reading, holder) = connect(sending: [large])
         let filler = budget.charge(budget.limit)
         let (_, waiter) = connect(sending: [large])
@@ -197,7 +197,7 @@ struct RequestEntriesTests {
         #expect(throws: DecodeError.self) { try entries(in: request) }
     }
 
-    @Test func `a long name lowers the number of entries that a request may have`() throws {
+    @Test func `a very long topic name lowers the number of entries that a request may have`() throws {
         let limit = RequestEntryLimits.flattenedBytesMax / 32_000
         #expect(try entries(in: election(nameLength: 32_000, entries: limit)) == limit)
         #expect(throws: DecodeError.tooManyElements) {
@@ -208,7 +208,7 @@ struct RequestEntriesTests {
 
 @Suite("Time-sliced job scheduling on the event loop")
 struct TurnSchedulerTests {
-    /// A loop whose clock advances only when a job sets it.
+    /// A fake event loop whose clock advances only when a job sets the time.
     private final class SteppedLoop: EventLoop, @unchecked Sendable {
         // SAFETY: a test uses it on one thread.
         private(set) var now = Instant.zero

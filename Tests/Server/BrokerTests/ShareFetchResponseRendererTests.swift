@@ -57,7 +57,7 @@ struct ShareFetchResponseRendererTests {
     }
 
     @Test(arguments: Int16(1)...2)
-    func `the rendered ShareFetch response is byte-identical to the generated encoder's`(
+    func `the optimized ShareFetch encoder produces the same bytes as the generated encoder`(
         version: Int16
     ) throws {
         let pieces = try ShareFetchResponseRenderer.render(

@@ -51,7 +51,7 @@ struct SharePersisterTests {
         #expect(shard.coordinatorManager.sharePersister.waitingCount == 0)
     }
 
-    @Test func `the share coordinator's batch limit covers a share partition's in-flight state`() {
+    @Test func `the share coordinator can store one state batch for every in-flight record of a partition`() {
         #expect(SharePartition.inFlightRecordsMax <= ShareCoordinatorShard.batchesMax)
     }
 

@@ -88,7 +88,7 @@ struct LogLoadingTests {
 
     /// Regression test for simulation seed 771. No directory has a checkpoint entry for the log.
     @Test(arguments: [true, false])
-    func `a just-moved compacted log keeps its offset gaps only if it has a move marker`(
+    func `recovery keeps the offset gaps of a moved compacted log only if its move marker file exists`(
         isMarked: Bool
     ) throws {
         for open in directories { _ = try open.directory.takeContents() }
@@ -149,7 +149,8 @@ struct LogLoadingTests {
         #expect(names.allSatisfy { $0.hasPrefix("events-0.") && $0.hasSuffix("-stray") })
     }
 
-    /// A topic with the same name may be a different topic, and the two topics' records must not be confused.
+    /// A log without a topic ID may belong to an earlier topic with the same name. The two topics' records must not be
+    /// mixed.
     @Test(arguments: [true, false])
     func `a log without a topic ID is kept if it was synced and is marked stray otherwise`(
         wasSynced: Bool
@@ -196,7 +197,7 @@ struct LogLoadingTests {
     }
 
     @Test(arguments: 0...1)
-    func `metadata selects one of two duplicate logs and the other becomes stray`(selected: Int)
+    func `of two duplicate logs, the one in the assigned directory is loaded and the other is stray`(selected: Int)
         throws
     {
         let (chosen, other) = (directories[selected].handle, directories[1 - selected].handle)

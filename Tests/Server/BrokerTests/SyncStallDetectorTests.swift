@@ -16,7 +16,7 @@ struct StallWatchTests {
         }
     }
 
-    @Test func `a sync that is observed for longer than the limit is reported as a stall`() {
+    @Test func `an fsync that runs longer than the stall limit is reported as a disk stall`() {
         let seen = stallResults((Int64(1)...7).map { (1, $0) })
         #expect(seen == [false, false, false, false, false, false, true])
     }
@@ -25,24 +25,24 @@ struct StallWatchTests {
         #expect(stallResults([(1, 2), (1, 60), (nil, 61)]) == [false, false, false])
     }
 
-    @Test func `a sync that still hangs after a process pause is reported as a stall`() {
+    @Test func `an fsync that still hangs after a process pause is reported as a disk stall`() {
         let seen = stallResults([(1, 60), (1, 61), (1, 62), (1, 63), (1, 64)])
         #expect(seen == [false, false, false, false, true])
     }
 
-    @Test func `only the first of several equally slow syncs is reported as a stall`() {
+    @Test func `only the first of several equally slow fsyncs is reported as a disk stall`() {
         let seen = stallResults((Int64(0)..<80).map { ($0 / 8 * 8, $0) })
         #expect(seen[..<8].contains(true))
         #expect(!seen[8...].contains(true))
     }
 
-    @Test func `the configured stall limit applies again after a minute of fast syncs`() {
+    @Test func `the configured disk stall limit applies again after a minute of fast fsyncs`() {
         let first: [(busySince: Int64?, now: Int64)] = (Int64(0)..<8).map { (0, $0) }
         let second: [(busySince: Int64?, now: Int64)] = (Int64(70)...76).map { (70, $0) }
         #expect(stallResults(first + [(nil, 8)] + second).last == true)
     }
 
-    @Test func `the stall timer restarts with each sync`() {
+    @Test func `the disk stall timer restarts with each fsync`() {
         #expect(!stallResults((Int64(1)...40).map { ($0 / 5 * 5, $0) }).contains(true))
     }
 }

@@ -9,8 +9,8 @@ import WireMessages
 
 @Suite("Follower fetches after truncation")
 struct TruncatedFollowerTests {
-    /// Regression test for simulation seed 465. The leader responded immediately for as long as the partition was in
-    /// the fetch session, and the fetcher was not notified when the pause ended.
+    /// Regression test for simulation seed 465. While the paused partition stayed in the fetch session, the leader
+    /// responded to every fetch immediately. The fetcher was also not notified when the pause ended.
     @Test func `a partition paused after truncation leaves the fetch session and then rejoins`()
         throws
     {
@@ -48,7 +48,7 @@ struct TruncatedFollowerTests {
         #expect(start > 0 && reported() == [start.rawValue])
     }
 
-    /// Regression test for simulation seed 423.
+    /// Regression test for a failure that the simulator found with seed 423.
     @Test(arguments: [true, false])
     func `with log.flush.before.ack, a follower fetches only after its truncation is synced`(
         isDurable: Bool

@@ -137,7 +137,8 @@ struct ACLScenarioTests {
         cluster.expectNoViolation()
     }
 
-    /// The topic's ACL does not name the brokers, so the repair must succeed with their inter-broker permissions.
+    /// The topic's ACL grants nothing to the brokers, so the repair must succeed with only their inter-broker
+    /// permissions.
     @Test(arguments: [false, true])
     func `a topic ACL does not prevent a broker from repairing a corrupt batch`(isLeader: Bool)
         throws

@@ -20,8 +20,8 @@ struct ClusterStartupTests {
         #expect(cluster.waitUntilAllServing(within: .milliseconds(25)))
     }
 
-    /// A follower may learn of a new topic before the leader does and fetch too early. That must cost only
-    /// milliseconds.
+    /// A follower may learn of a new topic before the leader does and fetch too early. The failed fetch must delay
+    /// replication by only a few milliseconds.
     @Test(arguments: 21...32)
     func `a new topic acknowledges its first records within 35 milliseconds`(seed: UInt64) {
         let cluster = SimulatedCluster(seed: seed)

@@ -53,7 +53,8 @@ struct DiskCorruptionTests {
         #expect(tornCount > 0)
     }
 
-    /// The arguments are positions in the first batch: its length, CRC, record count and first record.
+    /// The arguments are the byte positions to corrupt in the first batch: in its length, CRC, record count and first
+    /// record.
     @Test(arguments: [11, 17, 60, 70])
     func `a follower detects a flipped bit in its segment at startup and refetches the data`(
         byte: Int
@@ -78,8 +79,8 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
-    /// The bit flips in one of the leader's closed segments. A broker must not keep leading a partition that it cannot
-    /// read.
+    /// The test flips a bit in one of the leader's closed segments. A broker must not keep leading a partition that it
+    /// cannot read.
     @Test(arguments: [1, 2, 3])
     func `a leader with a corrupt segment resigns and repairs the segment`(seed: UInt64) throws {
         var plan = ClusterSpec.combined(3)
@@ -108,7 +109,7 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
-    /// The bit flips while the node is running and serving the partition.
+    /// The test flips a bit in a segment file while the broker is running and serving the partition.
     @Test(arguments: [false, true])
     func `a running leader or follower repairs a flipped bit in a closed segment`(isLeader: Bool)
         throws
@@ -258,7 +259,8 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
-    /// Either checkpoint file is enough to show that the log existed.
+    /// An entry in either the recovery point checkpoint or the high watermark checkpoint shows the broker that its log
+    /// is missing.
     @Test(arguments: [
         "log.flush.offset.checkpoint.interval.ms", "replica.high.watermark.checkpoint.interval.ms",
     ])
@@ -306,8 +308,8 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
-    /// No other node has the records after the corruption. The test also verifies the truncation that the error message
-    /// recommends when there is no backup.
+    /// With a single controller, no other node has a copy of the records after the corrupt batch. The test also checks
+    /// the manual truncation that the error message recommends if there is no backup.
     @Test(arguments: [false, true])
     func `a single controller refuses to start with a corrupt metadata log`(
         keepsVotersInLog: Bool

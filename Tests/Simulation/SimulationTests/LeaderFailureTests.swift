@@ -9,7 +9,7 @@ struct LeaderFailureTests {
     /// Pauses node A, crashes B, isolates C, and then rotates the roles. This sequence has lost acknowledged writes in
     /// a system that acknowledges before it fsyncs.
     @Test(arguments: [[1, 2, 3], [3, 2, 1]])
-    func `no acknowledged record is lost when pause, power loss and isolation rotate across nodes`(
+    func `no acknowledged record is lost as each node in turn is paused, loses power and is isolated`(
         order: [Int]
     ) {
         let fixture = ScenarioFixture(UInt64(200 + order[0] * 10 + order[1]))
@@ -82,7 +82,7 @@ struct LeaderFailureTests {
 
     /// A broker that acknowledges before fsync may have lost data. Here the setting appears only in the brokers' static
     /// configuration.
-    @Test func `a partition waits for its last leader if brokers acknowledge before fsync`() throws
+    @Test func `if brokers acknowledge before fsync, an offline partition waits for its last leader to return`() throws
     {
         var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
         plan.brokerSettings = ["log.flush.before.ack=false"]
@@ -115,8 +115,8 @@ struct LeaderFailureTests {
         fixture.finish()
     }
 
-    /// This simulates a firewall that drops its connection state. The follower's fetch has arrived, but the response is
-    /// lost.
+    /// The test simulates a firewall that forgets an open connection. The follower's Fetch request reaches the leader,
+    /// but the response is lost.
     @Test(arguments: 232...233)
     func `acknowledgements resume soon after a follower's connection becomes half-open`(
         seed: UInt64
@@ -197,7 +197,7 @@ struct LeaderFailureTests {
         fixture.finish()
     }
 
-    /// A flush overdue by `log.flush.stall.ms`, 5 s, fences the broker until the flush completes.
+    /// If an fsync takes longer than `log.flush.stall.ms` (5 s), the broker is fenced until the fsync completes.
     @Test func `leadership moves away from a broker whose disk hangs for ten seconds`() throws {
         let fixture = ScenarioFixture(241, .separate(controllers: 3, brokers: 3))
         let leader = try fixture.leader()
@@ -212,7 +212,7 @@ struct LeaderFailureTests {
         fixture.finish()
     }
 
-    @Test func `writes continue when the disk of a combined node that leads partitions hangs`()
+    @Test func `writes continue when the disk hangs on a partition leader in combined mode`()
         throws
     {
         let fixture = ScenarioFixture(242)

@@ -10,8 +10,8 @@ struct QuorumFailureTests {
         try #require(fixture.cluster.controller)
     }
 
-    /// A voter that cannot reach the leader sends a pre-vote before it increments the term, and the others reject it
-    /// (Raft §9.6, KIP-996).
+    /// A voter that cannot reach the leader requests pre-votes before it increments its term, and the other voters
+    /// reject the request (Raft §9.6, KIP-996).
     @Test func `a voter that receives nothing from the leader does not trigger an election`() throws
     {
         let fixture = ScenarioFixture(300)
@@ -42,7 +42,8 @@ struct QuorumFailureTests {
         fixture.finish()
     }
 
-    /// The node could vote twice in a term, and its log lacks the records that it had acknowledged (KIP-853).
+    /// A voter that lost its disk could vote twice in a term, and its log lacks records that it had acknowledged
+    /// (KIP-853).
     @Test func `a voter that returns with an empty disk does not count towards a majority`() throws
     {
         var plan = ClusterSpec.combined(3)
@@ -79,8 +80,8 @@ struct QuorumFailureTests {
         fixture.finish()
     }
 
-    /// When the broker resumes, the write completes and its backoff timer fires in the same event loop iteration, in
-    /// that order.
+    /// When the broker resumes, two events occur in one event loop iteration: first the write of the new term
+    /// completes, and then the backoff timer fires.
     @Test
     func `a broker finds the next quorum leader even if paused while it persists a new term`()
         throws

@@ -23,7 +23,7 @@ struct ShareSeedTests {
         #expect(first.cluster.time.trace == again.cluster.time.trace)
     }
 
-    /// The state may be persisted, wholly or partly, without the leader receiving a response.
+    /// The share coordinator may persist some or all of a write although the partition leader receives no response.
     @Test(arguments: ShareGroupScenario.FaultTarget.allCases)
     func `a share group simulation violates no invariant when a broker fails during a state write`(
         victim: ShareGroupScenario.FaultTarget
@@ -84,7 +84,7 @@ struct ShareGroupHistoryTests {
     }
 
     @Test
-    func `the share checker reports a record acquired twice under one lock and one leader`() {
+    func `the share checker reports a record that one leader delivers again before its lock expires`() {
         let (history, violated) = begin()
         acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         acquire(history, to: "b", at: 20, deliveries: 1, by: .init(node: 2, epoch: 4))

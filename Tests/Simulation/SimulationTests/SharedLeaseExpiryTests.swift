@@ -41,7 +41,7 @@ struct LeaseTests {
     }
 
     @Test(arguments: 200...203 as ClosedRange<UInt64>)
-    func `a leader isolated when the controller is killed has no lease once it is fenced`(
+    func `an isolated leader's lease ends before it is fenced, even if the controller is killed`(
         seed: UInt64
     ) {
         let (cluster, workload) = begin(seed)
@@ -51,7 +51,7 @@ struct LeaseTests {
     }
 
     @Test(arguments: 210...213 as ClosedRange<UInt64>)
-    func `a leader isolated when the controller loses power has no lease once it is fenced`(
+    func `an isolated leader's lease ends before it is fenced, even if the controller loses power`(
         seed: UInt64
     ) {
         let (cluster, workload) = begin(seed)
@@ -61,7 +61,7 @@ struct LeaseTests {
     }
 
     @Test(arguments: 220...225 as ClosedRange<UInt64>)
-    func `a leader isolated together with the old controller has no lease once it is fenced`(
+    func `a leader's lease ends before it is fenced, even if it is isolated with the old controller`(
         seed: UInt64
     ) {
         let (cluster, workload) = begin(seed)
@@ -80,7 +80,7 @@ struct LeaseTests {
     }
 
     @Test(arguments: 230...235 as ClosedRange<UInt64>)
-    func `an isolated leader that is fenced after a connection reset has no lease`(seed: UInt64) {
+    func `an isolated leader's lease ends before it is fenced, even after a connection reset`(seed: UInt64) {
         let (cluster, workload) = begin(seed)
         let victim = victim(cluster)
         isolate(victim, in: cluster)

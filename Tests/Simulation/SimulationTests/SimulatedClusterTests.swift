@@ -81,8 +81,8 @@ struct SimulatedClusterTests {
         cluster.expectNoViolation()
     }
 
-    /// The dead directory's replicas must not be recreated elsewhere, because they would then exist twice (decision
-    /// 0023).
+    /// The broker must not recreate a failed log directory's replicas elsewhere, because they would exist twice once
+    /// the directory recovers (decision 0023).
     @Test
     func `a broker restarts without a dead log directory and later recovers its replicas intact`() {
         var plan = ClusterSpec.combined(3)
@@ -152,7 +152,7 @@ struct SimulatedClusterTests {
         cluster.expectNoViolation()
     }
 
-    /// A scripted reproduction of seed 1798153944.
+    /// Regression test that reproduces the failure of simulation seed 1798153944 with scripted faults.
     @Test
     func
         `a broker marks old logs in a recovered directory as stray if the replicas were recreated`()
@@ -170,7 +170,7 @@ struct SimulatedClusterTests {
         #expect(!strays.isEmpty && strays.allSatisfy { $0.hasPrefix("/data2/") })
     }
 
-    /// The newer log is the only complete copy, and its directory is now dead.
+    /// The replica's newer log is the only complete copy of the partition, and its log directory has failed.
     @Test func `a replica with only a stale log is not elected while its newer log is offline`()
         throws
     {
@@ -209,7 +209,7 @@ struct SimulatedClusterTests {
         fixture.finish()
     }
 
-    /// The copy is rejected while the batch is corrupt, but neither log directory goes offline.
+    /// The move cannot complete while the source log has a corrupt batch, but neither log directory goes offline.
     @Test func `moving a corrupt replica to another log directory completes after the repair`()
         throws
     {

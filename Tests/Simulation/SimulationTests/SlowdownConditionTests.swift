@@ -40,7 +40,8 @@ struct SlownessTests {
         fixture.finish()
     }
 
-    /// Threads 1 and 3 of a process are the flushers of its two log directories.
+    /// The argument is the simulated thread to stall. Threads 1 and 3 perform the fsyncs of the broker's two log
+    /// directories.
     @Test(arguments: [1, 3])
     func `a stall in one of several log directories delays writes only until it is detected`(
         thread: Int

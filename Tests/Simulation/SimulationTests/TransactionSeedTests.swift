@@ -13,7 +13,7 @@ struct TransactionSeedTests {
         #expect(run.history.abortCount > 5)
     }
 
-    @Test func `the transaction checker reports partially read and aborted-but-read transactions`()
+    @Test func `the transaction checker reports a partially read transaction and a read of an aborted one`()
     {
         var causes: [String] = []
         let history = TransactionHistory { rule, cause in

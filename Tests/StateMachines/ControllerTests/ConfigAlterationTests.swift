@@ -84,8 +84,9 @@ struct ConfigAlterationTests {
                 + "It must be set for one broker, not for all.")
     }
 
-    /// A broker reloads the files that its configs name when those configs are set again (KIP-226).
-    @Test func `a broker config is written again even if its value is unchanged`() throws {
+    /// Setting a config to the same value makes a broker reload the file that it refers to, such as a keystore
+    /// (KIP-226).
+    @Test func `a broker config change writes a metadata record even if the value is unchanged`() throws {
         var cluster = try cluster()
         let entry = ConfigAlteration.Entry("ssl.keystore.location", .set, "/k")
         #expect(alter(&cluster, one, [entry]) == nil)

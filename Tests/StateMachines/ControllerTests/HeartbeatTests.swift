@@ -20,7 +20,7 @@ struct HeartbeatTests {
         #expect(cluster.image.broker(1)?.isFenced == false)
     }
 
-    @Test func `a fenced broker is unfenced only after it has replayed its own fencing`() throws {
+    @Test func `a fenced broker is unfenced only after it has replayed the record that fenced it`() throws {
         var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
@@ -142,7 +142,7 @@ struct HeartbeatTests {
         #expect(try cluster.advanceTime(.seconds(1), alive: [2]) == [.fenced(3)])
     }
 
-    @Test func `the broker in a failed controller's process is fenced sooner than other brokers`()
+    @Test func `a broker colocated with the failed controller is fenced sooner than other brokers`()
         throws
     {
         var cluster = ControllerFixture()

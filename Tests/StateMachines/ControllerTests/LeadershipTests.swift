@@ -24,7 +24,7 @@ struct LeadershipTests {
         #expect(cluster.controller.nextDeadline == nil)
     }
 
-    @Test func `the committed image contains only the records committed so far`() throws {
+    @Test func `the committed metadata image contains only the records committed so far`() throws {
         var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.commitsImmediately = false
@@ -38,7 +38,7 @@ struct LeadershipTests {
         #expect(cluster.controller.lastPendingOffset == nil)
     }
 
-    @Test func `a standby controller becomes active with the image that it replayed`() throws {
+    @Test func `a standby controller becomes active with the metadata image that it replayed`() throws {
         var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "2")])
@@ -82,8 +82,8 @@ struct LeadershipTests {
         #expect(cluster.log.count == BootstrapRecords.levels.count + 1)
     }
 
-    /// Once in the log, such a record would affect every later controller.
-    @Test func `records that violate an invariant are rejected before they are appended`() throws {
+    /// An invalid record in the metadata log would be replayed by every later controller.
+    @Test func `the controller rejects metadata records that violate an invariant before appending them`() throws {
         var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         let topic = try cluster.create("t", [[1, 2, 3]])
@@ -108,7 +108,7 @@ struct LeadershipTests {
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
     }
 
-    @Test func `the controller writes a no-op record when the log is idle`() throws {
+    @Test func `the controller writes a no-op record when the metadata log is idle`() throws {
         var settings = ControllerSettings(nodeID: 1, clusterID: "cluster", broker: .init())
         settings.noOpInterval = .milliseconds(500)
         var controller = Controller(settings, seed: 1)
@@ -123,7 +123,7 @@ struct LeadershipTests {
 
 @Suite("Controller under random failures")
 struct RandomFailureTests {
-    /// Also checks that replaying the log reproduces the controller's image.
+    /// The test also checks that replaying the metadata log reproduces the controller's metadata image.
     @Test(arguments: 0..<40 as Range<UInt64>)
     func `partition invariants hold under random broker failures and admin operations`(seed: UInt64)
         throws

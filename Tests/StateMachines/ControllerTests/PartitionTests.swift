@@ -62,7 +62,7 @@ struct AlterPartitionTests {
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
-    @Test func `a new ISR that omits the leader transfers leadership to its first member`() throws {
+    @Test func `an AlterPartition that removes the leader from the ISR elects the first new ISR member`() throws {
         var cluster = try cluster()
         // The leader is unchanged if the successor is outside the ISR, is absent or has a stale broker epoch.
         try cluster.alter("t", isr: [1, 3])
@@ -214,7 +214,7 @@ struct EligibleReplicaTests {
         return cluster
     }
 
-    @Test func `the ELR is maintained while the ISR is below min ISR and cleared once it recovers`()
+    @Test func `the ELR is maintained while the ISR is below min ISR and cleared when the ISR recovers`()
         throws
     {
         var cluster = try cluster()
@@ -231,7 +231,7 @@ struct EligibleReplicaTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `with an empty ISR the first eligible replica to return becomes leader`() throws {
+    @Test func `with an empty ISR, the first ELR member to be unfenced becomes leader`() throws {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2,3")
@@ -272,8 +272,9 @@ struct EligibleReplicaTests {
         #expect(cluster.partition("t")?.leader == 2)
     }
 
-    /// Otherwise another eligible replica could be elected next without the records that the leader committed alone.
-    @Test func `the ELR is cleared when a leader is elected from it with a min ISR of one`() throws
+    /// If the ELR were kept, one of its members could be elected next although it lacks records that the new leader
+    /// committed alone.
+    @Test func `with a min ISR of one, electing a leader from the ELR clears the ELR`() throws
     {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }

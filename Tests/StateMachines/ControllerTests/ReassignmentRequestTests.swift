@@ -76,7 +76,7 @@ struct ReassignmentTests {
     }
 
     @Test
-    func `cancelling a reassignment with only new replicas in sync requires unclean election`()
+    func `cancelling a reassignment requires an unclean election if only new replicas are in sync`()
         throws
     {
         var cluster = try cluster()

@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Broker registration")
 struct RegistrationTests {
-    @Test func `a newly registered broker is fenced and its epoch is the record's offset`() throws {
+    @Test func `a newly registered broker is fenced, and its epoch is its registration record's offset`() throws {
         var cluster = ControllerFixture()
         let offset = cluster.nextOffset
         let epoch = try cluster.register(cluster.request(1))
@@ -152,7 +152,7 @@ struct RegistrationTests {
 
     @Test
     func
-        `the last known leader's replica moves to a replaced disk only after another replica leads`()
+        `the last known leader's replica is assigned to its new disk only after a leader is elected`()
         throws
     {
         var cluster = ControllerFixture(elr: true)
@@ -208,7 +208,7 @@ struct RegistrationTests {
 
     @Test
     func
-        `a killed broker stays an eligible leader only for topics that fsync before acknowledging`()
+        `a killed broker stays in the ELR only for topics that fsync before acknowledging`()
         throws
     {
         var cluster = ControllerFixture(elr: true)
@@ -225,9 +225,9 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    /// The controller's own static config must have no effect.
+    /// The argument is the controller's own `log.flush.before.ack` value, which must not affect the result.
     @Test(arguments: ["true", "false"])
-    func `a killed broker's leader eligibility follows its flush config, not the controller's`(
+    func `whether a killed broker stays in the ELR depends on its flush config, not the controller's`(
         ownFile: String
     )
         throws
@@ -266,7 +266,7 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `a cleanly stopped broker stays an eligible leader for topics that skip fsync`()
+    @Test func `a cleanly stopped broker stays in the ELR even for topics that skip fsync`()
         throws
     {
         var cluster = ControllerFixture(elr: true)
@@ -299,7 +299,8 @@ struct RegistrationTests {
                 == .staleBrokerEpoch)
     }
 
-    /// The controller no longer has the epoch that would prove that the broker's data is intact.
+    /// After unregistration, the controller no longer has the broker's previous epoch, so it cannot verify a clean
+    /// shutdown.
     @Test func `a broker that registers again after being unregistered is removed from the ELR`()
         throws
     {

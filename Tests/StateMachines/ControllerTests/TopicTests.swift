@@ -253,7 +253,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `placement spreads leaders and followers evenly over the brokers`() {
+    @Test func `replica placement spreads leaders and followers evenly over the brokers`() {
         for seed in 0..<20 as Range<UInt64> {
             var random = PRNG(seed: seed)
             var placer = ReplicaPlacer(brokers([nil, nil, nil]), random: &random)
@@ -270,7 +270,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `placement puts the replicas of a partition on different racks`() {
+    @Test func `replica placement puts the replicas of a partition on different racks`() {
         for seed in 0..<20 as Range<UInt64> {
             var random = PRNG(seed: seed)
             let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
@@ -285,7 +285,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `placement uses each broker once even with more replicas than racks`() {
+    @Test func `replica placement uses each broker at most once, even with more replicas than racks`() {
         var random = PRNG(seed: 4)
         var placer = ReplicaPlacer(brokers(["a", "a", "a", "b", nil]), random: &random)
         for _ in 0..<50 {
@@ -295,7 +295,7 @@ struct PlacementTests {
     }
 
     @Test
-    func `placement never makes a fenced broker leader and skips brokers that are shutting down`() {
+    func `replica placement never makes a fenced broker leader and skips brokers in shutdown`() {
         for seed in 0..<20 as Range<UInt64> {
             var random = PRNG(seed: seed)
             var placer = ReplicaPlacer(

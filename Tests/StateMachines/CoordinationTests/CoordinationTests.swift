@@ -4,7 +4,7 @@ import Testing
 
 @Suite("DeadlineQueue")
 struct DeadlineQueueTests {
-    @Test func `due deadlines are popped in time order, with ties in insertion order`() {
+    @Test func `the deadline queue pops expired entries in time order, with ties in insertion order`() {
         var queue = DeadlineQueue<String>()
         for (name, at) in [("c", 30), ("a", 10), ("b", 20), ("a2", 10), ("d", 40)] {
             queue.add(name, at: Instant(nanoseconds: Int64(at)))
@@ -34,14 +34,14 @@ struct DeadlineQueueTests {
 
 @Suite("Coordinator key partitioning")
 struct CoordinatorPartitionerTests {
-    @Test func `a key's partition is its Java hash code modulo the partition count`() {
+    @Test func `a coordinator key maps to its Java hash code modulo the partition count`() {
         // "abc".hashCode() is 96354, "hello".hashCode() 99162322.
         #expect(CoordinatorPartitioner.partition(of: "abc", among: 50) == 4)
         #expect(CoordinatorPartitioner.partition(of: "hello", among: 50) == 22)
         #expect(CoordinatorPartitioner.partition(of: "", among: 50) == 0)
     }
 
-    @Test func `a key whose hash code is Int32.min maps to partition 0`() {
+    @Test func `a coordinator key whose hash code is Int32.min maps to partition 0`() {
         // This string's Java hash code is `Int32.min`.
         #expect(CoordinatorPartitioner.partition(of: "polygenelubricants", among: 50) == 0)
     }

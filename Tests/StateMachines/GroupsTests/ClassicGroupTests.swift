@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Classic group")
 struct ClassicGroupTests {
-    @Test func `a new member gets MEMBER_ID_REQUIRED, and its rejoin waits for the initial delay`()
+    @Test func `a new member gets MEMBER_ID_REQUIRED, and its rejoin waits for the initial rebalance delay`()
     {
         let fixture = GroupCoordinatorFixture()
         let first = fixture.joined(fixture.join())
@@ -50,7 +50,7 @@ struct ClassicGroupTests {
         #expect(fixture.rebalances.map(\.cause) == [.memberJoined])
     }
 
-    @Test func `a new member triggers a rebalance, and the history records its cause`() {
+    @Test func `a new member triggers a rebalance, and the group's rebalance history records the cause`() {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         let ticket = fixture.join(requiresKnownMemberID: false)
@@ -163,9 +163,10 @@ struct ClassicGroupTests {
         #expect(fixture.failOver().shard.classic["g"]?.staticMembers["one"] == back?.memberID)
     }
 
-    /// A new coordinator that did not know the member ID would fence the instance's only process.
+    /// If the member ID were returned before its record is committed, a new coordinator might not know it and would
+    /// fence the static member.
     @Test
-    func `a static member that restarts mid-rebalance gets its new ID only after it is committed`()
+    func `a static member that restarts mid-rebalance gets its new member ID once the ID is persisted`()
     {
         let fixture = GroupCoordinatorFixture()
         let tickets = ["one", "two"].map { fixture.join("g", instance: $0) }
@@ -187,7 +188,7 @@ struct ClassicGroupTests {
         #expect(next.joined(again)?.memberID == id)
     }
 
-    @Test func `a join without a common assignor is rejected and does not disturb the group`() {
+    @Test func `a JoinGroup with no assignor in common with the group is rejected without a rebalance`() {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         let other = fixture.join(protocols: ["mine alone"])
@@ -237,7 +238,7 @@ struct ClassicGroupTests {
         #expect(consumer.error == .none)
     }
 
-    @Test func `a join with a session timeout outside the broker's bounds is rejected`() {
+    @Test func `a JoinGroup with a session timeout outside the broker's bounds is rejected`() {
         let fixture = GroupCoordinatorFixture()
         for session in [Duration.seconds(5), .seconds(1801), .seconds(-1)] {
             let reply = fixture.joined(fixture.join { $0.sessionTimeout = session })

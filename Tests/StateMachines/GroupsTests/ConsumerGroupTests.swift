@@ -52,7 +52,7 @@ struct ConsumerGroupTests {
 
     @Test
     func
-        `a higher member epoch is fenced, but the previous epoch is accepted after a lost response`()
+        `a consumer group fences a future member epoch but accepts a retry with the previous epoch`()
         throws
     {
         let fixture = try fixture()
@@ -375,7 +375,7 @@ struct ConsumerGroupTests {
     }
 
     /// The member may commit before it has received the response with its new epoch (KIP-1251).
-    @Test func `a commit with an older epoch is accepted for partitions owned since that epoch`()
+    @Test func `an offset commit with an old member epoch is accepted for partitions owned since that epoch`()
         throws
     {
         let fixture = try fixture()

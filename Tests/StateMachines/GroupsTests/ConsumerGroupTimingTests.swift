@@ -18,7 +18,7 @@ struct ConsumerGroupTimingTests {
 
     @Test
     func
-        `members that join within the assignment interval heartbeat faster and are assigned together`()
+        `consumers that join within one assignment interval get their partitions in one assignment`()
         throws
     {
         let fixture = try fixture()
@@ -68,7 +68,7 @@ struct ConsumerGroupTimingTests {
         #expect([one, two].map(\.interval) == [.seconds(5), .seconds(5)])
     }
 
-    @Test func `the first member of a group that became empty is assigned immediately`() throws {
+    @Test func `the first consumer to join a group that became empty gets its partitions immediately`() throws {
         let fixture = try fixture()
         var (one, two) = (FakeConsumer(id: "1"), FakeConsumer(id: "2"))
         fixture.sendHeartbeat(&one)

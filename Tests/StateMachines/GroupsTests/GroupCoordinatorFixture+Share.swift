@@ -11,14 +11,14 @@ struct FakeShareCoordinator {
     }
 
     var states: [Identifier: [PartitionKey: State]] = [:]
-    /// If true, tasks are queued and get no response.
+    /// If true, the fake share coordinator queues its tasks instead of responding to them.
     var isPaused = false
-    /// If set, every partition of every task fails with this error.
+    /// If set, the fake share coordinator returns this error for every partition.
     var failure: ErrorCode?
-    /// The tasks that have not been processed yet.
+    /// The share state operations that the fake share coordinator has not processed yet.
     var waiting: [ShareStateTask] = []
 
-    /// Performs a task and returns the error for each partition that failed.
+    /// Performs a share state operation and returns the error code of each partition that failed.
     mutating func perform(_ task: ShareStateTask) -> [PartitionKey: ErrorCode] {
         var failures: [PartitionKey: ErrorCode] = [:]
         for key in task.partitions.keys {
@@ -99,7 +99,7 @@ extension GroupCoordinatorFixture {
         return consumer
     }
 
-    /// Returns the error code of a response that consists only of an error code.
+    /// Returns the error code if the request with `ticket` received an error-only response, or nil otherwise.
     func error(_ ticket: RequestTicket) -> ErrorCode? {
         guard case .error(let error, _)? = replies[ticket] else { return nil }
         return error

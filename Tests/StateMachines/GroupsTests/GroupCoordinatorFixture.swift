@@ -22,7 +22,7 @@ final class GroupCoordinatorFixture {
     var shard: GroupCoordinatorShard
     private(set) var now: Instant
     private(set) var log: [GroupRecord] = []
-    /// The groups for which the shard requested pattern resolution, in order.
+    /// The groups for which the coordinator shard asked to resolve a regex subscription, in request order.
     private(set) var resolutions: [Identifier] = []
     /// The groups that requested an offloaded target assignment. `tasks` holds the computations in flight.
     private(set) var requestedTargets: [Identifier] = []
@@ -84,7 +84,8 @@ final class GroupCoordinatorFixture {
         return shard.transactionEnded(producer, isCommit: isCommit)
     }
 
-    /// Starts the requested target computations, as the driver does after an event. Returns how many started.
+    /// Starts the pending target assignment computations, as the coordinator's driver does after each event. Returns
+    /// the number started.
     @discardableResult
     func beginTargets() -> Int {
         let begun = requestedTargets.compactMap { shard.beginTargetTask(of: $0) }
@@ -93,7 +94,7 @@ final class GroupCoordinatorFixture {
         return begun.count
     }
 
-    /// Runs the target computations in flight and passes their results to the shard.
+    /// Runs the target assignment computations in flight and passes their results to the coordinator shard.
     func endTargets() {
         let computed = tasks.map { $0.run() }
         tasks = []

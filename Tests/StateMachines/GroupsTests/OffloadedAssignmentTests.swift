@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Offloaded target assignment of consumer groups (KIP-1263)")
 struct OffloadedAssignmentTests {
-    /// Creates a fixture in which, by default, every group is large enough to be offloaded.
+    /// Creates a group coordinator fixture. By default, every group is large enough for its assignment computation to
+    /// be offloaded.
     private func fixture(
         interval: Duration = .zero, offloadMin: Int = 0, own: String? = nil
     ) throws -> GroupCoordinatorFixture {
@@ -27,7 +28,7 @@ struct OffloadedAssignmentTests {
         fixture.shard.describeConsumer("g").map { [$0.epoch, $0.targetEpoch] }
     }
 
-    /// Runs heartbeats and target computations for enough rounds that the group converges.
+    /// Repeats heartbeats and target assignment computations for enough rounds that the group converges.
     private func settle(_ fixture: GroupCoordinatorFixture, _ members: inout [FakeConsumer]) {
         for _ in 0..<6 {
             for index in members.indices { fixture.sendHeartbeat(&members[index]) }
@@ -38,7 +39,7 @@ struct OffloadedAssignmentTests {
 
     @Test
     func
-        `an offloaded assignment starts after the epoch bump is written and applies on completion`()
+        `a background assignment starts once the new group epoch is written and applies when done`()
         throws
     {
         let fixture = try fixture()
@@ -57,7 +58,7 @@ struct OffloadedAssignmentTests {
         #expect(state(fixture) == "Stable")
     }
 
-    @Test func `a group has at most one offloaded assignment in flight`() throws {
+    @Test func `a group has at most one background assignment in progress`() throws {
         let fixture = try fixture()
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         fixture.sendHeartbeat(&members[0])
@@ -77,7 +78,7 @@ struct OffloadedAssignmentTests {
 
     @Test
     func
-        `partitions of a member that left during an offloaded assignment are reassigned by the next`()
+        `if a member leaves during a background assignment, the next one reassigns its partitions`()
         throws
     {
         let fixture = try fixture()
@@ -104,7 +105,7 @@ struct OffloadedAssignmentTests {
 
     @Test
     func
-        `a member that unsubscribes during an offloaded assignment gets no partitions of that topic`()
+        `a member that unsubscribes during a background assignment gets no partitions of that topic`()
         throws
     {
         let fixture = try fixture()
@@ -131,7 +132,7 @@ struct OffloadedAssignmentTests {
 
     @Test
     func
-        `a static member that rejoins during an offloaded assignment is assigned under its new ID`()
+        `a static member that rejoins during a background assignment gets it under its new member ID`()
         throws
     {
         let fixture = try fixture()
@@ -153,7 +154,7 @@ struct OffloadedAssignmentTests {
         #expect(all.map(\.owned.count) == [2, 2, 2])
     }
 
-    @Test func `an offloaded assignment is discarded if its group was deleted and recreated`()
+    @Test func `a background assignment is discarded if its group was deleted and recreated`()
         throws
     {
         let fixture = try fixture()
@@ -174,7 +175,7 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [1, 1])
     }
 
-    @Test func `an offloaded assignment is discarded if a newer one was computed inline`() throws {
+    @Test func `a background assignment is discarded if a newer one was computed on the event loop`() throws {
         let fixture = try fixture()
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         fixture.sendHeartbeat(&members[0])
@@ -189,7 +190,7 @@ struct OffloadedAssignmentTests {
         #expect(members.map(\.owned.count) == [3, 3])
     }
 
-    @Test func `an offloaded assignment is recomputed immediately if all its members have left`()
+    @Test func `a background assignment is recomputed immediately if all its members have left`()
         throws
     {
         let fixture = try fixture(interval: .seconds(1))
@@ -207,7 +208,7 @@ struct OffloadedAssignmentTests {
         #expect(fixture.shard.describeConsumer("g")?.members.map(\.target.count) == [6])
     }
 
-    @Test func `an offloaded assignment is retried after it is rejected or its write fails`() throws
+    @Test func `a background assignment is retried after it is rejected or its write fails`() throws
     {
         let fixture = try fixture()
         var one = FakeConsumer(id: "1")
@@ -231,7 +232,7 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [1, 1])
     }
 
-    @Test func `a new coordinator restarts an assignment that was in flight at failover`() throws {
+    @Test func `a new group coordinator restarts a background assignment that a failover interrupted`() throws {
         let fixture = try fixture()
         var one = FakeConsumer(id: "1")
         fixture.sendHeartbeat(&one)
@@ -242,7 +243,7 @@ struct OffloadedAssignmentTests {
         #expect(next.shard.describeConsumer("g")?.members.map(\.target.count) == [6])
     }
 
-    @Test func `an offloaded assignment for very many members is written in several batches`()
+    @Test func `a background assignment for a very large group is written in several batches`()
         throws
     {
         let count = GroupCoordinatorShard.batchMax + 1
@@ -272,7 +273,7 @@ struct OffloadedAssignmentTests {
         #expect(described.members.allSatisfy { $0.target.count == 1 })
     }
 
-    @Test func `the assignment of an empty group is not offloaded`() throws {
+    @Test func `the assignment of an empty group is not computed in the background`() throws {
         let fixture = try fixture()
         var one = FakeConsumer(id: "1")
         fixture.sendHeartbeat(&one)
@@ -283,7 +284,7 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [2, 2])
     }
 
-    @Test func `an offloaded assignment waits for the assignment interval`() throws {
+    @Test func `a background assignment does not start until the assignment interval has elapsed`() throws {
         let fixture = try fixture(interval: .seconds(1))
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         fixture.sendHeartbeat(&members[0])
@@ -295,9 +296,10 @@ struct OffloadedAssignmentTests {
         #expect(fixture.beginTargets() == 1)
     }
 
-    /// The group's size is 12 (two members times six partitions), just below the threshold of 13.
+    /// In the first case, the group's size (two members times six partitions) is just below the offload threshold of
+    /// 13. In the second case, the group's config disables offloading.
     @Test(arguments: [(13, nil), (0, "false")])
-    func `the assignment is computed inline if the group is small or disables offloading`(
+    func `the assignor runs on the event loop if the group is small or disables background assignment`(
         _ offloadMin: Int, _ own: String?
     ) throws {
         let fixture = try fixture(offloadMin: offloadMin, own: own)
@@ -307,7 +309,7 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [2, 2])
     }
 
-    @Test func `a group can enable assignment offloading when the broker disables it`() throws {
+    @Test func `a group config can enable background assignment when the broker config disables it`() throws {
         let fixture = try fixture(own: "true")
         fixture.shard.settings.consumer.isOffloadEnabled = false
         var one = FakeConsumer(id: "1")

@@ -18,7 +18,7 @@ struct OffsetTests {
         #expect(offset(fixture, "other") == nil)
     }
 
-    @Test func `an offset is not stored when the log append fails`() {
+    @Test func `an offset commit has no effect when the coordinator's log append fails`() {
         let fixture = GroupCoordinatorFixture()
         fixture.failure = .coordinatorNotAvailable
         #expect(fixture.commit() == .error(.coordinatorNotAvailable))
@@ -137,7 +137,7 @@ struct OffsetTests {
 
     @Test
     func
-        `offsets of subscribed topics expire only after the group has been empty for the retention`()
+        `offsets of subscribed topics expire only once the group is empty for the retention period`()
     {
         var settings = GroupSettings()
         settings.offsetRetention = .hours(1)

@@ -42,7 +42,7 @@ struct ShareGroupTests {
         #expect(fixture.shareCoordinator.waiting.count == 1)
     }
 
-    @Test func `members share partitions when there are more members than partitions`() throws {
+    @Test func `a share group assigns a partition to several members if members outnumber partitions`() throws {
         let fixture = try fixture()
         var members = (0..<6).map { FakeShareConsumer(id: "m\($0)") }
         for _ in 0..<2 { for index in members.indices { fixture.sendHeartbeat(&members[index]) } }
@@ -141,7 +141,7 @@ struct ShareGroupTests {
         #expect(fixture.shard.describeShare("s")?.state == "Empty")
     }
 
-    @Test func `a share group waits for the assignment interval unless nothing is assigned`() throws
+    @Test func `a share group waits for the assignment interval only if it already has an assignment`() throws
     {
         var settings = GroupSettings.withoutAssignmentDelay
         settings.share.assignmentInterval = .seconds(1)
@@ -209,7 +209,8 @@ struct ShareGroupTests {
         #expect(next.shard.describeShare("s")?.state == "Empty")
     }
 
-    /// State that partition leaders still write for a deleted group must not affect a new group with the same ID.
+    /// Partition leaders may still write share state for a deleted group. Those writes must not affect a new group with
+    /// the same ID.
     @Test(arguments: [Duration.zero, .seconds(1_800_000_000)])
     func `a recreated share group never reuses an epoch of the deleted group`(_ clock: Duration)
         throws

@@ -70,7 +70,7 @@ struct ShareStateManagementTests {
         #expect(fixture.shareCoordinator.states["s"]?.count == 3)
     }
 
-    @Test func `leftover share state of a deleted group is replaced for a new group with its ID`()
+    @Test func `a recreated share group does not inherit the share state of the deleted group`()
         throws
     {
         fixture.shareCoordinator.states["s"] = [try key("t", 1): .init(epoch: 9, start: 4)]
@@ -149,7 +149,7 @@ struct ShareStateManagementTests {
     }
 
     @Test(arguments: [false, true])
-    func `an altered start offset is kept when a member joins during the change`(isReversed: Bool)
+    func `a start offset set by AlterShareGroupOffsets is kept if a member joins during the request`(isReversed: Bool)
         throws
     {
         fixture.shareCoordinator.isPaused = true
@@ -183,7 +183,7 @@ struct ShareStateManagementTests {
     }
 
     @Test(arguments: [false, true])
-    func `share state is kept when an initialization and its retry arrive in either order`(
+    func `share state initialization succeeds whether the original request or its retry arrives first`(
         isReversed: Bool
     ) throws {
         fixture.shareCoordinator.isPaused = true
@@ -202,7 +202,7 @@ struct ShareStateManagementTests {
         #expect(fixture.shareCoordinator.states["s"]?.count == 3)
     }
 
-    @Test func `no share state request is sent when the log append fails`() throws {
+    @Test func `the group coordinator sends no share state request if its log append fails`() throws {
         var one = fixture.shareConsumer("one")
         fixture.sendHeartbeat(&one) { $0.epoch = -1 }
         fixture.failure = .notCoordinator

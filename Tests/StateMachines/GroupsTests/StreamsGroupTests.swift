@@ -114,7 +114,7 @@ struct StreamsGroupTests {
 
     @Test
     func
-        `a streams group fences a wrong member epoch but resends the tasks for the previous epoch`()
+        `a streams group fences a wrong member epoch but accepts a retry with the previous epoch`()
         throws
     {
         let fixture = try fixture()
@@ -200,7 +200,7 @@ struct StreamsGroupTests {
         #expect(one.owned.isEmpty)
     }
 
-    @Test func `a member may report and then revoke tasks whose partitions no longer exist`() throws
+    @Test func `a streams member's heartbeat is accepted when it owns tasks whose partitions no longer exist`() throws
     {
         let fixture = try fixture()
         var one = FakeStreamsThread("one")
@@ -313,7 +313,7 @@ struct StreamsGroupTests {
     }
 
     @Test
-    func `a new coordinator resends the streams endpoints and keeps the endpoint epoch small`()
+    func `after a failover the coordinator resends the streams endpoints with a small endpoint epoch`()
         throws
     {
         let fixture = try fixture()
@@ -396,7 +396,7 @@ struct StreamsGroupTests {
         #expect(two.error == .groupIdNotFound)
     }
 
-    @Test func `a commit with an older epoch is accepted only for tasks the member has kept`()
+    @Test func `an offset commit with an old member epoch is accepted only for tasks the member still owns`()
         throws
     {
         let fixture = try fixture()

@@ -81,7 +81,7 @@ struct TransactionalOffsetTests {
     }
 
     @Test
-    func `a transactional commit that names a member is checked against the current generation`() {
+    func `a TxnOffsetCommit with a member ID is checked against the current group generation`() {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         #expect(commit(fixture, 9) == .offsets([.none]))
@@ -103,7 +103,7 @@ struct TransactionalOffsetTests {
                 == .error(.invalidProducerIdMapping))
     }
 
-    @Test func `a transactional commit is accepted while a classic group waits for its assignment`()
+    @Test func `a TxnOffsetCommit is accepted while a classic group waits for its assignment`()
     {
         let fixture = GroupCoordinatorFixture()
         let ticket = fixture.join(requiresKnownMemberID: false)
@@ -112,7 +112,7 @@ struct TransactionalOffsetTests {
         #expect(commit(fixture, 9, MemberIdentity(id, generation: 1)) == .offsets([.none]))
     }
 
-    @Test func `a transactional commit to a consumer group is checked against the member epoch`()
+    @Test func `a TxnOffsetCommit for a consumer group is checked against the member epoch`()
         throws
     {
         let fixture = GroupCoordinatorFixture(image: try GroupCoordinatorFixture.image([("t", 1)]))
@@ -134,7 +134,7 @@ struct TransactionalOffsetTests {
     // MARK: Expiration and deletion
 
     @Test
-    func `a pending transactional offset keeps its partition's offset and group from expiring`() {
+    func `a pending transactional offset prevents expiry of the partition's offset and of the group`() {
         var settings = GroupSettings.withoutAssignmentDelay
         settings.offsetRetention = .seconds(100)
         settings.expiryInterval = .seconds(10)
@@ -150,7 +150,7 @@ struct TransactionalOffsetTests {
         #expect(!fixture.shard.exists("g"))
     }
 
-    @Test func `pending offsets are removed by group deletion, OffsetDelete and topic deletion`() {
+    @Test func `group deletion, OffsetDelete and topic deletion remove pending transactional offsets`() {
         let fixture = GroupCoordinatorFixture()
         commit(fixture)
         #expect(fixture.shard.exists("g"))

@@ -60,7 +60,7 @@ struct PersistentMapTests {
         }
     }
 
-    @Test func `modify updates an existing map value in place without affecting copies`() {
+    @Test func `PersistentMap.modify updates a value in place without affecting copies of the map`() {
         var map: PersistentMap<String, [Int]> = ["a": [1], "b": []]
         let before = map
         #expect(map.modify("a") { $0.append(2) } != nil)

@@ -62,7 +62,7 @@ struct ProducerSnapshotTests {
         #expect(try table.check(wrapped, origin: .client) == .append)
     }
 
-    @Test func `loading a snapshot omits expired producers`() throws {
+    @Test func `loading a producer snapshot omits expired producers`() throws {
         let table = try load(Self.golden, now: 1_700_000_060_500)
         #expect(table.sortedEntries.map(\.producerID) == [9000, 9001])
         let later = try load(Self.golden, now: 1_800_000_000_000)
@@ -86,7 +86,7 @@ struct ProducerSnapshotTests {
         }
     }
 
-    @Test func `a corrupt producer snapshot with a valid CRC never causes a trap`() {
+    @Test func `a corrupt producer snapshot with a valid CRC never crashes the decoder`() {
         var random = PRNG(seed: 98)
         for _ in 0..<5_000 {
             var bytes = Self.golden.array

@@ -3,10 +3,11 @@ import Raft
 import TestSupport
 import Testing
 
-/// Tests for a node that had its disk replaced and restarted before it had fetched the voter set.
+/// Tests for a controller that knows the leader's id but not its address, because it restarted after a disk replacement
+/// and before it fetched the voter set.
 @Suite("Leader with an unknown address")
 struct LeaderAddressTests {
-    @Test func `a replica reports its leader again once it learns the leader's address`() {
+    @Test func `a Raft replica emits another leadership change event when it learns the leader's address`() {
         let configuration = Raft.Configuration(
             clusterID: "c", id: 2, directoryID: DirectoryID(UUID(high: 2, low: 2)),
             isController: true,

@@ -4,7 +4,7 @@ import Raft
 import TestSupport
 import Testing
 
-/// When the quorum has no leader, all brokers of the cluster search for one at the same time.
+/// Tests of how brokers search for the quorum leader. When there is no leader, all brokers search at the same time.
 @Suite("Leader discovery")
 struct LeaderDiscoveryTests {
     @Test func `leader discovery backs off gradually, to at most 160 ms between requests`() {

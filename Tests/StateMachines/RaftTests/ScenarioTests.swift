@@ -38,7 +38,7 @@ struct ScenarioTests {
     ]
 
     @Test(arguments: scenarios.map(\.name))
-    func `a Raft scenario produces its recorded transcript`(name: String) {
+    func `each scripted Raft scenario produces its expected transcript`(name: String) {
         guard let scenario = Self.scenarios.first(where: { $0.name == name }) else { return }
         let text = String(decoding: scenario.text, as: UTF8.self)
         let transcript = RaftScenarioRunner.run(text)

@@ -8,7 +8,8 @@ import Testing
 struct TimeoutBackoffTests {
     private static let step = Duration.milliseconds(300)
 
-    /// Returns the extension in milliseconds after each of `count` failed rounds.
+    /// Reports `count` failed rounds to `backoff`, `gap` apart. Returns its timeout extension in milliseconds after
+    /// each one.
     private func fail(_ backoff: inout TimeoutBackoff, count: Int, every gap: Duration) -> [Int64] {
         (0..<count).map { round in
             backoff.roundFailed(now: .zero + gap * round, step: Self.step)
@@ -16,7 +17,7 @@ struct TimeoutBackoffTests {
         }
     }
 
-    @Test func `the Raft timeout backoff doubles from the third failed election on, up to a limit`()
+    @Test func `the Raft timeout backoff starts doubling at the third failed election, up to a limit`()
     {
         var backoff = TimeoutBackoff()
         #expect(

@@ -3,7 +3,8 @@ import Raft
 import TestSupport
 import Testing
 
-/// A leader elected without a preceding timeout must honour the broker leases that the previous leader granted.
+/// Tests for quorum leader changes that no timeout caused. The new leader must then honor the broker leases that the
+/// previous leader granted.
 @Suite("Detecting a voluntary leader change")
 struct VoluntaryLeaderChangeTests {
     private static let now = Instant(nanoseconds: 1_000_000_000)
@@ -56,7 +57,7 @@ struct VoluntaryLeaderChangeTests {
         return now
     }
 
-    @Test func `EndQuorumEpoch from a previously unknown leader records its resignation time`() {
+    @Test func `a voter records when the leader resigned even if EndQuorumEpoch is its first contact`() {
         var effects: [Raft.Effect] = []
         var raft = Self.voter(&effects)
         let end = Raft.Request.EndEpochRequest(

@@ -52,7 +52,7 @@ struct LeaderIsolationTests {
 
     @Test
     func
-        `a follower that stops fetching counts as disconnected only if its connection closed recently`()
+        `a silent follower counts as disconnected, not unreachable, if its connection closed recently`()
     {
         var leader = Leader()
         leader.detector.followerDisconnected(2, now: leader.now)

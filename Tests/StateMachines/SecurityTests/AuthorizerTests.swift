@@ -41,7 +41,7 @@ struct AuthorizerTests {
         }
     }
 
-    @Test func `a DENY takes precedence over an ALLOW regardless of its pattern`() {
+    @Test func `a DENY ACL takes precedence over an ALLOW ACL regardless of its resource pattern`() {
         for denied in [
             AclBinding(.deny, ann, .write, on: .topic, "orders"),
             AclBinding(
@@ -68,7 +68,7 @@ struct AuthorizerTests {
         #expect(!rules.allows(bob, from: here, to: .read, .topic, "o"))
     }
 
-    @Test func `an ALLOW implies the matching describe operation but a DENY does not`() {
+    @Test func `an ALLOW ACL implies the matching describe operation but a DENY ACL does not`() {
         for operation in [AclOperation.read, .write, .delete, .alter, .describe, .all] {
             let rules = authorizer([AclBinding(.allow, ann, operation, on: .topic, "t")])
             #expect(rules.allows(ann, from: here, to: .describe, .topic, "t"), "\(operation)")
@@ -91,7 +91,7 @@ struct AuthorizerTests {
     }
 
     @Test
-    func `allow.everyone.if.no.acl.found grants CLUSTER_ACTION until an ACL names or denies it`() {
+    func `allow.everyone.if.no.acl.found grants CLUSTER_ACTION unless an ACL restricts that operation`() {
         func may(_ operation: AclOperation, _ rules: AclBinding...) -> Bool {
             authorizer(rules, isOpen: true).allows(
                 AclBinding.anonymous, from: here, to: operation, .cluster, "kafka-cluster")

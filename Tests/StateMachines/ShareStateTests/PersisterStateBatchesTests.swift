@@ -11,7 +11,7 @@ struct PersisterStateBatchesTests {
         return ShareCoordinatorFixture.text(batches)
     }
 
-    @Test func `adjacent state batches with equal state and delivery count are merged`() {
+    @Test func `adjacent share state batches with the same delivery state and delivery count are merged`() {
         #expect(merged("0-9:0x1", "10-19:0x1") == "0-19:0x1")
         #expect(merged("10-19:0x1", "0-9:0x1") == "0-19:0x1")
         #expect(merged("0-9:0x1", "20-29:0x1", "10-19:0x1") == "0-29:0x1")
@@ -20,7 +20,7 @@ struct PersisterStateBatchesTests {
         #expect(merged("0-9:0x1", "5-14:0x1") == "0-14:0x1")
     }
 
-    @Test func `overlapping state batches keep the most advanced state of each record`() {
+    @Test func `overlapping share state batches keep the most advanced delivery state of each record`() {
         #expect(merged("0-9:0x1", "3-5:2x1") == "0-2:0x1 3-5:2x1 6-9:0x1")
         #expect(merged("0-9:2x1", "3-5:0x1") == "0-9:2x1")
         #expect(merged("0-9:2x1", "3-5:0x2") == "0-2:2x1 3-5:0x2 6-9:2x1")
@@ -32,14 +32,14 @@ struct PersisterStateBatchesTests {
         #expect(merged("1:0x3 3:0x1 5:0x3", "0-9:0x2") == "0:0x2 1:0x3 2-4:0x2 5:0x3 6-9:0x2")
     }
 
-    @Test func `state batches below the start offset are dropped`() {
+    @Test func `share state batches below the start offset are dropped`() {
         #expect(merged("0-9:0x1 10-19:2x1 20-29:0x2", start: 10) == "10-19:2x1 20-29:0x2")
         #expect(merged("0-9:0x1 10-19:2x1", start: 15) == "15-19:2x1")
         #expect(merged("0-9:0x1", start: 10) == "")
         #expect(merged("7-9:0x1", start: 3) == "7-9:0x1")
     }
 
-    @Test func `a state batch with an invalid offset range is rejected`() {
+    @Test func `a share state batch with an invalid offset range is rejected`() {
         func batch(_ first: Int64, _ last: Int64) -> PersisterStateBatch? {
             PersisterStateBatch(
                 first: Offset(first), last: Offset(last), deliveryState: 0, deliveryCount: 1)
@@ -52,7 +52,7 @@ struct PersisterStateBatchesTests {
     }
 
     /// Compares `PersisterStateBatches` with a model that stores the state of each offset in an array.
-    @Test(arguments: 1...200) func `merging random state batches matches a per-offset model`(
+    @Test(arguments: 1...200) func `merging random share state batches matches a per-offset reference model`(
         seed: UInt64
     ) {
         var random = PRNG(seed: seed)

@@ -10,7 +10,7 @@ final class ShareCoordinatorFixture {
     var now = Instant.zero
     private(set) var log: [(offset: Offset, record: ShareStateRecord)] = []
     private(set) var end = Offset.zero
-    /// The offset of the most recent prune effect.
+    /// The offset below which the share coordinator last asked to delete its log records.
     private(set) var prunedBelow: Offset?
     /// Partitions that were deleted.
     var deletedPartitions: Set<PartitionKey> = []
@@ -121,7 +121,7 @@ final class ShareCoordinatorFixture {
         }
     }
 
-    /// Formats a partition's state as `epoch/leader start+complete batches`.
+    /// Formats a share partition's state as `stateEpoch/leaderEpoch startOffset+deliveryCompleteCount batches`.
     func formattedState(_ partition: Int32 = 0) -> String? {
         shard.state(of: Self.key(partition)).map { state in
             let start = "\(state.startOffset.rawValue)+\(state.deliveryCompleteCount)"

@@ -34,7 +34,7 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.log.isEmpty)
     }
 
-    @Test func `a start offset too close to Int64.max is rejected`() {
+    @Test func `the share coordinator rejects a start offset too close to Int64.max`() {
         let fixture = ShareCoordinatorFixture()
         let last = Int64.max - Int64(Int32.max)
         for start in [last + 1, .max] {
@@ -65,7 +65,7 @@ struct ShareCoordinatorShardTests {
         #expect(next.formattedState() == fixture.formattedState())
     }
 
-    @Test func `initializing with a higher state epoch resets the state and fences other epochs`() {
+    @Test func `initializing share state with a higher state epoch resets it and fences other epochs`() {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize(epoch: 1)
         fixture.read(leader: 4)
@@ -93,8 +93,8 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.formattedState() == "1/4 7+0 ")
     }
 
-    /// This is Kafka's example of state that must not be lost: no member acknowledges the middle batch.
-    @Test(arguments: [0, 1, 500]) func `state batches that later writes do not mention are kept`(
+    /// The scenario comes from Kafka: no member acknowledges the middle batch, and its state must survive later writes.
+    @Test(arguments: [0, 1, 500]) func `a share state write keeps the stored batches for offsets outside its range`(
         _ updates: Int
     ) {
         var settings = ShareStateSettings()
@@ -109,7 +109,7 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.kinds == [0: "ssss", 1: "susu", 500: "suuu"][updates])
     }
 
-    @Test func `a retried write does not move the start offset backwards`() {
+    @Test func `a retried share state write does not move the start offset backwards`() {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize()
         fixture.write(start: 10, complete: 1, "12:2x1")
@@ -131,7 +131,7 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.initialize(epoch: 0) == .done)
     }
 
-    @Test func `a write that exceeds the state batch limit is rejected`() {
+    @Test func `a share state write that exceeds the maximum number of state batches is rejected`() {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize()
         let many = (0...ShareCoordinatorShard.batchesMax).compactMap { number in
@@ -170,7 +170,7 @@ struct ShareStateLogTests {
         #expect(fixture.prunedBelow == fixture.end)
     }
 
-    @Test func `cold share partitions are snapshotted only when they block log pruning`() {
+    @Test func `idle share partitions are snapshotted only when they block pruning of the share state log`() {
         var settings = ShareStateSettings()
         settings.updatesPerSnapshot = 10
         let fixture = ShareCoordinatorFixture(settings)
@@ -187,7 +187,7 @@ struct ShareStateLogTests {
         #expect(fixture.failOver().formattedState(2) == "0/0 39+-1 ")
     }
 
-    @Test func `the state of deleted partitions is removed, even if deleted during a failover`() {
+    @Test func `the share state of a deleted partition is removed, even if it was deleted during a failover`() {
         let fixture = ShareCoordinatorFixture()
         for partition in 0..<250 as Range<Int32> { fixture.initialize(partition) }
         fixture.deletedPartitions = Set(
@@ -201,7 +201,7 @@ struct ShareStateLogTests {
         #expect(fixture.shard.count == 10)
     }
 
-    @Test func `an update record is loaded even if its snapshot is missing`() throws {
+    @Test func `the share coordinator loads a ShareUpdate record even if its ShareSnapshot is missing`() throws {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize(epoch: 2)
         fixture.write(epoch: 2, start: 10, "12:2x1")

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Share acknowledgements")
 struct AcknowledgementTests {
-    @Test func `an acknowledgement takes effect only once it is persisted`() {
+    @Test func `a share acknowledgement takes effect only once it is persisted`() {
         let fixture = SharePartitionFixture(log: [10])
         fixture.stores = false
         fixture.fetch("a")
@@ -24,7 +24,7 @@ struct AcknowledgementTests {
     }
 
     @Test
-    func `the start offset advances past finished records, and writes list only later batches`() {
+    func `the share start offset moves past completed records, and state writes omit those records`() {
         let fixture = SharePartitionFixture(log: [10, 20, 30])
         fixture.fetch("a")
         fixture.acknowledge("a", 10, 19, .accept)
@@ -47,7 +47,7 @@ struct AcknowledgementTests {
             ])
     }
 
-    @Test func `an acknowledgement is rolled back when its write fails`() {
+    @Test func `a share acknowledgement is rolled back when its share state write fails`() {
         let fixture = SharePartitionFixture(log: [10])
         fixture.stores = false
         fixture.fetch("a")
@@ -60,7 +60,7 @@ struct AcknowledgementTests {
         #expect(fixture.acknowledge("a", 0, 9, .accept) == "stored")
     }
 
-    @Test func `records become available if their acknowledgement fails after the lock expired`() {
+    @Test func `records are redelivered if persisting their acknowledgement fails after their lock expired`() {
         let fixture = SharePartitionFixture(log: [10])
         fixture.stores = false
         fixture.fetch("a")
@@ -73,7 +73,7 @@ struct AcknowledgementTests {
         #expect(fixture.fetch("b") == ["0-9×2"])
     }
 
-    @Test func `acknowledging finished records succeeds only once the start offset is persisted`() {
+    @Test func `acknowledging archived records succeeds only once the new share start offset is persisted`() {
         let fixture = SharePartitionFixture(log: [10]) { $0.deliveryCountLimit = 2 }
         fixture.fetch("a")
         fixture.advanceTime(.seconds(30))
@@ -90,7 +90,7 @@ struct AcknowledgementTests {
         #expect(fixture.failOver().inFlightRange == 10...10)
     }
 
-    @Test func `acknowledgements that arrive during a write are batched into the next write`() {
+    @Test func `acknowledgements that arrive during a share state write are batched into the next write`() {
         let fixture = SharePartitionFixture(log: [10])
         fixture.stores = false
         fixture.fetch("a")
@@ -151,7 +151,7 @@ struct AcknowledgementTests {
         #expect(ShareAcknowledgement(batches) == nil)
     }
 
-    @Test func `acknowledging records below the start offset succeeds and has no effect`() {
+    @Test func `acknowledging records below the share start offset succeeds and has no effect`() {
         let fixture = SharePartitionFixture(log: [10, 20])
         fixture.fetch("a")
         fixture.partition.logStartMoved(to: 12)
@@ -162,7 +162,7 @@ struct AcknowledgementTests {
         #expect(fixture.inFlightRange == 20...20)
     }
 
-    @Test func `a renew acknowledgement extends the lock without a write`() {
+    @Test func `a renew acknowledgement extends the acquisition lock without a share state write`() {
         let fixture = SharePartitionFixture(log: [10])
         fixture.fetch("a")
         fixture.advanceTime(.seconds(20))

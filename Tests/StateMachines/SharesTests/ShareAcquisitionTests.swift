@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Share record acquisition")
 struct ShareAcquisitionTests {
-    @Test func `a fetch acquires whole batches even if the last one exceeds the record limit`() {
+    @Test func `a share fetch acquires whole batches even if the last one exceeds the record limit`() {
         let fixture = SharePartitionFixture(log: [10, 25, 40])
         #expect(fixture.fetch("a", 15) == ["0-24×1"])
         #expect(fixture.fetch("b", 15) == ["25-39×1"])
@@ -17,7 +17,7 @@ struct ShareAcquisitionTests {
 
     @Test
     func
-        `a record_limit share fetch stops at the limit, and the next fetch continues in that batch`()
+        `in record_limit mode a share fetch stops mid-batch, and the next fetch continues from there`()
     {
         let fixture = SharePartitionFixture(log: [10, 25])
         #expect(fixture.fetch("a", 4, strict: true) == ["0-3×1"])
@@ -41,7 +41,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.next == 30)
     }
 
-    @Test func `a fetch acquires only the available records of a partly acknowledged batch`() {
+    @Test func `a share fetch acquires only the available records of a partly acknowledged batch`() {
         let fixture = SharePartitionFixture(log: [10])
         fixture.fetch("a")
         fixture.acknowledge(
@@ -51,7 +51,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("b") == ["1-1×2", "4-5×2"])
     }
 
-    @Test func `no new records are acquired while the in-flight limit is reached`() {
+    @Test func `a share partition at its in-flight record limit lets no new records be acquired`() {
         let fixture = SharePartitionFixture(log: [60, 120, 180]) { $0.inFlightMax = 100 }
         #expect(fixture.fetch("a") == ["0-119×1"])
         #expect(!fixture.hasRecords)
@@ -67,7 +67,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a", strict: true) == ["0-99×1"])
     }
 
-    @Test func `an undone acquisition frees its records and does not count as a delivery`() {
+    @Test func `a rolled-back acquisition releases its records without increasing their delivery count`() {
         let fixture = SharePartitionFixture(log: [10, 20])
         fixture.fetch("a", 10)
         fixture.acknowledge("a", 0, 9, .release)
@@ -81,7 +81,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("c") == ["0-9×2", "10-19×1"])
     }
 
-    @Test func `transaction markers and aborted records are never acquired`() {
+    @Test func `a share fetch never acquires transaction markers or aborted records`() {
         let fixture = SharePartitionFixture(log: [5])
         fixture.append(5, isUndeliverable: true)
         fixture.append(1, isUndeliverable: true)
@@ -93,7 +93,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.inFlightRange == 11...15)
     }
 
-    @Test func `records removed by compaction are skipped and the start offset moves past them`() {
+    @Test func `a share fetch skips records removed by compaction, and the start offset moves past them`() {
         let fixture = SharePartitionFixture(log: [10, 20, 30])
         fixture.fetch("a")
         fixture.acknowledge("a", 0, 29, .release)
@@ -110,7 +110,7 @@ struct ShareAcquisitionTests {
     }
 
     @Test
-    func `repeatedly failing records are delivered in halves, then singly on the last attempt`() {
+    func `a batch that keeps failing is redelivered in halves, then one record at a time`() {
         let fixture = SharePartitionFixture(log: [8]) { $0.deliveryCountLimit = 5 }
         for delivery in 1...3 {
             #expect(fixture.fetch("a") == ["0-7×\(delivery)"])
@@ -125,7 +125,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.inFlightRange == 2...8, "the delivery count limit is reached")
     }
 
-    @Test func `repeatedly failing records are not delivered together with other records`() {
+    @Test func `a share fetch does not mix repeatedly redelivered records with other records`() {
         let fixture = SharePartitionFixture(log: [4, 8]) { $0.deliveryCountLimit = 4 }
         fixture.fetch("a", 4)
         fixture.acknowledge("a", 0, 3, .release)
@@ -136,7 +136,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a") == ["3-3×3"])
     }
 
-    @Test func `scattered failing records of one batch are redelivered in one fetch`() {
+    @Test func `non-adjacent failing records of one batch are redelivered in a single share fetch`() {
         let fixture = SharePartitionFixture(log: [16, 20])
         for _ in 1...3 {
             fixture.fetch("a", 16)
@@ -151,7 +151,7 @@ struct ShareAcquisitionTests {
     }
 
     @Test
-    func `a fetch from a huge batch is capped at the number of records that can be persisted`() {
+    func `a share fetch of a huge batch acquires no more records than the share state can track`() {
         let fixture = SharePartitionFixture(log: [100_000])
         #expect(fixture.fetch("a", batchSize: 100_000) == ["0-39999×1"])
         #expect(!fixture.hasRecords)
@@ -159,7 +159,7 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a", batchSize: 100_000) == ["40000-79999×1"])
     }
 
-    @Test func `the persisted start offset moves past markers and aborted records`() {
+    @Test func `the persisted share start offset moves past transaction markers and aborted records`() {
         let fixture = SharePartitionFixture(log: [5])
         fixture.fetch("a")
         fixture.acknowledge("a", 0, 4, .accept)

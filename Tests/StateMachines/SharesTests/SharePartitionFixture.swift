@@ -11,10 +11,10 @@ final class SharePartitionFixture {
     /// The log's batches in offset order. Undeliverable batches are transaction markers or aborted records.
     var log: [LogBatchRange]
     var now = Instant.zero
-    /// All writes that were started, in order.
+    /// All share state writes that the partition has started, in order.
     private(set) var writes: [SharePartitionStateUpdate] = []
     private(set) var stored: ShareState
-    /// If true, writes start and succeed immediately.
+    /// If true, share state writes start and succeed immediately.
     var stores = true
     private(set) var results: [RequestTicket: Bool] = [:]
     private var tickets: UInt64 = 0
@@ -123,7 +123,7 @@ final class SharePartitionFixture {
         if stores { while begin() { end() } }
     }
 
-    /// Begins the next write, if there is one.
+    /// Starts the share partition's next state write. Returns false if there is nothing to write.
     @discardableResult
     func begin() -> Bool {
         guard let write = partition.beginWrite() else { return false }
@@ -131,7 +131,7 @@ final class SharePartitionFixture {
         return true
     }
 
-    /// Completes the write in flight.
+    /// Completes the share state write that is in flight.
     func end(isStored: Bool = true) {
         if isStored, let write = writes.last { persist(write) }
         for ticket in partition.writeEnded(isStored: isStored, now: now) {

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("SharePartition")
 struct SharePartitionTests {
-    @Test func `acquired records become available when their own lock expires`() {
+    @Test func `acquired records become available again when their acquisition lock expires`() {
         let fixture = SharePartitionFixture(log: [10, 20])
         fixture.fetch("a", 10)
         fixture.advanceTime(.seconds(10))
@@ -42,7 +42,7 @@ struct SharePartitionTests {
         #expect(fixture.fetch("a") == ["10-19×1"])
     }
 
-    @Test func `a new leader redelivers records that were never acknowledged`() {
+    @Test func `a new share partition leader redelivers records that were never acknowledged`() {
         let fixture = SharePartitionFixture(log: [10, 20, 30, 40])
         fixture.fetch("a", 30)
         fixture.acknowledge("a", 10, 14, .accept)
@@ -65,7 +65,7 @@ struct SharePartitionTests {
         #expect(fixture.inFlightRange == 50...50, "the start offset never moves back")
     }
 
-    @Test func `persisted state beyond the end of a truncated log is ignored on load`() {
+    @Test func `persisted share state beyond the end of a truncated log is ignored on load`() {
         let state = ShareState(
             stateEpoch: 2, startOffset: 5,
             batches: [
@@ -121,7 +121,7 @@ struct SharePartitionTests {
 
     @Test(
         arguments: [[(3, 6)], [(5, 8), (7, 9)], [(8, 8)], [(8, 9), (5, 6)]] as [[(Int64, Int64)]])
-    func `loading fails on empty, overlapping or out-of-range persisted batches`(
+    func `a share partition fails to load empty, overlapping or out-of-range state batches`(
         ranges: [(Int64, Int64)]
     ) {
         let state = ShareState(
@@ -162,7 +162,7 @@ struct SharePartitionTests {
     /// Members randomly fetch, acknowledge, leave and time out, and the leader changes. In the end every record is
     /// accepted, and no record's acceptance was confirmed twice.
     @Test(arguments: 1...40)
-    func `every record is accepted exactly once under random timeouts and failovers`(seed: UInt64) {
+    func `a share partition accepts every record exactly once under random timeouts and failovers`(seed: UInt64) {
         var random = PRNG(seed: seed)
         var fixture = SharePartitionFixture(log: []) {
             $0.inFlightMax = 50; $0.deliveryCountLimit = 1000

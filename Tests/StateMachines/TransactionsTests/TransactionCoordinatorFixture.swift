@@ -114,8 +114,8 @@ final class TransactionCoordinatorFixture {
         }
     }
 
-    /// Reports the markers of the oldest marker request as written to `partitions`, or to all if nil. Returns that
-    /// request.
+    /// Completes the oldest request to write transaction markers, for `partitions` or for all its partitions if nil.
+    /// Returns that request.
     @discardableResult
     func completeMarkers(_ partitions: [Int32]? = nil) -> TransactionMarkerRequest? {
         guard let order = markerRequests.first else { return nil }

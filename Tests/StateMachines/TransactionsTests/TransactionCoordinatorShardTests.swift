@@ -9,7 +9,7 @@ struct TransactionLifecycleTests {
     private static let done = TransactionReply.error(.none)
 
     @Test
-    func `markers are sent after the decision commits, and the last one completes the transaction`()
+    func `transaction markers are sent once PrepareCommit is durable and complete the transaction`()
     {
         let fixture = TransactionCoordinatorFixture()
         #expect(fixture.initProducerID() == .producer(ProducerID(100), epoch: 0))
@@ -33,7 +33,7 @@ struct TransactionLifecycleTests {
     }
 
     @Test(arguments: [true, false])
-    func `a new coordinator completes a decided transaction with the same outcome`(_ isCommit: Bool)
+    func `a new transaction coordinator completes a prepared commit or abort with the same outcome`(_ isCommit: Bool)
     {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
@@ -50,7 +50,7 @@ struct TransactionLifecycleTests {
         #expect(next.end(commit: isCommit) == .producer(ProducerID(100), epoch: 0))
     }
 
-    @Test func `an EndTxn retry is accepted only with the same outcome`() {
+    @Test func `an EndTxn retry is accepted only if it repeats the original commit or abort decision`() {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         #expect(fixture.end(commit: true) == .error(.invalidTxnState))
@@ -82,7 +82,7 @@ struct TransactionLifecycleTests {
     }
 
     @Test
-    func `a failed append leaves a transaction unchanged, and a failed completion is retried`() {
+    func `a failed log append leaves a transaction unchanged, and a failed final append is retried`() {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         fixture.add([0])
@@ -160,7 +160,7 @@ struct TransactionalProducerTests {
     }
 
     @Test
-    func `confirming ownership of a transactional ID rewrites its state, unless it is completing`()
+    func `the coordinator confirms it owns a transactional ID by a log write, except during EndTxn`()
     {
         let fixture = TransactionCoordinatorFixture()
         #expect(fixture.shard.confirmOwnership("t", RequestTicket(0), .error(.none)) == nil)
@@ -184,7 +184,7 @@ struct TransactionalProducerTests {
         #expect(fixture.initProducerID() == .producer(ProducerID(101), epoch: 0))
     }
 
-    @Test func `a transaction at the last usable epoch is fenced and a new producer ID is issued`()
+    @Test func `InitProducerId at the maximum epoch aborts the open transaction and issues a new producer ID`()
     {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
@@ -200,7 +200,7 @@ struct TransactionalProducerTests {
     }
 
     @Test(arguments: [false, true])
-    func `requests with epoch Int16.max are always fenced`(_ isEnding: Bool) {
+    func `transactional requests with producer epoch Int16.max are always fenced`(_ isEnding: Bool) {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         for _ in 0..<Int(TransactionMetadata.epochMax) { fixture.initProducerID() }

@@ -91,7 +91,7 @@ struct ArgumentsTests {
         #expect(throws: ToolFailure.self) { try parse("--offset 7").number("offset", in: 0...5) }
     }
 
-    @Test func `exactly one action option must be given`() throws {
+    @Test func `a command line must contain exactly one action option`() throws {
         #expect(try parse("--list").exactlyOne(of: ["list", "topic"]) == "list")
         #expect(throws: ToolFailure.self) {
             try parse("--list --topic a").exactlyOne(of: ["list", "topic"])

@@ -38,7 +38,7 @@ struct SuggestionTests {
             usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
     }
 
-    @Test func `removed and dissimilar flags are not suggested`() {
+    @Test func `flag suggestions exclude removed flags and flags that do not resemble the mistyped one`() {
         #expect(
             usageError(TopicCommand.self, "--zookeper") == "zookeper is not a recognized option")
         #expect(usageError(TopicCommand.self, "--banana") == "banana is not a recognized option")
@@ -64,7 +64,7 @@ struct BootstrapServersTests {
         ).map(\.description)
     }
 
-    @Test func `--bootstrap-server overrides the client property, the environment and the default`()
+    @Test func `--bootstrap-server overrides bootstrap.servers, the environment variable and the default`()
         throws
     {
         #expect(try resolve(flag: "a:1", file: "bootstrap.servers=b:2", variable: "c:3") == ["a:1"])
@@ -91,7 +91,7 @@ struct BootstrapServersTests {
 
 @Suite("Tool overview")
 struct OverviewTests {
-    @Test func `martlet help lists the up command first and indents only tool lines`() {
+    @Test func `martlet help lists every tool on an indented line, starting with the up command`() {
         let names = Tools.overview().split(separator: "\n").filter { $0.hasPrefix(" ") }
             .map { String($0.split(separator: " ")[0]) }
         #expect(names.first == "up")

@@ -18,7 +18,8 @@ extension ContainerHost {
 }
 
 extension ContainerConfiguration {
-    /// Derives a configuration, and checks that a node accepts it and that it survives being written to a file.
+    /// Builds a container's configuration from environment variables. Checks that it is a valid node configuration and
+    /// that it round-trips through the properties file format.
     static func validated(
         _ variables: [String: String], files: [String: String] = [:], mounts: Set<String> = []
     ) throws -> ContainerConfiguration {
@@ -68,7 +69,7 @@ struct ContainerCompatibilityTests {
 
     // MARK: Bitnami
 
-    @Test func `Bitnami variables configure a quorum without warnings`() throws {
+    @Test func `Bitnami environment variables configure a KRaft quorum without warnings`() throws {
         let more = ["ALLOW_PLAINTEXT_LISTENER": "yes", "KAFKA_ENABLE_KRAFT": "yes"]
         let node = try ContainerConfiguration.validated(bitnami + more).node
         #expect(node.staticVoters.count == 3 && node.nodeID.rawValue == 0)
@@ -76,7 +77,7 @@ struct ContainerCompatibilityTests {
         #expect(node.warnings.isEmpty)
     }
 
-    @Test func `a small Bitnami cluster has internal topics with one replica`() throws {
+    @Test func `a single-node Bitnami cluster sets the offsets topic's replication factor to 1`() throws {
         let key = "offsets.topic.replication.factor"
         let single = bitnami + ["KAFKA_CFG_CONTROLLER_QUORUM_VOTERS": "0@a:9093"]
         #expect(try ContainerConfiguration.validated(single).properties[key] == "1")
@@ -98,7 +99,7 @@ struct ContainerCompatibilityTests {
         }
     }
 
-    @Test func `Bitnami users become PLAIN passwords and SCRAM credentials`() throws {
+    @Test func `users in Bitnami environment variables get PLAIN passwords and SCRAM credentials`() throws {
         let variables = bitnami(
             client: "SASL_PLAINTEXT", nodes: "SASL_PLAINTEXT",
             [
@@ -118,7 +119,7 @@ struct ContainerCompatibilityTests {
         #expect(configuration.notices.isEmpty)
     }
 
-    @Test func `Bitnami's default password applies only to Bitnami's listeners, with a notice`()
+    @Test func `Bitnami's default password is used only for Bitnami-style listeners and produces a notice`()
         throws
     {
         let own = try ContainerConfiguration.validated(bitnami(client: "SASL_PLAINTEXT"))
@@ -191,7 +192,7 @@ struct ContainerCompatibilityTests {
         #expect(configuration.properties == file.properties)
     }
 
-    @Test func `listener and SASL mechanism names in variables keep underscores and dashes`() throws
+    @Test func `listener and SASL mechanism names in environment variables keep underscores and dashes`() throws
     {
         let jaas = "x.ScramLoginModule required;"
         let properties = try ContainerConfiguration.validated(
@@ -242,7 +243,7 @@ struct ContainerCompatibilityTests {
         }
     }
 
-    @Test func `only one broker of a ZooKeeper ensemble may start`() throws {
+    @Test func `only one of the containers that share a zookeeper.connect address may start as a broker`() throws {
         func mayStart(_ id: String?, holder: String?, isFormatted: Bool = false) throws -> Bool {
             try ZooKeeperSingleBrokerGuard(connect: "zk", brokerID: id, hostName: "a")
                 .rejection(holder: holder, isFormatted: isFormatted) == nil

@@ -120,7 +120,7 @@ struct DoctorTests {
         #expect(checks(none) == ["error quorum-majority"])
     }
 
-    @Test func `doctor names the broker that a leaderless partition is waiting for`() {
+    @Test func `doctor identifies the broker that a leaderless partition is waiting for`() {
         let snapshot = Self.snapshot { snapshot in
             snapshot.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1, nodes: [Self.node(1), Self.node(2)])
@@ -263,7 +263,7 @@ struct DoctorReportTests {
         #expect(report(warning, error).exitCode == 3)
     }
 
-    @Test func `the text report lists the most severe finding first`() {
+    @Test func `the doctor text report lists the most severe finding first`() {
         #expect(
             report(warning, error).lines == [
                 "error: Worse. [b]", "    evidence: \"seen\"", "    remedy:   do",
@@ -272,7 +272,7 @@ struct DoctorReportTests {
             ])
     }
 
-    @Test func `the JSON report contains the examined counts and the findings`() {
+    @Test func `the doctor JSON report contains the findings and the number of brokers examined`() {
         #expect(
             report(error).json
                 == #"{"examined":{"brokers":3},"findings":[{"severity":"error","check":"b","#

@@ -51,7 +51,7 @@ struct GroupToolTests {
             ])
     }
 
-    @Test func `reset offsets are printed in Kafka's format for each group type`() {
+    @Test func `--reset-offsets output is printed in Kafka's format for each group type`() {
         let plan: OffsetResetter.Plan = [("g", TopicPartition("t", 0), 5)]
         #expect(
             GroupReport.reset(plan, groups: ["g"], kind: .consumer) == [

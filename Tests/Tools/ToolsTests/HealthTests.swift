@@ -22,7 +22,7 @@ struct ProbeRoundTests {
             nodes: [1, 2, 3].map { DoctorTests.node($0, isFenced: fenced.contains($0)) })
     }
 
-    /// Returns a probe round in which three brokers respond, except those in `failures`.
+    /// Returns the results of one health check in which three brokers respond, except those in `failures`.
     static func round(
         failures: [BrokerID: ClientError] = [:], fenced: Set<BrokerID> = [],
         quorum: Result<QuorumDescription, ClientError> = .success(
@@ -48,11 +48,11 @@ struct ProbeRoundTests {
         return HealthAssessment(.snapshot(snapshot)).all
     }
 
-    @Test func `the cluster probe reports no findings for a healthy cluster`() throws {
+    @Test func `the cluster health probe reports no problems for a healthy cluster`() throws {
         #expect(try findings(Self.round()) == [])
     }
 
-    @Test func `the probe reports a lost quorum as one finding that names the unavailable nodes`()
+    @Test func `the health probe reports a lost quorum once and lists the unavailable nodes`()
         throws
     {
         let round = Self.round(
@@ -62,14 +62,14 @@ struct ProbeRoundTests {
         #expect(found.first?.remedy.contains("node 2, 3") == true)
     }
 
-    @Test func `a quorum leader without a majority of fetching voters counts as a lost quorum`()
+    @Test func `the health probe reports a lost quorum if fewer than a majority of voters are fetching`()
         throws
     {
         let round = Self.round(quorum: .success(DoctorTests.quorum([100_000, 98_000, 98_000])))
         #expect(try findings(round).map(\.check) == ["quorum-majority"])
     }
 
-    @Test func `doctor lists a lost quorum first and does not blame the listeners of dead nodes`()
+    @Test func `doctor reports a lost quorum first and does not suggest listener fixes for dead nodes`()
         throws
     {
         let round = Self.round(
@@ -83,7 +83,7 @@ struct ProbeRoundTests {
 
     @Test
     func
-        `the probe blames an unreachable broker's advertised address only if it still fetches metadata`()
+        `the health probe reports a bad advertised address only if the unreachable broker is alive`()
         throws
     {
         let fetching = Self.round(failures: [2: Self.connectionError])
@@ -96,7 +96,7 @@ struct ProbeRoundTests {
         #expect(try findings(dead).map(\.check) == ["broker-down"])
     }
 
-    @Test func `doctor does not cite heartbeats for a fenced broker after quorum loss`() {
+    @Test func `after quorum loss, doctor says that a broker was fenced before the quorum lost its leader`() {
         let snapshot = DoctorTests.snapshot {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.timeout)
@@ -105,7 +105,7 @@ struct ProbeRoundTests {
         #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
     }
 
-    @Test func `the probe does not report quorum loss if DescribeQuorum is denied or unsupported`()
+    @Test func `the health probe does not report quorum loss if DescribeQuorum is denied or unsupported`()
         throws
     {
         let errors: [ClientError] = [
@@ -115,13 +115,13 @@ struct ProbeRoundTests {
         for error in errors { #expect(try findings(Self.round(quorum: .failure(error))) == []) }
     }
 
-    @Test func `a broker that times out is reported as frozen`() throws {
+    @Test func `the health probe reports a broker whose requests time out as frozen`() throws {
         #expect(
             try findings(Self.round(failures: [3: Self.timeout])).map(\.check) == ["silent-broker"])
     }
 
     @Test
-    func `the probe reports a broker that cannot reach the controller and ignores its metadata`()
+    func `the health probe reports a broker cut off from the controller and ignores its metadata`()
         throws
     {
         var round = Self.round(
@@ -131,7 +131,7 @@ struct ProbeRoundTests {
         #expect(try findings(round).map(\.check) == ["isolated-broker", "fenced-broker"])
     }
 
-    @Test func `the probe waits for a response from an unfenced broker but not from a fenced one`()
+    @Test func `the health probe waits for a response from an unfenced broker but not from a fenced one`()
     {
         for isFenced in [false, true] {
             var round = Self.round(fenced: isFenced ? [3] : [])
@@ -164,7 +164,7 @@ struct HealthTrackerTests {
         tracker.record(assessment, from: at(time), to: at(time + 10))
     }
 
-    @Test func `the health monitor does not report a failure that ends before it is confirmed`() {
+    @Test func `the health monitor does not report a failure that is shorter than its confirmation delay`() {
         var tracker = HealthTracker(started: .zero)
         let broken = HealthAssessment(suspected: [finding])
         for (time, assessment) in [
@@ -199,7 +199,7 @@ struct HealthTrackerTests {
         #expect(record(HealthAssessment(fenced: [finding]), at: 2_000, in: &tracker).count == 3)
     }
 
-    @Test func `the health monitor checks the topics that the command line names`() throws {
+    @Test func `the health monitor checks the topics given on the command line`() throws {
         func watched(_ words: String...) throws -> WatchedTopics {
             WatchedTopics(try Arguments(words, flags: ConsoleConsumer.flags))
         }
@@ -234,7 +234,7 @@ struct StatusReportTests {
         #expect(killed.nodes[1].quorumRole == "absent")
     }
 
-    @Test func `the status exit code distinguishes healthy, degraded and unavailable`() {
+    @Test func `the martlet status exit code distinguishes healthy, degraded and unavailable clusters`() {
         #expect(report().health.exitCode == 0)
         #expect(report { $0.topics = [DoctorTests.topic(isr: [1, 2])] }.health.exitCode == 2)
         #expect(report { $0.topics = [DoctorTests.topic(isr: [1])] }.health.exitCode == 3)
@@ -244,7 +244,7 @@ struct StatusReportTests {
     }
 
     @Test
-    func `the status text shows nodes, under-replicated partitions and groups by descending lag`() {
+    func `martlet status shows nodes, under-replicated partitions and groups by descending lag`() {
         let (known, unknown) = (TopicPartition("t", 0), TopicPartition("u", 0))
         var lags = GroupLags(groups: [
             .init(id: "done", state: "Stable", committed: [known: 10]),

@@ -100,7 +100,7 @@ struct JmxTests {
             ])
     }
 
-    @Test func `meter rates are computed from the samples taken so far`() throws {
+    @Test func `the jmx tool computes meter rates from the samples taken so far`() throws {
         var history = RateHistory()
         func rates(_ count: Int, at seconds: Int64) -> [String?] {
             let text = "kafka_server_replicamanager_isrshrinks_total \(count)"
@@ -114,7 +114,7 @@ struct JmxTests {
         #expect(rates(16, at: 62) == ["0.0", "0.0967741935483871"])
     }
 
-    @Test func `the rate history covers 15 minutes with a bounded number of samples`() {
+    @Test func `the jmx tool keeps 15 minutes of rate history in a bounded number of samples`() {
         var history = RateHistory()
         let bean = MBeanName("d", [])
         for second in 0..<4_000 {
@@ -128,7 +128,7 @@ struct JmxTests {
     /// Metrics with no matching MBean attribute. Kafka exposes an average over recent windows instead.
     private static let withoutBean: Set = ["kafka_server_sharecoordinatormetrics_write_latency_ms"]
 
-    @Test func `every metric with a Kafka name maps to an MBean`() {
+    @Test func `every metric with the kafka_ prefix maps to an MBean unless it is explicitly exempt`() {
         for metric in MetricCatalog.all where metric.name.hasPrefix("kafka_") {
             let value: MetricSample.Value
             switch metric.kind {

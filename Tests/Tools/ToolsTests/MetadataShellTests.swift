@@ -75,7 +75,7 @@ struct MetadataShellTests {
             ])
     }
 
-    @Test func `cd resolves relative paths and rejects missing directories`() throws {
+    @Test func `cd in the metadata shell resolves relative paths and rejects missing directories`() throws {
         var it = try session()
         #expect(it.run("pwd").lines == ["/"])
         #expect(it.run("cd image/topics/byName/orders").lines == [])
@@ -103,7 +103,7 @@ struct MetadataShellTests {
         "cat", "cat /image", "cat nowhere", "ls nowhere", "find nowhere", "fly", "man", "man fly",
         "history x", "cd a b",
     ])
-    func `an invalid shell command fails with a one-line error`(_ line: String) throws {
+    func `an invalid metadata shell command fails with a one-line error`(_ line: String) throws {
         var it = try session()
         let result = it.run(line)
         #expect(result.isFailure)
@@ -137,20 +137,20 @@ struct MetadataShellTests {
 
 @Suite("Tab completion in the metadata shell")
 struct MetadataShellCompletionTests {
-    @Test func `tab inserts the common prefix of the matches`() {
+    @Test func `tab completion inserts the common prefix of the matches`() {
         #expect(MetadataShell.completion(of: "ca", among: ["cat "]) == .insert("t "))
         #expect(
             MetadataShell.completion(of: "ls t", among: ["ls topics/", "ls topicIds/"])
                 == .insert("opic"))
     }
 
-    @Test func `tab lists the matches if they have no longer common prefix`() {
+    @Test func `tab completion lists the matches if it cannot extend the typed prefix`() {
         #expect(
             MetadataShell.completion(of: "man c", among: ["man cat", "man cd"])
                 == .choices(["cat", "cd"]))
     }
 
-    @Test func `tab does nothing if there is no match or the word is complete`() {
+    @Test func `tab completion does nothing if there is no match or the word is complete`() {
         #expect(MetadataShell.completion(of: "x", among: []) == .noMatch)
         #expect(MetadataShell.completion(of: "man cd", among: ["man cd"]) == .noMatch)
     }

@@ -77,7 +77,7 @@ struct PerfKeyGeneratorTests {
         return (0..<5).map { keys.key(of: $0)?.utf8 }
     }
 
-    @Test func `record keys are null, sequential or seeded random, depending on the options`()
+    @Test func `producer-perf-test generates null, sequential or seeded random keys as its options specify`()
         throws
     {
         #expect(try keys() == [nil, nil, nil, nil, nil])

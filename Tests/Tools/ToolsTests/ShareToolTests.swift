@@ -107,7 +107,7 @@ struct ShareToolTests {
                 ])
     }
 
-    @Test func `the share consumer performance line reports the throughput`() {
+    @Test func `the share consumer performance test prints its throughput`() {
         let total = ShareConsumerPerfRun.ConsumedTotals(records: 1_000, bytes: 2 << 20)
         let begin = Timestamp(1_767_225_600_000)
         #expect(
@@ -212,7 +212,7 @@ struct StreamsResetTests {
         }
     }
 
-    @Test func `an offset reset file must list exactly the input partitions`() throws {
+    @Test func `a Streams offset reset file must list exactly the input partitions`() throws {
         let partitions = [TopicPartition("t", 0), TopicPartition("t", 1)]
         let plan = try StreamsOffsetResetter.plan("t,1,9\nt,0,5\n", for: partitions)
         #expect(plan.map(\.partition) == partitions)

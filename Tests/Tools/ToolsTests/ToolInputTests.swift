@@ -89,7 +89,7 @@ struct ToolInputTests {
         }
     }
 
-    @Test func `reader properties configure the line format, with case-insensitive booleans`()
+    @Test func `console producer reader properties set the line format and accept booleans in any case`()
         throws
     {
         func format(_ settings: String...) throws -> LineFormat {
@@ -106,7 +106,7 @@ struct ToolInputTests {
         #expect(throws: ToolFailure.self) { try format("null.marker=:") }
     }
 
-    @Test func `ignore.error allows a missing separator and null.marker yields null`() throws {
+    @Test func `in the console producer, ignore.error allows a missing separator and null.marker means null`() throws {
         let found = try records("nokey\nk\tNULL\n") {
             $0.parsesKey = true
             $0.ignoresErrors = true
@@ -124,7 +124,7 @@ struct ToolInputTests {
         #expect(throws: ToolFailure.self) { try ConfigCommand.parseAddedConfigs("a") }
     }
 
-    @Test func `kafka-acls --producer and --consumer cover only the resources that each needs`()
+    @Test func `kafka-acls --producer and --consumer select ACLs only on the resources that the role needs`()
         throws
     {
         func parts(_ line: String) throws -> [String] {

@@ -10,13 +10,13 @@ extension ClientDriver {
         scheduleAdvance()
     }
 
-    /// Records that the application has started a poll.
+    /// Notifies the share consumer that the application has started a poll.
     public func sharePollStarted() throws(ClientError) {
         try core.sharePollStarted(now: now)
         scheduleAdvance()
     }
 
-    /// Records that the poll has returned and the application is processing records.
+    /// Notifies the share consumer that the poll has returned and the application is processing records.
     public func sharePollEnded() {
         core.sharePollEnded(now: now)
         scheduleAdvance()
@@ -28,7 +28,7 @@ extension ClientDriver {
         return try core.takeShareRecords()
     }
 
-    /// Records an acknowledgement, which the next poll or commit sends.
+    /// Stores the application's acknowledgement of a share group record. The next poll or commit sends it.
     public func acknowledge(
         _ partition: TopicPartition, _ offset: Offset, _ type: AcknowledgeType
     ) throws(ClientError) {

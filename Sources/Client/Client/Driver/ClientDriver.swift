@@ -3,8 +3,8 @@ internal import ClientCore
 public import Model
 internal import Ports
 
-/// The I/O driver of a `ClientStateMachine`. It runs on one event loop, performs its effects and feeds socket
-/// and timer events back to it.
+/// The I/O driver of a `ClientStateMachine`. The driver runs on one event loop, performs the I/O that the state machine
+/// requests, and passes socket and timer events to the state machine.
 ///
 /// The driver advances the state machine once per loop iteration, regardless of the number of events. Data sent in one
 /// iteration therefore goes out in one write, and individually appended records share a request.
@@ -38,8 +38,8 @@ public final class ClientDriver {
     var leaveCompletions: [() -> Void] = []
     var operationCount: UInt64 = 0
 
-    /// The size limit in bytes for the first response on a connection. It detects a server that speaks a text protocol,
-    /// whose first four bytes read as a larger length.
+    /// The size limit in bytes for the first response on a connection. The limit detects a server that speaks a text
+    /// protocol, because four bytes of text decode to a frame length above the limit.
     private static let firstResponseBytesMax = 512 << 20
 
     /// Creates a driver. It must be created and used only on `runtime.loop`.
@@ -121,7 +121,7 @@ extension ClientDriver {
         scheduleAdvance()
     }
 
-    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
+    /// Moves the consumer's position in a partition to `start`. Returns false if the partition is not assigned.
     public func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         scheduleAdvance()
         return core.seek(partition, to: start)
@@ -178,8 +178,8 @@ extension ClientDriver {
         scheduleAdvance()
     }
 
-    /// Commits `offsets`. If `offsets` is nil, commits the current positions, excluding the records from `unread`
-    /// onward.
+    /// Commits `offsets`, or the consumer's current positions if `offsets` is nil. `unread` gives each partition's
+    /// first offset that the application has not seen; positions are not committed beyond it.
     public func commit(
         _ offsets: [TopicPartition: CommittedOffset]?,
         before unread: [TopicPartition: Offset] = [:],
@@ -206,13 +206,13 @@ extension ClientDriver {
         scheduleAdvance()
     }
 
-    /// Records that the application has started a poll, which marks the previously returned records as processed.
+    /// Notifies the consumer that a poll has started, which marks the previously returned records as processed.
     public func pollStarted() {
         core.pollStarted(now: now)
         scheduleAdvance()
     }
 
-    /// Records that the poll has returned and the application is processing records.
+    /// Notifies the consumer that the poll has returned and the application is processing records.
     public func pollEnded() {
         core.pollEnded(now: now)
         scheduleAdvance()
@@ -223,7 +223,7 @@ extension ClientDriver {
         core.setHasRebalanceListener(isListening)
     }
 
-    /// Records that the rebalance listener has handled the last event.
+    /// Notifies the consumer that the rebalance listener has handled the last rebalance event.
     public func rebalanceListenerFinished() {
         core.rebalanceListenerFinished()
         scheduleAdvance()
@@ -363,7 +363,7 @@ extension ClientDriver {
 }
 
 extension CloseReason {
-    /// The close reason as text for error messages.
+    /// The reason why the connection closed, as text for error messages.
     fileprivate var message: String {
         switch self {
         case .closedByPeer: "the server closed the connection"

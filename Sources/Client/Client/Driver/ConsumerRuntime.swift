@@ -2,7 +2,7 @@ internal import ClientCore
 internal import Model
 internal import Ports
 
-/// The event loop side of a `Consumer`. It tracks the pending poll and the rebalance listener.
+/// The `Consumer` state that is confined to the event loop. It tracks the pending poll and the rebalance listener.
 final class ConsumerRuntime {
     typealias Completion = @Sendable (Result<[FetchedChunk], ClientError>) -> Void
 
@@ -17,7 +17,7 @@ final class ConsumerRuntime {
     private var isClosed = false
     /// The callback that completes the consumer's close, or nil if no close is in progress.
     private var finishClose: (() -> Void)?
-    /// True once the close has completed, whether or not the commit and the group leave succeeded in time.
+    /// True once the consumer has finished closing, even if it failed to commit or to leave the group in time.
     private var hasEnded = false
 
     init(

@@ -1,6 +1,6 @@
 internal import ClientCore
 
-/// A record that is being passed from the calling task to the event loop.
+/// A record to produce, while it is being passed from the calling task to the producer's event loop.
 struct PendingSend: Sendable {
     /// A callback that receives the result of sending a record.
     typealias Completion = @Sendable (Result<RecordMetadata, ClientError>) -> Void

@@ -2,8 +2,8 @@ internal import ClientCore
 internal import Model
 internal import Ports
 
-/// The event loop side of a `Producer`. It tracks each record's completion callback and the records that wait for
-/// buffer space.
+/// The `Producer` state that is confined to the event loop. It tracks each record's completion callback and the records
+/// that wait for buffer space.
 final class ProducerRuntime {
     private let driver: ClientDriver
     private let runtime: ClientRuntime
@@ -109,8 +109,8 @@ final class ProducerRuntime {
         driver.flush()
     }
 
-    /// Completes the pending flushes, unless records are still blocked on buffer space. A flush covers those records
-    /// too.
+    /// Completes the pending `flush` calls, unless records are still waiting for buffer space. A flush must wait for
+    /// those records too.
     private func completeFlushes(onlyIfIdle: Bool = false) {
         guard !flushes.isEmpty else { return }
         guard blocked.isEmpty, completions.isEmpty || !onlyIfIdle else {

@@ -2,7 +2,8 @@ internal import ClientCore
 internal import Model
 internal import Ports
 
-/// The event loop side of a `ShareConsumer`. It tracks the pending poll and the acknowledgement results.
+/// The `ShareConsumer` state that is confined to the event loop. It tracks the pending poll and the acknowledgement
+/// results.
 final class ShareConsumerRuntime {
     typealias Completion = @Sendable (Result<[ShareRecord], ClientError>) -> Void
 

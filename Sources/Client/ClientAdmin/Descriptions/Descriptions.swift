@@ -219,8 +219,8 @@ public struct QuorumReplica: Hashable, Sendable {
     /// The replica's directory ID, or `.zero` if unknown.
     public let directoryID: DirectoryID
     public let logEndOffset: Offset
-    /// The time of the replica's last fetch. It is `.none` if the replica has not fetched, and for a leader of an old
-    /// version.
+    /// The time of the replica's last fetch. It is `.none` if the replica has not fetched or the quorum leader is too
+    /// old to report the time.
     public let lastFetch: Timestamp
     public let lastCaughtUp: Timestamp
 }

@@ -24,8 +24,8 @@ public struct GroupDescription: Hashable, Sendable {
         public let host: Identifier
         /// The assigned partitions in ascending order, or nil if the assignment could not be decoded.
         public let assignment: [TopicPartition]?
-        /// The member epoch. It is nil in classic groups, as are `target` (the target assignment) and `isUpgraded`
-        /// (whether the member uses the KIP-848 protocol).
+        /// The member epoch, or nil in a classic group. `target` (the target assignment) and `isUpgraded` (whether the
+        /// member uses the KIP-848 protocol) are also nil in a classic group.
         public let epoch: Int32?
         public let target: [TopicPartition]?
         public let isUpgraded: Bool?

@@ -24,7 +24,7 @@ public struct TransactionDescription: Hashable, Sendable {
     public let partitions: [TopicPartition]
 }
 
-/// A partition's state for one producer.
+/// The producer state that a partition keeps for one producer ID, as DescribeProducers returns it.
 public struct ProducerDescription: Hashable, Sendable {
     public let id: ProducerID
     public let epoch: Int16

@@ -5,8 +5,8 @@ internal import Wire
 internal import WireMessages
 
 extension ConsumerStateMachine {
-    /// Returns the indices in `cursors` of the request's partitions, except those affected by a seek or unassigned
-    /// since the request was sent.
+    /// Returns the indices in `cursors` of the request's partitions. Omits partitions that were repositioned by a seek
+    /// or unassigned after the request was sent.
     private func currentCursorIndices(_ sent: InFlightRequest) -> [Int] {
         sent.partitions.compactMap { entry in
             guard let index = index(of: entry.partition) else { return nil }

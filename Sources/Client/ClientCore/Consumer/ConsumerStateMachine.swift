@@ -11,8 +11,8 @@ internal import WireMessages
 /// it is paused, its buffer is full or its position is being looked up. Fetched data stays in `chunks` until the
 /// application polls. Memory is bounded by `bufferMax` bytes plus one response per broker.
 struct ConsumerStateMachine {
-    /// An in-flight request, with the generation of each partition's position, so that a response that predates a seek
-    /// is ignored.
+    /// An in-flight Fetch or ListOffsets request. It stores each partition's seek counter (`generation`), so that a
+    /// response that predates a seek is ignored.
     struct InFlightRequest {
         let partitions: [(partition: TopicPartition, generation: Int)]
         /// The time at which the response becomes overdue and triggers a metadata refresh.
@@ -33,7 +33,8 @@ struct ConsumerStateMachine {
     var listOffsetsRequests: [BrokerID: InFlightRequest] = [:]
     var chunks: [(generation: Int, chunk: FetchedChunk)] = []
     var bufferedBytes = 0
-    /// The errors that polls will throw, at most one per partition. A nil partition marks a general error.
+    /// The errors that polls will throw, at most one per partition. `partition` is nil if an error is not specific to a
+    /// partition.
     var failures: [(partition: TopicPartition?, error: ClientError)] = []
     var random: PRNG
     private var cursorCount = 0
@@ -119,8 +120,8 @@ struct ConsumerStateMachine {
         }
     }
 
-    /// Gives a new partition position a unique range of generations, so that responses for an earlier assignment of the
-    /// same partition are ignored.
+    /// Initializes the seek counter (`generation`) of a newly assigned partition to an unused value, so that responses
+    /// for an earlier assignment of the same partition are ignored.
     mutating func withFreshGeneration(_ cursor: PartitionPosition) -> PartitionPosition {
         var cursor = cursor
         cursorCount += 1
@@ -128,7 +129,8 @@ struct ConsumerStateMachine {
         return cursor
     }
 
-    /// Moves the position in a partition and drops its buffered records. Returns false if it is not assigned.
+    /// Moves the consumer's position in a partition and drops the partition's buffered records. Returns false if the
+    /// partition is not assigned.
     mutating func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         guard let index = index(of: partition) else { return false }
         switch start {

@@ -23,7 +23,7 @@ struct PartitionPosition: Sendable {
 
     let partition: TopicPartition
     var state: State
-    /// The next offset to fetch. It is ahead of `position` by the buffered records.
+    /// The next offset to fetch. It is ahead of `position` while fetched records are buffered.
     var fetchOffset: Offset
     /// The leader epoch of the record before `fetchOffset`. The leader uses it to detect log divergence (KIP-320,
     /// KIP-595).

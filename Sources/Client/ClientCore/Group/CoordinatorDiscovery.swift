@@ -19,8 +19,8 @@ struct CoordinatorDiscovery: Sendable {
     private var failures = 0
     /// The server that received the last FindCoordinator request.
     private var queriedServer: ServerAddress?
-    /// The server whose last FindCoordinator response did not lead to a working coordinator. It is avoided, because it
-    /// may be partitioned from the cluster.
+    /// The server whose last FindCoordinator response did not lead to a working coordinator. The next lookup avoids
+    /// this server, because it may be partitioned from the cluster.
     private var avoidedServer: ServerAddress?
     /// The earliest time at which an overdue response may trigger another FindCoordinator request.
     private var nextOverdueCheck = Instant.zero

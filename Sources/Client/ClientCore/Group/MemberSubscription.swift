@@ -17,8 +17,8 @@ struct MemberSubscription: Hashable, Sendable {
     /// The member's rack, if it reports one (KIP-881).
     var rack: Identifier?
 
-    /// The member order for assignors. Static members come first and sort by instance ID, so that their order is stable
-    /// across restarts.
+    /// Returns true if assignors order member `a` before member `b`. Static members come first and sort by instance ID,
+    /// so that their order is stable across restarts.
     static func precedes(_ a: MemberSubscription, _ b: MemberSubscription) -> Bool {
         switch (a.instanceID, b.instanceID) {
         case (let first?, let second?): first < second
@@ -31,7 +31,7 @@ struct MemberSubscription: Hashable, Sendable {
 
 /// The encoding of the subscriptions and assignments that members exchange through JoinGroup and SyncGroup.
 package enum ConsumerProtocol {
-    /// The latest supported version of both messages. Newer versions are decoded as this one.
+    /// The latest supported version of the subscription and assignment formats. Newer versions are decoded as this one.
     private static let version: Int16 = 3
 
     // MARK: Subscriptions

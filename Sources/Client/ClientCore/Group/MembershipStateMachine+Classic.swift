@@ -18,7 +18,7 @@ extension MembershipStateMachine {
         /// The partition counts and replica racks on which the group leader based its assignment.
         var partitionCounts: [Identifier: Int32] = [:]
         var racks: [Identifier: [Set<Identifier>]] = [:]
-        /// The topics that the subscription matched when this member joined.
+        /// The topics that the subscription matched when this member joined the group.
         var matched: [Identifier] = []
     }
 

@@ -46,8 +46,8 @@ extension MembershipStateMachine {
     /// The maximum number of pending commits. Further commits fail.
     static let commitsMax = 1_000
 
-    /// Returns the positions of the owned partitions, lowered to the offsets in `unread`, which are the first records
-    /// that the application has not seen.
+    /// Returns the offsets to commit for the owned partitions. Each offset is the consumer's position, capped at the
+    /// partition's entry in `unread` (the first offset that the application has not seen).
     func committableOffsets(
         by consumer: ConsumerStateMachine, before unread: [TopicPartition: Offset]
     ) -> [TopicPartition: CommittedOffset] {
@@ -60,7 +60,7 @@ extension MembershipStateMachine {
         return offsets
     }
 
-    /// Queues a commit for the application. The result is reported under `operationID`.
+    /// Queues an offset commit that the application requested. The result is reported with `operationID`.
     mutating func commit(
         _ offsets: [TopicPartition: CommittedOffset], operationID: UInt64?, within limit: Duration,
         now: Instant
@@ -122,7 +122,8 @@ extension MembershipStateMachine {
         }
     }
 
-    /// Fails expired commits and sends the oldest one. Only one commit is in flight at a time, which preserves order.
+    /// Fails the offset commits that have timed out and sends the oldest remaining commit. Only one commit is in flight
+    /// at a time, which preserves their order.
     mutating func sendCommits(_ network: inout NetworkClient, now: Instant) {
         while let overdue = commits.first(where: { now >= $0.deadline }) {
             inFlight[.commit(overdue.id)] = nil
@@ -245,7 +246,7 @@ extension MembershipStateMachine {
 }
 
 extension MembershipStateMachine {
-    /// Stops immediately and fails all pending commits and offset fetches.
+    /// Stops the group member immediately and fails all pending offset commits and offset fetches.
     mutating func close() {
         for commit in commits { finish(commit: commit.id, .closed) }
         for offsetFetch in offsetFetches {
@@ -261,7 +262,7 @@ extension MembershipStateMachine {
 // MARK: - Fetching committed offsets
 
 extension MembershipStateMachine {
-    /// Queues an offset fetch for the application. The result is reported under `operationID`.
+    /// Queues an offset fetch that the application requested. The result is reported with `operationID`.
     mutating func fetchCommittedOffsets(
         _ partitions: [TopicPartition], operationID: UInt64, within limit: Duration, now: Instant
     ) {

@@ -94,7 +94,8 @@ extension MembershipStateMachine {
 
     // MARK: Failures
 
-    /// Handles an error about the coordinator rather than the member. Returns true if `code` is such an error.
+    /// Handles a coordinator error, such as NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS. Returns false if `code` is
+    /// not a coordinator error.
     mutating func handleCoordinatorError(
         _ code: ErrorCode, _ network: inout NetworkClient, now: Instant
     ) -> Bool {

@@ -47,7 +47,7 @@ extension MembershipStateMachine {
         sendHeartbeat(&network, metadata, now: now)
     }
 
-    /// True if the member has a change to report immediately: a new subscription, or revoked or newly owned partitions.
+    /// True if the member must send a heartbeat immediately, because its subscription or owned partitions have changed.
     private var hasUnreportedChange: Bool {
         guard epoch > 0 else { return false }
         if heartbeatState.subscription != topics?.subscription { return true }

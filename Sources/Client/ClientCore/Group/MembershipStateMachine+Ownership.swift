@@ -23,7 +23,7 @@ extension MembershipStateMachine {
         var isFinal = false
         /// The time at which the `revoked` event was emitted.
         var notifiedAt = Instant.zero
-        /// The partitions for which a superseded reconciliation has already emitted `revoked`.
+        /// The partitions for which an earlier, superseded reconciliation has already emitted a `revoked` event.
         var alreadyRevoked: [TopicPartition] = []
 
         init(target: [TopicPartition], isFinal: Bool = false) {
@@ -90,7 +90,7 @@ extension MembershipStateMachine {
         return commits.contains { commit in partitions.contains { commit.offsets[$0] != nil } }
     }
 
-    /// Records that the rebalance listener has handled the last event.
+    /// Notifies the member that the rebalance listener has handled the last rebalance event.
     mutating func rebalanceListenerFinished(_ consumer: inout ConsumerStateMachine) {
         consumer.startAssignedPartitions()
         if reconciliation?.stage == .notifyingListener { reconciliation?.stage = .settling }

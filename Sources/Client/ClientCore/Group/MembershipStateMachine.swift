@@ -49,12 +49,14 @@ struct MembershipStateMachine {
     var discovery: CoordinatorDiscovery
     /// The in-flight coordinator requests and their send times.
     var inFlight: [CoordinatorRequestKind: Instant] = [:]
-    /// True if an abandoned JoinGroup or SyncGroup request blocks the coordinator connection, which must be replaced.
+    /// True if the coordinator connection must be replaced, because an abandoned JoinGroup or SyncGroup request blocks
+    /// it.
     var needsNewConnection = false
 
     var topics: SubscribedTopics?
     var phase: Phase = .unsubscribed
-    /// A counter that is incremented to invalidate the responses to earlier membership requests.
+    /// A counter that is incremented when the member abandons its JoinGroup, SyncGroup and heartbeat requests, so that
+    /// their responses are ignored.
     var membership = 0
     var memberID: Identifier = ""
     /// The generation or member epoch. It is -1 if there is none, and 0 while a KIP-848 member is joining.
@@ -180,7 +182,7 @@ extension MembershipStateMachine {
         }
     }
 
-    /// Records the start of a poll. A member that exceeded the poll interval rejoins.
+    /// Handles the start of a poll. A member that exceeded `max.poll.interval.ms` rejoins the group.
     mutating func pollStarted(now: Instant) {
         isPolling = true
         lastPoll = now

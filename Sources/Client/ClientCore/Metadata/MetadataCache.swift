@@ -185,7 +185,7 @@ struct MetadataCache: Sendable {
         }
     }
 
-    /// Records an error that every server would return, such as an authentication failure.
+    /// Stores a metadata error that every server would return, such as an authentication failure.
     mutating func recordRejection(_ error: ClientError) { rejection = error }
 
     /// Schedules a retry with backoff after a failed metadata request.
@@ -291,7 +291,8 @@ extension MetadataCache {
         return partitions.allSatisfy { $0.leader != .none }
     }
 
-    /// Keeps cached leaders with a newer epoch, so that a response from a lagging server cannot revert them (KIP-320).
+    /// Keeps each cached partition leader whose epoch is newer than the one in the response, so that a response from a
+    /// lagging server cannot restore an old leader (KIP-320).
     private func keepNewer(
         _ partitions: inout [CachedPartitionMetadata], than known: CachedTopicMetadata
     ) {

@@ -60,7 +60,7 @@ extension NetworkClient {
         setCoordinator(connections[index].address, isSame: false, now: now)
     }
 
-    /// Whether the connection to the coordinator has failed since it was last set or ready.
+    /// True if the coordinator connection has failed since the coordinator was set or the connection was last ready.
     var hasLostCoordinator: Bool {
         indexByPeer[.coordinator].map { connections[$0].failures > 0 } ?? false
     }
@@ -190,9 +190,9 @@ extension NetworkClient {
         return nodes + bootstrap
     }
 
-    /// The earliest time at which a candidate's reconnect backoff ends, so that `leastLoadedPeer` may succeed again.
-    /// Nodes that were removed from the metadata are excluded, because their long-expired backoffs would mask those of
-    /// the other nodes.
+    /// The earliest time at which the reconnect backoff of a peer ends, so that `leastLoadedPeer` may find a peer
+    /// again. Nodes that were removed from the metadata are excluded, because their backoffs ended long ago and would
+    /// always be the earliest.
     var nextAttempt: Instant {
         candidates.reduce(.distantFuture) { next, index in
             guard case .idle(let notBefore) = connections[index].state else { return next }

@@ -53,8 +53,8 @@ struct NodeConnection: Sendable {
     var waiting: [QueuedRequest] = []
     var inFlight: [InFlightRequest] = []
     var nextCorrelationID: Int32 = 0
-    /// The time after which a connection attempt counts as slow. Queued requests are then failed back to their senders,
-    /// once per attempt, so that they can be sent to another server.
+    /// The time after which a connection attempt counts as slow. The client then fails the queued requests, once per
+    /// attempt, so that their senders can retry them on another server.
     var slowAfter: Instant = .distantFuture
     var hasFailedQueuedRequests = false
     /// The end of the throttle time that the peer requested (KIP-219). Nothing is sent to the peer before then.
@@ -99,8 +99,8 @@ struct NodeConnection: Sendable {
         return inFlight.first.map { now >= $0.sentAt + slowResponseThreshold } ?? false
     }
 
-    /// Returns true if the connection attempt is slow and its queued requests should now be failed back to their
-    /// senders.
+    /// Returns true if the connection attempt is slow and its queued requests should fail now, so that they can be
+    /// retried on another server.
     func shouldFailQueuedRequests(_ now: Instant) -> Bool {
         connection != nil && !isReady && !hasFailedQueuedRequests && now >= slowAfter
     }

@@ -5,11 +5,11 @@ public import Wire
 /// A request that has not been encoded yet. It is encoded once the peer's API versions are known.
 public struct OutgoingRequest: Sendable {
     public let apiKey: ApiKey
-    /// The API versions that can express this request.
+    /// The API versions in which this request can be encoded.
     let versions: ClosedRange<Int16>
     /// Whether the server responds to this request. It is false only for a Produce request with acks=0.
     let expectsResponse: Bool
-    /// The response timeout for a request that the server may hold for long. If nil, `request.timeout.ms` applies.
+    /// The response timeout for a request whose response the server may delay. If nil, `request.timeout.ms` applies.
     let responseTimeout: Duration?
     private let message: any RequestMessage
     private let sizeHint: Int

@@ -6,12 +6,12 @@ enum RequestPurpose: Hashable, Sendable {
     case metadata
     case call(CallID)
     case initProducerID
-    /// A Produce request, with the producer's ID for that request.
+    /// A Produce request. The associated value is the request ID that the producer assigned.
     case produce(UInt64)
     case fetch(BrokerID)
     case listOffsets(BrokerID)
-    /// A consumer group request. `membership` is a counter that identifies responses sent before the membership was
-    /// reset.
+    /// A consumer group request. `membership` is a counter that lets the member ignore the response if the membership
+    /// was reset after the request was sent.
     case group(CoordinatorRequestKind, membership: Int)
     /// A ShareFetch or ShareAcknowledge request to a partition leader.
     case share(BrokerID)
@@ -29,7 +29,7 @@ enum CoordinatorRequestKind: Hashable, Sendable {
     case commit(UInt64)
     case offsets(UInt64)
 
-    /// True if the response is still handled after the membership has been reset.
+    /// True if the member handles the response to this request even if its group membership was reset in the meantime.
     var outlivesMembership: Bool {
         switch self {
         case .coordinator, .leave, .commit, .offsets: true
@@ -45,7 +45,7 @@ enum ShareGroupRequestKind: Hashable, Sendable {
     case heartbeat
     case leave
 
-    /// True if the response is still handled after the membership has been reset.
+    /// True if the member handles the response to this request even if its group membership was reset in the meantime.
     var outlivesMembership: Bool {
         switch self {
         case .coordinator, .leave: true

@@ -30,7 +30,8 @@ final class PartitionBatchQueue {
     private(set) var nextSequence: Int32 = 0
     private var needsEpochBump = false
 
-    /// True while the queue is in the producer's `active` list, which is from its first record until it is idle.
+    /// True while the queue is in the producer's `active` list. A queue is added when it receives a record and removed
+    /// when it becomes idle.
     var isActive = false
     /// The end of the retry backoff. A leader change ends the backoff early.
     var notBefore = Instant.zero
@@ -264,8 +265,8 @@ final class PartitionBatchQueue {
         return inFlight + closed
     }
 
-    /// Compares sequence numbers, which wrap at 2^31. Compared batches are at most five apart, so `a` precedes `b` if
-    /// the distance is less than half the range.
+    /// Returns true if sequence number `a` precedes `b`, allowing for wraparound at 2^31. The compared batches are at
+    /// most five batches apart, so `a` precedes `b` if the distance is less than half the range.
     private static func isBefore(_ a: Int32, _ b: Int32) -> Bool {
         let distance = (Int64(b) - Int64(a)) & Int64(Int32.max)
         return distance != 0 && distance < 1 << 30

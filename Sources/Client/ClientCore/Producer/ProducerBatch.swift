@@ -103,8 +103,8 @@ final class ProducerBatch {
         }
     }
 
-    /// Clears the sequence number, so that the next send assigns one in the new epoch. The batch follows a batch that
-    /// is not in the log, so it cannot be in the log either.
+    /// Clears the batch's sequence number, so that the next send assigns one in the new producer epoch. This cannot
+    /// create a duplicate: the preceding batch is not in the log, so this batch is not in the log either.
     func resetSequence() {
         sequence = nil
         mayBeWritten = false

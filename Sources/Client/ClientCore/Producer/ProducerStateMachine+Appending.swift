@@ -11,8 +11,8 @@ public enum AppendOutcome: Hashable, Sendable {
 }
 
 extension ProducerStateMachine {
-    /// Appends a record to the buffer. Its `DeliveryReport` will contain `token`. Throws if the record is too large or
-    /// names a partition that does not exist.
+    /// Appends a record to the producer's buffer. The record's `DeliveryReport` will contain `token`. Throws if the
+    /// record is too large or its target partition does not exist.
     mutating func append(
         _ record: ProducerRecord, token: UInt64, metadata: inout MetadataCache, now: Instant,
         wallTime: Timestamp
@@ -50,7 +50,7 @@ extension ProducerStateMachine {
         return .appended
     }
 
-    /// Returns the topic's index in `topics`. Registers a new topic and requests its metadata.
+    /// Returns the topic's index in `topics`. If the topic is new, adds it and requests its metadata.
     private mutating func index(of name: Identifier, metadata: inout MetadataCache) -> Int {
         if let index = topicIndex[name] { return index }
         let index = topics.count

@@ -114,8 +114,8 @@ extension ProducerStateMachine {
         var batches: [(queue: PartitionBatchQueue, batch: ProducerBatch)] = []
     }
 
-    /// Makes passes over the queues until no broker can accept another request. Each pass builds at most one request
-    /// per broker, with one batch per partition as the protocol requires.
+    /// Sends Produce requests until no broker can accept another one. Each pass over the partition queues builds at
+    /// most one request per broker, with one batch per partition as the protocol requires.
     private mutating func sendDue(
         network: inout NetworkClient, metadata: inout MetadataCache, now: Instant
     ) {

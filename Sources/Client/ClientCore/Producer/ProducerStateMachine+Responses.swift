@@ -4,7 +4,8 @@ internal import Wire
 internal import WireMessages
 
 extension ProducerStateMachine {
-    /// Removes a completed request and returns those of its batches that have not expired or been requeued since.
+    /// Removes a completed Produce request and returns its batches, except those that expired or were requeued while
+    /// the request was in flight.
     private mutating func removeRequest(
         _ id: UInt64
     ) -> [(queue: PartitionBatchQueue, batch: ProducerBatch)] {

@@ -48,7 +48,7 @@ struct ProducerStateMachine {
 
     enum ProducerIDState: Hashable, Sendable {
         case notNeeded
-        /// The producer needs a producer ID and may request one from `notBefore`.
+        /// The producer has no producer ID yet. It may send InitProducerId at or after `notBefore`.
         case unknown(notBefore: Instant, failures: Int)
         case requested(failures: Int)
         case known(ProducerIDAndEpoch)

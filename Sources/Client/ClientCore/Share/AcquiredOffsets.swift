@@ -9,7 +9,7 @@ struct AcquiredOffsets: Hashable, Sendable {
         case gap
         case acknowledged(AcknowledgeType)
 
-        /// The acknowledgement type in the wire protocol, or nil while the record is pending.
+        /// The acknowledgement type in the wire protocol, or nil if the record is not acknowledged yet.
         var wireType: Int8? {
             switch self {
             case .pending: nil
@@ -26,7 +26,8 @@ struct AcquiredOffsets: Hashable, Sendable {
     let record: ShareRecord?
 }
 
-/// The leader, share session and partition from which offsets were acquired. The locks end with that session.
+/// The partition leader, share session and partition from which offsets were acquired. The acquisition locks are
+/// released when that session ends.
 struct AcquisitionSource: Hashable, Sendable {
     let node: BrokerID
     /// The sequence number of the share session in which the offsets were acquired (`LeaderState.sessionCount`).
@@ -113,8 +114,8 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
         return batches
     }
 
-    /// Returns the acknowledgement result for the delivered records, or nil if there are none. Gaps and corrupt ranges
-    /// are omitted.
+    /// Returns the acknowledgement result to report to the application. Gaps and corrupt ranges are omitted. Returns
+    /// nil if the acknowledgements cover no delivered record.
     func outcome(_ failure: ClientError?) -> AcknowledgementOutcome? {
         let ranges = Self.mergeIntoBatches(items.lazy.filter { $0.record != nil }).compactMap {
             run in

@@ -11,7 +11,7 @@ struct PendingShareCommit {
 extension ShareConsumerStateMachine {
     // MARK: Application operations
 
-    /// Records the start of a poll and queues the acknowledgements for the previous poll's records.
+    /// Handles the start of a poll, and queues the acknowledgements for the previous poll's records.
     ///
     /// - Throws: `unacknowledged` in explicit mode if records from the previous poll are not acknowledged.
     mutating func pollStarted(now: Instant) throws(ClientError) {

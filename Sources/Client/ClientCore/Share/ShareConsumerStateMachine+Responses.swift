@@ -6,7 +6,8 @@ internal import WireMessages
 extension ShareConsumerStateMachine {
     // MARK: Failures
 
-    /// Resets the session with a leader and drops its undelivered records, because their locks end with the session.
+    /// Resets the share session with a partition leader. Drops the records from that session that the application has
+    /// not received, because their acquisition locks are released with the session.
     private mutating func endSession(_ index: Int) {
         let node = leaders[index].node
         leaders[index].session = ShareSessionHandler()

@@ -42,7 +42,7 @@ struct ShareConsumerStateMachine {
         var triedEpoch = LeaderEpoch.none
     }
 
-    /// The state for a broker that leads, or used to lead, an assigned partition.
+    /// The share session and in-flight request of a broker that leads, or used to lead, an assigned partition.
     struct LeaderState: Sendable {
         let node: BrokerID
         var session = ShareSessionHandler()
@@ -175,7 +175,8 @@ extension ShareConsumerStateMachine {
         return next
     }
 
-    /// Stops immediately. Completes pending commits with the results so far, and completes a pending leave.
+    /// Stops the share consumer immediately. Pending commits complete with the results received so far, and a pending
+    /// request to leave the group completes too.
     mutating func close() {
         for commit in commits {
             events.append(.shareCommitted(commit.operationID, commit.outcomes))

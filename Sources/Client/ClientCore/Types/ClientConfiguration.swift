@@ -48,8 +48,8 @@ public struct ClientConfiguration: Hashable, Sendable {
     /// The maximum number of queued and in-flight requests per server. Further requests fail.
     public var requestsPerServerMax: Int = 1_000
 
-    /// If true, an `Admin` sends every request to the first bootstrap server, whatever its destination, and
-    /// makes one attempt only. It fetches no metadata. Health checks use this to test one specific server.
+    /// If true, an `Admin` sends every request to the first bootstrap server, without retries and without fetching
+    /// metadata. Health checks use this to test one specific server.
     public var isDirect = false
 
     public init(bootstrapServers: [ServerAddress]) {

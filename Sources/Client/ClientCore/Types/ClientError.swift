@@ -3,7 +3,7 @@ public import Model
 
 /// An error from a client operation.
 public enum ClientError: Error, Hashable, Sendable {
-    /// The configuration names no server, or one that is not `host:port`.
+    /// The bootstrap server list is empty, or contains an address that is not `host:port`.
     case invalidServer(String)
     /// The operation timed out. `cause` is the last retriable failure.
     case timedOut(operation: String, limit: Duration, cause: String?)
@@ -31,13 +31,13 @@ public enum ClientError: Error, Hashable, Sendable {
     case recordTooLarge(size: Int, limit: Int)
     /// The partition has no such offset and `auto.offset.reset` is `none`.
     case offsetOutOfRange(TopicPartition, offset: Offset)
-    /// A limit on concurrent operations was exceeded. `of` names the limit.
+    /// A limit on concurrent operations was exceeded. `of` describes what is limited.
     case limitExceeded(limit: Int, of: String)
     /// The request cannot be encoded in the API version that the server supports.
     case encodingFailed(api: String, reason: String)
     /// The subscription pattern is not a valid regular expression.
     case invalidPattern(String)
-    /// The operation needs a group, and the configuration names none.
+    /// The operation requires a consumer group, but no group ID is configured.
     case missingGroupID
     /// A share consumer in explicit acknowledgement mode polled while this many records were unacknowledged.
     case unacknowledged(Int)
@@ -75,10 +75,10 @@ extension ClientError {
 }
 
 extension ClientError {
-    /// This error, with an unsupported version reworded to explain that the cluster has share groups disabled.
+    /// This error, with `unsupportedVersion` replaced by an explanation that the cluster has share groups disabled.
     package var explainingDisabledShareGroups: ClientError { explainingDisabledGroups(of: "share") }
 
-    /// This error, with an unsupported version reworded to explain that the cluster has streams groups disabled.
+    /// This error, with `unsupportedVersion` replaced by an explanation that the cluster has streams groups disabled.
     package var explainingDisabledStreamsGroups: ClientError {
         explainingDisabledGroups(of: "streams")
     }

@@ -6,9 +6,9 @@ public struct ConfigError: Error, Hashable, Sendable, CustomStringConvertible {
     public let value: String?
     /// A description of the allowed values.
     public let allowed: String
-    /// The resource type (topic or group) if the error is an unknown setting name.
+    /// For an error about an unknown setting name, the resource type (topic or group) that has no such setting.
     private var unknownTo: String?
-    /// True if the setting cannot be changed dynamically in the requested way, whatever the value.
+    /// True if the dynamic update itself is not allowed for this setting, as opposed to its value being invalid.
     private var isForbiddenUpdate = false
 
     public init(_ name: String, value: String?, allowed: String) {
@@ -17,7 +17,7 @@ public struct ConfigError: Error, Hashable, Sendable, CustomStringConvertible {
         self.allowed = allowed
     }
 
-    /// Creates the error for a setting that cannot be updated dynamically in the requested way, whatever the value.
+    /// Creates the error for a dynamic update that is not allowed for this setting, regardless of the new value.
     ///
     /// - Parameter allowed: how the setting can be changed, as a phrase that follows "must be".
     public init(cannotUpdate name: String, allowed: String) {
@@ -76,7 +76,8 @@ public struct InvalidConfiguration: Error, Hashable, Sendable, CustomStringConve
 }
 
 extension InvalidConfiguration {
-    /// Validates each override in name order and, if all are valid, their combination. Returns the canonical values.
+    /// Validates each configuration override in name order. If all are valid, it also checks them for conflicts with
+    /// each other. Returns the canonical values.
     static func validateOverrides(
         _ overrides: [String: String],
         each: (_ name: String, _ value: String) throws(ConfigError) -> String,

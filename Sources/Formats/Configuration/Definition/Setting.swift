@@ -12,7 +12,7 @@ public struct Setting: Sendable {
         /// The setting can be updated dynamically, per broker only.
         case perBroker
 
-        /// The name of the mode in Kafka's documentation.
+        /// The name of the dynamic update mode in Kafka's documentation.
         public var name: String {
             switch self {
             case .readOnly: "read-only"
@@ -34,7 +34,8 @@ public struct Setting: Sendable {
     public let brokerName: String?
     /// Whether startup fails if the setting is missing.
     public let isRequired: Bool
-    /// Whether the setting is internal, as for Kafka's own tests. An internal setting is accepted but not described.
+    /// Whether the setting is internal, like those that Kafka defines for its own tests. An internal setting is
+    /// accepted but not described.
     public let isInternal: Bool
     public let documentation: String
 
@@ -55,7 +56,8 @@ public struct Setting: Sendable {
         return "\(kind.name), \(rule)"
     }
 
-    /// Validates `text` and returns its canonical form. Throws if it has the wrong type or violates the rule.
+    /// Validates `text` as a value of this setting and returns its canonical form. Throws if it has the wrong type or
+    /// fails the setting's validator.
     public func check(_ text: String) throws(ConfigError) -> String {
         guard let canonical = kind.canonical(text), rule.isSatisfied(by: canonical) else {
             throw ConfigError(
@@ -77,7 +79,7 @@ extension Setting {
             documentation: documentation)
     }
 
-    /// The optional attributes of a definition.
+    /// The optional attributes of a setting definition.
     private struct OptionalAttributes {
         var synonyms: [String] = []
         var update: UpdateMode = .readOnly

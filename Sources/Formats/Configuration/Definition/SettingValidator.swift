@@ -43,7 +43,7 @@ public enum SettingValidator: Sendable {
         }
     }
 
-    /// Whether the canonical value `text` satisfies the rule.
+    /// Whether the canonical value `text` passes this validator.
     func isSatisfied(by text: String) -> Bool {
         switch self {
         case .any: true

@@ -7,10 +7,10 @@ public struct ConnectionLimits: Sendable {
     /// The connection limits of individual IP addresses (`max.connections.per.ip.overrides`).
     public let overrides: [String: Int]
 
-    /// Reads the limits that are in force in `settings`.
+    /// Reads the current connection limits from `settings`.
     ///
-    /// - Parameter addresses: The IP addresses of the hosts that the overrides name. A host that is not listed is
-    ///   taken as an IP address.
+    /// - Parameter addresses: The resolved IP addresses of each host in `max.connections.per.ip.overrides`. A host
+    ///   without an entry is treated as an IP address.
     public init(_ settings: BrokerSettings, addresses: [String: [String]] = [:]) {
         total = settings.int("max.connections")
         perAddress = settings.int("max.connections.per.ip")

@@ -103,7 +103,8 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
     }
 
-    /// This node's principal on each inter-node listener, where the configuration determines it.
+    /// This node's principal on each inter-node listener. A listener is omitted if the principal cannot be derived from
+    /// the configuration.
     private var nodePrincipals: [(listener: String, principal: Identifier)] {
         var found: [(listener: String, principal: Identifier)] = []
         for listener in nodeListeners {

@@ -184,8 +184,8 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
     }
 
-    /// The address of a controller listener that `advertised.listeners` does not name. If the first controller
-    /// listener binds all addresses, it advertises this node's entry in `controller.quorum.voters`.
+    /// Returns the advertised address of a controller listener that is missing from `advertised.listeners`. If the
+    /// first controller listener binds all addresses, it advertises this node's entry in `controller.quorum.voters`.
     private func defaultAdvertisedAddress(of listener: ListenerAddress) -> ListenerAddress {
         guard listener.isWildcard else { return listener }
         let voters = settings.list("controller.quorum.voters").compactMap { StaticVoter($0) }

@@ -2,8 +2,8 @@ internal import Model
 public import TextFormats
 
 extension NodeConfiguration {
-    /// Parses and validates a node's configuration. An address without a host is advertised as `hostName`.
-    /// It is evaluated at most once and only if needed, because it may query a name server.
+    /// Parses and validates a node's configuration. An address without a host is advertised as `hostName`. That
+    /// argument is evaluated only if needed and at most once, because it may perform a DNS lookup.
     ///
     /// - Parameter isComplete: Pass false to skip validation of the authentication settings, for callers that need only
     ///   the directories.
@@ -45,7 +45,7 @@ extension NodeConfiguration {
         warnings = draft.warnings
     }
 
-    /// The intermediate state of parsing. Each step reads one group of settings and records its errors.
+    /// The parser for a node's configuration. Each parsing step reads one group of settings and collects its errors.
     struct NodeConfigurationParser {
         private let resolveHostName: () -> String
         lazy var hostName = resolveHostName()

@@ -214,7 +214,8 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
     }
 
-    /// Returns the user name with which this node authenticates to other nodes, or nil if only its token contains it.
+    /// Returns the user name with which this node authenticates to other nodes. Returns nil if the configuration does
+    /// not contain the name, as with an issued OAUTHBEARER token.
     func interNodeUser(on listener: String) -> String? {
         guard
             let mechanism = settings.text(interNodeMechanismSetting(on: listener)).flatMap({

@@ -1,7 +1,8 @@
 public import Model
 
 extension NodeConfiguration {
-    /// Returns the TLS settings for a listener and for outgoing connections to other nodes' listeners with that name.
+    /// Returns a listener's TLS settings. They also apply when this node connects to the listener of the same name on
+    /// another node.
     ///
     /// - Parameter settings: The node's settings including dynamic updates, or nil to use the static configuration.
     public func tlsSettings(

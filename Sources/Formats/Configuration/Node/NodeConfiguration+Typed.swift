@@ -31,7 +31,7 @@ extension NodeConfiguration {
     public var electionTimeout: Duration {
         settings.duration("controller.quorum.election.timeout.ms")
     }
-    /// The maximum backoff before a successor starts an election after the leader resigns.
+    /// The maximum backoff before a voter starts an election after the quorum leader resigns.
     public var electionBackoffMax: Duration {
         settings.duration("controller.quorum.election.backoff.max.ms")
     }
@@ -66,7 +66,8 @@ extension NodeConfiguration {
     public var snapshotInterval: Duration {
         settings.duration("metadata.log.max.snapshot.interval.ms")
     }
-    /// The interval at which an idle leader writes a no-op record. Zero disables no-op records.
+    /// The interval at which an idle quorum leader writes a no-op record to the metadata log. Zero disables these
+    /// records.
     public var noOpInterval: Duration { settings.duration("metadata.max.idle.interval.ms") }
 
     // Broker lifecycle.
@@ -122,7 +123,7 @@ extension NodeConfiguration {
 
     // Storage.
 
-    /// The sync timeout. A sync that takes longer takes its log directory offline.
+    /// The fsync timeout. If an fsync takes longer, the broker takes the log directory offline.
     public var flushStallTimeout: Duration { settings.duration("log.flush.stall.ms") }
     public var recoveryPointInterval: Duration {
         settings.duration("log.flush.offset.checkpoint.interval.ms")

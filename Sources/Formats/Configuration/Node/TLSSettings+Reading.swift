@@ -23,7 +23,7 @@ extension TLSSettings {
         try reader.rejectJavaClasses()
     }
 
-    /// Describes the protocol versions in the settings that `init(reading:)` ignores because they are unsupported.
+    /// Returns warnings about configured TLS protocol versions that are unsupported and therefore ignored.
     public static func warnings(reading text: @escaping (String) -> String?) -> [String] {
         let reader = TLSSettingsReader(text: text)
         var warnings: [String] = []

@@ -33,8 +33,8 @@ public struct JAASConfigFile: Hashable, Sendable {
 }
 
 extension Properties {
-    /// Sets each listener's `sasl.jaas.config` from `file` unless it is already configured. The modules come from the
-    /// section `<listener>.KafkaServer` if it exists, and otherwise from `KafkaServer`.
+    /// Fills in `sasl.jaas.config` from `file` for each listener that does not set it. The login modules come from the
+    /// section `<listener>.KafkaServer`, with `KafkaServer` as the fallback.
     public mutating func applyJAASConfig(from file: JAASConfigFile) {
         let listed = (self["listeners"] ?? "").split(separator: ",").map {
             $0.split(separator: ":").first.map { String($0).trimmed } ?? ""

@@ -35,7 +35,7 @@ public struct LoginModule: Hashable, Sendable {
         guard parser.isAtEnd else { throw .secondModule }
     }
 
-    /// Parses the next entry from text that may contain several.
+    /// Parses the next login module entry from JAAS text, which may contain several entries.
     init(_ parser: inout Parser) throws(ParseError) {
         guard let name = parser.word() else { throw .noModule }
         let flags = ["required", "requisite", "sufficient", "optional"]

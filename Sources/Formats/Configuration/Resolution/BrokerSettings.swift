@@ -60,7 +60,8 @@ public struct BrokerSettings: Sendable {
         }.sorted()
     }
 
-    /// Returns every source of a value for `setting` in order of precedence. Each value is in the unit of its own name.
+    /// Returns all values of `setting` and its synonyms with their config sources, in order of precedence. Units are
+    /// not converted: a value of `log.retention.hours` stays in hours.
     func configSources(of setting: Setting) -> [ResolvedSetting.Synonym] {
         var configSources: [ResolvedSetting.Synonym] = []
         for name in [setting.name] + setting.synonyms {

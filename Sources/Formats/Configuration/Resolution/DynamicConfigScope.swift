@@ -3,8 +3,8 @@ public enum DynamicConfigScope: Sendable {
     case clusterDefault
     case broker
 
-    /// Returns the canonical text of a dynamic value. The value of an unknown key is returned unchanged: Kafka stores
-    /// such keys for plug-ins.
+    /// Validates a dynamic broker config value and returns its canonical form. The value of an unknown key is returned
+    /// unchanged, because Kafka stores such keys for plug-ins.
     ///
     /// - Parameter eligibleLeaderReplicas: if true, `min.insync.replicas` cannot be set for a single broker (KIP-966).
     /// - Throws: if the value is invalid, the setting is read-only, or a per-broker setting is set as the cluster

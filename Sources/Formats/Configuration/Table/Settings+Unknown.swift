@@ -22,8 +22,8 @@ extension Settings {
         case known(Setting)
         /// A free-form name under a known prefix, such as a plugin's settings.
         case passedThrough
-        /// An unknown name, which is kept but has no effect. The hint for the warning is a reason or a similar known
-        /// name.
+        /// An unknown setting name, which is kept but has no effect. `hint` is shown in the warning and gives an
+        /// explanation or a similar known name.
         case unknown(hint: String?)
     }
 

@@ -23,7 +23,7 @@ extension TopicConfiguration {
         }
     }
 
-    /// The conflicts between values that are each valid individually.
+    /// The errors for topic settings that are valid individually but conflict with each other.
     private var conflicts: [ConfigError] {
         guard minCompactionLag > maxCompactionLag else { return [] }
         return [

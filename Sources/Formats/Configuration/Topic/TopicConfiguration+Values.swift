@@ -42,12 +42,13 @@ extension TopicConfiguration {
         allowsUncleanElection = values.flag("unclean.leader.election.enable")
     }
 
-    /// Values of a topic's settings, read by name.
+    /// A reader that looks up the values of a topic's settings by name.
     private struct TopicSettingReader {
         let overrides: [String: String]
         let broker: BrokerSettings
 
-        /// Returns a throttled replica list. These two settings have no broker-level default.
+        /// Returns the topic's list of throttled leader or follower replicas. Neither setting has a broker-level
+        /// default.
         func throttled(_ name: String) -> ThrottledReplicas {
             guard let setting = Settings.topic(name) else {
                 preconditionFailure("\(name) must be a topic setting")

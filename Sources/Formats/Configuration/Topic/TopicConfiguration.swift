@@ -31,18 +31,18 @@ public struct TopicConfiguration: Hashable, Sendable {
     public var fileDeleteDelay: Duration
     /// Whether acks=all requests are acknowledged only after the records are synced to disk. Specific to Martlet.
     public var flushBeforeAck: Bool
-    /// The number of records after which a sync is requested.
+    /// The number of appended records after which the log is flushed to disk (`flush.messages`).
     public var flushMessages: Int64
-    /// The time after which a sync is requested, or nil to disable time-based syncs.
+    /// The time after which the log is flushed to disk (`flush.ms`), or nil to disable time-based flushes.
     public var flushInterval: Duration?
     /// The number of log bytes between two offset index entries (`index.interval.bytes`).
     public var indexIntervalBytes: Int
     /// The maximum size of a record batch in bytes.
     public var maxMessageBytes: Int
     public var timestampType: TimestampType
-    /// How far ahead of the broker's clock a create time may be.
+    /// How far a record's `CreateTime` timestamp may be ahead of the broker's clock.
     public var timestampAfterMax: Duration
-    /// How far behind the broker's clock a create time may be.
+    /// How far a record's `CreateTime` timestamp may be behind the broker's clock.
     public var timestampBeforeMax: Duration
     public var minCleanableRatio: Double
     public var minCompactionLag: Duration
@@ -59,7 +59,8 @@ public struct TopicConfiguration: Hashable, Sendable {
     /// The retention time, or nil for no limit.
     public var retention: Duration?
     public var segmentBytes: Int
-    /// The batch size limit from `segment.bytes`. The test-only `internal.segment.bytes` does not lower it.
+    /// The maximum batch size that fits in a segment (`segment.bytes`). The test-only setting `internal.segment.bytes`
+    /// does not lower this limit.
     public var segmentBatchMax: Int
     public var indexBytes: Int
     /// The maximum random jitter in the segment roll time, so that partitions do not all roll at once.

@@ -31,7 +31,8 @@ public struct JSONNumber: Hashable, Sendable {
 private struct DecimalComponents {
     /// The number of digits in `UInt64.max`.
     private static let integerDigitsMax = 20
-    /// The value at which exponents saturate. It exceeds the length of any input and cannot overflow.
+    /// The cap on a parsed exponent. It is larger than the digit count of any input, and small enough to avoid
+    /// overflow.
     private static let exponentMax = 1 << 48
 
     private let isNegative: Bool

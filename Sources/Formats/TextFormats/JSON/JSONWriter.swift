@@ -13,7 +13,7 @@ public struct JSONWriter: Sendable {
         case pretty
     }
 
-    /// The spelling of control characters other than `\n`, `\r` and `\t`. Both styles parse to the same string.
+    /// The style of escaping control characters other than `\n`, `\r` and `\t`. Both styles parse to the same string.
     public enum Escaping: Hashable, Sendable {
         /// `\b`, `\f` and uppercase escapes such as `\u001F`, as Jackson writes them.
         case standard

@@ -20,7 +20,8 @@ extension Properties {
         }.joined()
     }
 
-    /// Escapes backslashes, control whitespace, the spaces before the scalar offset `end`, and optionally punctuation.
+    /// Escapes a key or value for a properties file: backslashes, tabs, line breaks and form feeds, and punctuation if
+    /// `punctuation` is true. Spaces are escaped only in the first `end` Unicode scalars.
     private static func escaped(_ text: String, spacesBefore end: Int, punctuation: Bool) -> String
     {
         var result = ""

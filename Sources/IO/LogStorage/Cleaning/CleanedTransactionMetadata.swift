@@ -12,7 +12,7 @@ struct CleanedTransactionMetadata: Sendable {
         var hasBatches = false
     }
 
-    /// Aborted transactions that the scan has not reached yet, in descending order of first offset.
+    /// Aborted transactions that the log cleaner has not reached yet, in descending order of first offset.
     private var upcomingAborted: [AbortedTransaction]
     private var aborted: [ProducerID: Aborted] = [:]
     private var committed: Set<ProducerID> = []

@@ -26,7 +26,7 @@ public struct LogToClean: Hashable, Sendable {
     public let bytes: Int64
     /// The dirty ratio: dirty bytes divided by all bytes that the compaction would read.
     public let ratio: Double
-    /// The time by which the oldest dirty record exceeds `max.compaction.lag.ms`.
+    /// How long the oldest uncompacted record is overdue under `max.compaction.lag.ms`.
     public let overdue: Duration
 
     /// Returns true if the dirty ratio or the maximum compaction lag requires a compaction now.
@@ -82,7 +82,7 @@ struct CleaningPlan: Sendable {
         Set(epochs.entries.filter { $0.epoch > .zero }.map(\.startOffset))
     }
 
-    /// The delete horizon for tombstones that are compacted for the first time in this round.
+    /// The delete horizon for tombstones that are compacted for the first time in this compaction round.
     var horizon: Timestamp {
         let (time, overflow) = now.rawValue.addingReportingOverflow(deleteRetention.inMilliseconds)
         return Timestamp(overflow ? .max : time)

@@ -25,11 +25,11 @@ struct CompactionBatchFilter {
     }
 
     let map: OffsetMap
-    /// The last write of each active producer.
+    /// The epoch and last data offset of each active producer, by producer ID.
     let producers: [ProducerID: LastProducerRecord]
     /// The start offsets of all leader epochs after epoch 0.
     let epochStarts: Set<Offset>
-    /// The delete horizon for tombstones that are compacted for the first time in this round.
+    /// The delete horizon for tombstones that are compacted for the first time in this compaction round.
     let horizon: Timestamp
     let now: Timestamp
     /// The exclusive end offset of this compaction round.

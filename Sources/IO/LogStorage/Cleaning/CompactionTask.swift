@@ -12,9 +12,11 @@ struct CompactionTask: SegmentRewriteTask {
     static let groupMax = 32
 
     private enum Phase {
-        /// Building the offset map from the dirty section. The next step starts at `position` in segment `source`.
+        /// The compaction is building the offset map from the dirty section. The next step starts at `position` in
+        /// segment `source`.
         case mapping(source: Int, position: Int)
-        /// Writing the retained records of a group of segments. The next step starts at `position` in segment `source`.
+        /// The compaction is writing the retained records of a group of segments. The next step starts at `position` in
+        /// segment `source`.
         case filtering(group: Int, source: Int, position: Int)
         case done
     }

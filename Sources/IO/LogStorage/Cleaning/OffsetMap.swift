@@ -16,7 +16,7 @@ struct OffsetMap {
         var offset: Int64
     }
 
-    /// The highest offset that the map covers, or -1 if it covers none.
+    /// The highest offset that the offset map covers, or -1 if it covers none.
     private(set) var latestOffset = Offset.none
     private(set) var count = 0
 
@@ -58,7 +58,7 @@ struct OffsetMap {
         return true
     }
 
-    /// Advances `latestOffset` over records that get no entry in the map.
+    /// Advances `latestOffset` to `offset` without adding a key to the offset map.
     mutating func advanceLatestOffset(_ offset: Offset) { latestOffset = max(latestOffset, offset) }
 
     /// Returns the latest offset of `key`, or nil if the key is not in the map.

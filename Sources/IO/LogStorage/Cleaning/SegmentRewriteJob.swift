@@ -33,7 +33,7 @@ extension SegmentRewriteTask {
 public final class SegmentRewriteJob: Sendable {
     /// The result of one step of a compaction or repair.
     public enum Progress: Sendable {
-        /// More steps are needed. `bytes` is the amount that this step read and wrote.
+        /// The compaction or repair needs more steps. `bytes` is the amount that this step read and wrote.
         case inProgress(bytes: Int)
         /// A rewritten segment is ready to be swapped into the log with `PartitionLog.replaceSegments`.
         case ready(CleanedSegment, bytes: Int)
@@ -41,7 +41,7 @@ public final class SegmentRewriteJob: Sendable {
         /// The repair needs another replica's batches, starting at `from` and ending at or before `below`. Pass them to
         /// `supply`.
         case needsBatches(from: Offset, below: Offset)
-        /// The log has closed the job.
+        /// The log has cancelled the compaction or repair.
         case closed
     }
 
@@ -90,8 +90,8 @@ public final class SegmentRewriteJob: Sendable {
         }
     }
 
-    /// Stores the rewrite task after a step, and renames a finished segment to `.swap`. These renames are the only disk
-    /// I/O that `close` can block on.
+    /// Stores the compaction or repair task after a step, and renames a finished segment's files to `.swap`. `close`
+    /// may block on these renames, but on no other disk I/O.
     private func storeTask(
         _ work: any SegmentRewriteTask, after outcome: Result<Progress, LogError>
     ) throws(LogError) -> Progress {
@@ -160,7 +160,7 @@ public final class SegmentRewriteJob: Sendable {
         try waiting?.abortSwap(on: fileSystem)
     }
 
-    /// Removes the files that an abandoned job has written. Blocks on disk I/O.
+    /// Removes the files that an abandoned compaction or repair has written. Blocks on disk I/O.
     public func discard() throws(LogError) {
         let groups = state.withLock { state -> [CleanedSegment] in
             defer { state.waiting = nil }

@@ -4,7 +4,7 @@ public import Model
 public struct LogCheckpointState: Hashable, Sendable {
     /// True if the directory has a clean shutdown marker, in which case log recovery is skipped.
     public var wasCleanShutdown: Bool
-    /// The offset below which recovery does not verify batches.
+    /// The checkpointed recovery point. Log recovery does not verify the batches below it.
     public var recoveryPoint: Offset
     /// The checkpointed log start offset. It applies if it is above the first segment's base offset.
     public var logStartOffset: Offset
@@ -36,7 +36,8 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var truncatedBytes = 0
     /// A description of the first invalid data that log recovery found, or nil if it found none.
     public var firstCorruption: String?
-    /// The offset of the first corrupt batch that was kept, not truncated, because it had been synced.
+    /// The offset of the first corrupt batch that log recovery kept. Recovery does not truncate a batch that had been
+    /// synced.
     public var firstRetainedCorruptOffset: Offset?
     /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0

@@ -21,7 +21,8 @@ public final class LogDirectory: Sendable {
     /// Releases the directory lock.
     public func release() { lock.release() }
 
-    /// The minimum free space in bytes. With less, a node could not even persist leader changes.
+    /// The minimum free disk space that a log directory needs, in bytes. With less, a node could not even persist
+    /// leader changes.
     private static let minFreeBytes: Int64 = 1 << 16
 
     /// Throws `.file` with kind `noSpace` if the disk is full. Call this before the first write. `path` and its parents
@@ -90,13 +91,15 @@ public final class LogDirectory: Sendable {
         /// directory's last log is removed.
         public var areHighWatermarksFromKafka = false
         public var cleanerOffsets: [TopicPartition: Offset] = [:]
-        /// Logs that were moved here and have checkpoint entries only in their previous directory.
+        /// Partitions whose logs were moved into this log directory and have checkpoint entries only in their previous
+        /// directory.
         public var movedHere: Set<TopicPartition> = []
         /// Descriptions of corrupt checkpoint files. Such files are treated as empty.
         public var checkpointErrors: [String] = []
 
-        /// Returns the sorted partitions that had records according to the checkpoints, but whose logs are missing and
-        /// were not deleted. The files of a deleted log are removed only after its checkpoint entries.
+        /// Returns the partitions whose logs have disappeared, in sorted order. These partitions had records according
+        /// to the checkpoints, and the broker did not delete them. The broker removes a deleted log's checkpoint
+        /// entries before its files.
         ///
         /// - Parameter present: the logs in all directories, because an operator may have moved a log manually.
         public func missing(from present: Set<TopicPartition>) -> [TopicPartition] {

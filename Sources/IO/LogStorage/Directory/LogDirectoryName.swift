@@ -4,7 +4,7 @@ public import Model
 public enum LogDirectoryName: Hashable, Sendable {
     /// The directory of a partition's log.
     case log(TopicPartition)
-    /// The metadata quorum's log.
+    /// The directory of the cluster metadata log.
     case metadata
     /// A deleted log whose files have not been removed yet.
     case deleted(String)

@@ -22,8 +22,9 @@ public struct OffsetCheckpoint: Sendable {
             fileSystem: fileSystem, path: PathName.join(directory, kind.rawValue))
     }
 
-    /// Returns the offsets, which are empty if the file does not exist. Throws `corruptFile` for a corrupt file. The
-    /// caller should log that and treat the file as missing, which lengthens recovery but loses no data.
+    /// Reads the checkpointed offset of each partition. The result is empty if the file does not exist. Throws
+    /// `corruptFile` for a corrupt file. The caller should log that and treat the file as missing, which lengthens
+    /// recovery but loses no data.
     public func read() throws(LogError) -> [TopicPartition: Offset] { try contents().offsets }
 
     /// Like `read`, but also returns whether Kafka last wrote the file.
@@ -39,7 +40,8 @@ public struct OffsetCheckpoint: Sendable {
         return (offsets, CheckpointFileFormat.isWrittenByKafka(bytes))
     }
 
-    /// Replaces the file durably. Blocks on disk I/O, so call it on the log directory's thread.
+    /// Durably replaces the checkpoint file with `offsets`. Blocks on disk I/O, so call it on the log directory's
+    /// thread.
     public func write(_ offsets: [TopicPartition: Offset]) throws(FileError) {
         let lines = offsets.sorted { $0.key < $1.key }.map {
             "\($0.key.topic) \($0.key.partition) \($0.value.rawValue)"

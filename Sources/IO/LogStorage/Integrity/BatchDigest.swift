@@ -28,6 +28,6 @@ public struct RangeDigest: Hashable, Sendable {
     /// The exclusive end offset of the range.
     public let end: Offset
     public let digest: BatchDigest
-    /// True if the range has a record at every offset, which holds until it is compacted.
+    /// True if the range has a record at every offset, which means that compaction has removed none.
     public let hasAllRecords: Bool
 }

@@ -12,7 +12,7 @@ public struct DigestComparison: Sendable {
     private var digest = BatchDigest()
     /// The start offset of the range that is being compared.
     private var start: Offset
-    /// True if the other replica has had every offset of the current range so far.
+    /// True if the other replica's batches have had no offset gap in the range that is being compared.
     private var hasAllRecords = true
     /// The expected base offset of the other replica's next batch.
     public private(set) var next: Offset

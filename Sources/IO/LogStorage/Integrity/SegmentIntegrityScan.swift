@@ -28,7 +28,7 @@ public struct SegmentIntegrityScan: Sendable {
         public let end: Offset
         public let reason: String
 
-        /// True if records are corrupt, false if only an index is.
+        /// True if record batches are corrupt. False if only an index file is corrupt.
         public var isInRecords: Bool { offset < end }
     }
 
@@ -49,8 +49,8 @@ public struct SegmentIntegrityScan: Sendable {
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
     private let epochs: LeaderEpochCache
-    /// The start offset of the previous batch. Its base offset is confirmed only when the next batch does not overlap
-    /// it.
+    /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
+    /// is found not to overlap them.
     private var previous: Offset
     private let isSealed: Bool
     /// The digest of the batches that the current scan step has verified.

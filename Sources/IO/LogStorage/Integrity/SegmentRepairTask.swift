@@ -13,12 +13,12 @@ internal import Records
 /// segment was never compacted and its batches cannot be identified, the repair accepts all batches from a replica that
 /// has every offset.
 struct SegmentRepairTask: SegmentRewriteTask {
-    /// A corrupt range, which extends to the next valid batch in the local file.
+    /// A corrupt offset range of the local segment, which extends to the next valid batch.
     private struct CorruptRange {
         /// The exclusive end offset of the corrupt range. It is the end of the segment if no valid batch follows.
         let end: Offset
         let position: Int?
-        /// The local batches in the range, or nil if the corruption hides the batch boundaries.
+        /// The identities of the local batches in the corrupt range, or nil if the batch boundaries are unreadable.
         var batches: [CorruptBatchIdentity]?
         /// True if the repair accepts only exact copies of the local corrupt batches from another replica.
         var isExact: Bool
@@ -29,8 +29,9 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The identity of a corrupt batch, used to recognize the other replica's copy.
     private struct CorruptBatchIdentity {
         let size: Int
-        /// The stored CRC and the computed CRC. The stored one is correct if the data is corrupt. The computed one is
-        /// correct if only the CRC field, or a field that it does not cover, is corrupt.
+        /// The two CRCs that the intact batch may have: the one stored in the corrupt batch and the one computed from
+        /// its bytes. The stored CRC is correct if the records are corrupt. The computed CRC is correct if only the CRC
+        /// field, or a field that the CRC does not cover, is corrupt.
         let checksums: [UInt32]
 
         init(_ batch: RecordBatchView) {
@@ -45,7 +46,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
 
     private enum Phase {
         case copying(position: Int)
-        /// Waiting for batches from another replica.
+        /// The repair is waiting for another replica's batches to replace the corrupt range.
         case awaitingBatches(CorruptRange)
         case written
         case done
@@ -66,7 +67,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
     private var rewriter: SegmentRewriter?
     /// The next offset to write to the repaired segment.
     private var expected: Offset
-    /// The last batch read from the local file. It is written once the next batch confirms its offsets.
+    /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
+    /// is found not to overlap its offsets.
     private var held: RecordBatchView?
 
     /// - Parameters:
@@ -182,8 +184,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
         return try scanner.batch(header).isCRCValid()
     }
 
-    /// Writes the last batch read from the local file and returns nil. Used when the next batch is itself corrupt, so
-    /// the last one is not suspect.
+    /// Writes the pending local batch to the repaired segment and always returns nil. The repair calls this when the
+    /// following batch is known to be the corrupt one.
     private mutating func writeHeld() throws(LogError) -> RecordBatchView? {
         if let held { try write(held) }
         held = nil

@@ -14,11 +14,12 @@ struct TransactionIndexVerifier: Sendable {
     private var storedEntries: ArraySlice<AbortedTransaction>
     /// The first offset of each open transaction.
     private var open: [ProducerID: Offset] = [:]
-    /// Producers for which a marker was seen. Their next transaction is known to start in this segment.
+    /// Producers for which the verifier has seen a transaction marker. Their next transaction is known to start in this
+    /// segment.
     private var ended: Set<ProducerID> = []
     private var next: Offset
     private var isCompacted = false
-    /// The correct index entries for the batches passed so far.
+    /// The correct transaction index entries for the batches processed so far.
     private(set) var expectedEntries: [AbortedTransaction] = []
     private(set) var hasWrongEntry = false
 
@@ -28,10 +29,12 @@ struct TransactionIndexVerifier: Sendable {
         next = base
     }
 
-    /// True if the stored entries differ from the correct ones. Valid after the last batch has been passed.
+    /// True if the transaction index on disk differs from the computed entries. Valid only after the last batch is
+    /// processed.
     var hasMismatch: Bool { hasWrongEntry || !storedEntries.isEmpty }
 
-    /// Processes a valid batch. For a control batch, `marker` is its transaction marker.
+    /// Updates the expected transaction index with a valid batch. For a control batch, `marker` is its transaction
+    /// marker.
     mutating func process(_ batch: RecordBatchHeader, _ marker: EndTransactionMarker?) {
         if batch.baseOffset > next || !batch.hasAllRecords { isCompacted = true }
         next = batch.nextOffset

@@ -28,18 +28,19 @@ public struct FlushRequest: Sendable {
     }
 }
 
-/// The record of a log's unsynced changes, other than the bytes of the active segment.
+/// Tracks a log's unsynced changes, other than the bytes of the active segment.
 struct FlushState {
     /// A counter that every log truncation increments, which invalidates earlier flush requests.
     var generation = 0
-    /// True if the log was truncated since its last sync, or may have been by a killed process.
+    /// True if a log truncation may not have been synced yet, including one that a killed process left behind.
     var isTruncationUnsynced = false
-    /// True if `partition.metadata` was written but not synced, or may have been by a killed process.
+    /// True if the `partition.metadata` file may not have been synced yet, including one that a killed process wrote.
     var isTopicIDUnsynced = false
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
-    /// Counts changes to the log directory's own entry in its parent. `parentSynced` counts the durable ones.
+    /// The number of changes to the partition directory's entry in its parent directory. `parentSynced` is the number
+    /// that have been synced.
     var parentChanges = 0
     var parentSynced = 0
     /// The number of changes to the leader epoch cache. The checkpoint file is stale while it exceeds `epochsSaved`.

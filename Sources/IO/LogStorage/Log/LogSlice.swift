@@ -2,8 +2,8 @@ public import Bytes
 public import Model
 public import Ports
 
-/// An offset with its segment and byte position (Kafka's `LogOffsetMetadata`). Two positions in the same segment give
-/// the number of bytes between them.
+/// A log offset with its segment and byte position (Kafka's `LogOffsetMetadata`). Two positions in the same segment
+/// give the number of bytes between them.
 public struct LogPosition: Hashable, Sendable {
     public let offset: Offset
     public let segmentBaseOffset: Offset
@@ -40,7 +40,7 @@ public struct LogSlice: Sendable {
         return try file.readExactly(at: Int64(start.position), count: count)
     }
 
-    /// Records that the first `count` bytes were loaded and their CRCs verified.
+    /// Records that the first `count` bytes of the slice were loaded and their CRCs verified.
     public func markVerified(_ count: Int) {
         let begin = Int64(start.position)
         file?.markVerified(begin..<begin + Int64(count))

@@ -99,8 +99,8 @@ extension PartitionLog {
         }
     }
 
-    /// Moves an empty log back to the base offset of `first`, so that the whole batch can be appended. This is needed
-    /// when DeleteRecords has moved the leader's log start offset into the middle of a batch.
+    /// Lowers the start offset of an empty log to the base offset of the batch `first`, so that the whole batch can be
+    /// appended. This is needed when DeleteRecords has moved the leader's log start offset into the middle of a batch.
     private func moveStart(to first: RecordBatchHeader) throws(LogError) {
         let isEmpty = segments.count == 1 && active.size == 0
         guard isEmpty, first.lastOffset >= logStartOffset else {

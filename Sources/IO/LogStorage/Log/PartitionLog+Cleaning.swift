@@ -2,7 +2,8 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// The log's side of compaction: measuring the dirty section, creating the background job, and swapping in its output.
+/// Compaction support in `PartitionLog`: measuring the dirty section, creating the background job, and swapping in its
+/// output.
 ///
 /// Only sealed segments below both the last stable offset and the checkpointed recovery point are compacted. Recovery
 /// therefore never verifies a compacted segment, whose offset gaps would look like corruption.

@@ -2,11 +2,11 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// The log's side of corruption handling: selecting segments to verify and starting repairs.
+/// Corruption handling in `PartitionLog`: selecting segments to verify and starting repairs.
 extension PartitionLog {
-    /// Returns a scan of the first non-empty segment that starts at or above `offset`. Returns nil unless that segment
-    /// lies entirely below `bound`, the checkpointed recovery point and the durable offset. The active segment
-    /// therefore qualifies only if it has had no recent appends.
+    /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. The whole segment
+    /// must be below `bound`, the checkpointed recovery point and the durable offset; otherwise the result is nil. The
+    /// active segment therefore qualifies only if it has had no recent appends.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         guard let segment = segments.first(where: { $0.baseOffset >= offset && $0.size > 0 }),
@@ -63,7 +63,7 @@ extension PartitionLog {
 }
 
 extension Segment {
-    /// Returns the entries of the transaction index, or none if the index is corrupt.
+    /// Returns the aborted transactions in the segment's transaction index, or an empty list if the index is corrupt.
     fileprivate func storedAbortedTransactions() throws(LogError) -> [AbortedTransaction] {
         do throws(LogError) {
             return try transactionIndex.transactions()

@@ -63,9 +63,9 @@ extension PartitionLog {
         return true
     }
 
-    /// Returns the files to sync before the segments preceding `next` are deleted. Afterwards those files are the only
-    /// source for the log's start and end offsets and its producer state. If no records remain, the leader epoch
-    /// checkpoint is included.
+    /// Returns the files that must be synced before the segments preceding `next` are deleted. After the deletion, a
+    /// restart restores the log's start offset, end offset and producer state from these files alone. If no records
+    /// remain, the leader epoch checkpoint is included.
     func prepareRemoval(before next: Segment) throws(LogError) -> FlushRequest {
         let files = flushState.waitingForCheckpoint
         var paths: [SyncPath] = []

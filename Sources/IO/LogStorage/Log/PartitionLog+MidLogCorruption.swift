@@ -10,11 +10,12 @@ internal import Records
 /// within a short time. Anything else is corruption of synced data, and truncating there would lose the batches that
 /// follow.
 extension PartitionLog {
-    /// The longest time for which data is assumed to stay unsynced.
+    /// The longest time that written data is assumed to wait for an fsync. Recovery uses it to distinguish a torn write
+    /// from corruption.
     private static let unsyncedMax = Duration.seconds(60)
     private static let sectorBytes = 512
-    /// The shortest run of zeros that counts as a missing sector. A valid batch has shorter runs at a sector boundary,
-    /// because its offset and length fields start with zeros.
+    /// The minimum number of consecutive zero bytes that indicates an unwritten disk sector. A valid batch can have
+    /// fewer at a sector boundary, because its offset and length fields start with zeros.
     private static let zerosMin = 16
 
     /// Throws `midLogCorruption` if valid batches follow the corrupt part of `segment` and a power failure cannot

@@ -161,8 +161,9 @@ extension PartitionLog {
         }
     }
 
-    /// Restores earlier batches for duplicate detection by scanning about `LogLimits.duplicateScanBytes` below the
-    /// snapshot. A snapshot contains only the last batch of each producer, but a producer may retry earlier ones.
+    /// Restores each producer's recent batches for duplicate detection, by scanning about
+    /// `LogLimits.duplicateScanBytes` of the log below the producer snapshot. A snapshot contains only the last batch
+    /// of each producer, but a producer may retry earlier ones.
     private func restoreRecentBatches() throws(LogError) {
         guard let end = producers?.mapEndOffset, end > segments[0].baseOffset else { return }
         let last = segmentIndex(for: end - 1)
@@ -257,7 +258,7 @@ extension PartitionLog {
         }
     }
 
-    /// Stops tracking the snapshots below `start` and returns their paths for deletion.
+    /// Stops tracking the producer snapshots below `start` and returns their paths for deletion.
     func untrackSnapshots(below start: Offset) -> [String] {
         let removed = snapshots.filter { $0 < start }
         snapshots.removeAll { $0 < start }

@@ -20,9 +20,10 @@ public struct TimestampOffset: Hashable, Sendable {
 
 /// The result of a search by timestamp that decompresses only a limited number of bytes.
 public enum TimestampSearch: Sendable {
-    /// The search is complete. Nil means that no record matches.
+    /// The timestamp search is complete. Nil means that no record matches.
     case finished(TimestampOffset?)
-    /// The search reached a batch that exceeds the limit. The caller can search that batch on another thread.
+    /// The timestamp search reached a batch that exceeds its decompression limit. The caller can search that batch on
+    /// another thread.
     case largeBatch(BatchTimestampSearch)
 }
 
@@ -32,7 +33,7 @@ public struct BatchTimestampSearch: Sendable {
     let target: Timestamp
     let start: Offset
 
-    /// The lowest offset that the search can return.
+    /// The lowest offset that the timestamp search can return.
     public var firstOffset: Offset { max(batch.baseOffset, start) }
 
     /// The offset from which the search of the log continues if this batch has no matching record.

@@ -54,12 +54,13 @@ public final class PartitionLog {
     /// True if the leader epoch checkpoint is missing or corrupt, so that opening the log must rebuild the epochs.
     var mustRebuildEpochs = false
 
-    /// Called during opening with the number of segments that remain to be opened or recovered.
+    /// Called while the log is being opened, with the number of segments that remain to be opened or recovered.
     var openingProgress: ((Int) -> Void)?
 
     /// The highest recovery point that the checkpoint file may contain, as reported by the log's owner.
     public internal(set) var maxCheckpointedRecoveryPoint: Offset
-    /// The lowest recovery point that the checkpoint file may contain. No recovery verifies segments below it.
+    /// The lowest recovery point that the checkpoint file may contain. Log recovery never verifies the segments below
+    /// it.
     public internal(set) var minCheckpointedRecoveryPoint: Offset
     /// True if the log's directory may contain the marker file that records an intentional truncation.
     var hasTruncationMarker = false
@@ -149,7 +150,7 @@ public final class PartitionLog {
     /// The latest leader epoch and its start offset, or nil if there has been none.
     public var latestEpochEntry: LeaderEpochCache.Entry? { epochs.latest }
 
-    /// The epoch of the record before the log end, as a follower reports it (`LastFetchedEpoch`).
+    /// The leader epoch of the log's last record, which a follower sends as `LastFetchedEpoch`.
     public var lastFetchedEpoch: LeaderEpoch? { latestEpoch }
 
     /// Returns the largest epoch at or below `epoch`, and its end offset (KIP-279). See `LeaderEpochCache.endOffset`.

@@ -16,7 +16,8 @@ public final class SegmentRemoval: Sendable {
 
     static let suffix = ".deleted"
 
-    /// The files to sync before the first rename. They have their own lock, because an event loop may wait for `names`.
+    /// The files to sync before the first segment file is renamed. They have a separate lock, because an event loop may
+    /// wait for the lock of `names`.
     private let filesToSync: Mutex<FlushRequest?>
     private let names: Mutex<RenameProgress>
     private let isDone = Atomic<Bool>(false)
@@ -30,10 +31,10 @@ public final class SegmentRemoval: Sendable {
         names = Mutex(RenameProgress(waiting: paths[...]))
     }
 
-    /// True once all files are renamed. Reading it never blocks.
+    /// True once all segment files are renamed to `.deleted`. Reading it never blocks.
     var isRenamed: Bool { isDone.load(ordering: .acquiring) }
 
-    /// Renames the remaining files, ignoring those that do not exist.
+    /// Renames the remaining segment files to `.deleted`, ignoring those that do not exist.
     ///
     /// After any error other than `noSpace` or `notFound`, the log directory must be treated as failed.
     public func rename(on fileSystem: any FileSystem) throws(FileError) {

@@ -7,16 +7,16 @@ internal import Ports
 /// previous search and then the following entries. Otherwise it does a binary search with single-entry reads until the
 /// remaining range fits one block. The file is opened on first use and created on first write.
 struct IndexStore {
-    /// The number of entries per block read.
+    /// The number of index entries that are read from the file as one block.
     private static let blockEntries = 512
 
     let fileSystem: any FileSystem
     let path: String
     let entrySize: Int
-    /// The number of valid entries in the file.
+    /// The number of valid entries in the index file.
     private(set) var count = 0
     private var file: (any File)?
-    /// The index of the entry that the previous search found.
+    /// The position, counted in entries, of the index entry that the previous search found.
     private var lastFound = 0
     /// The cached block of index entries that the last search read.
     private var block = SharedBytes.empty
@@ -42,7 +42,7 @@ struct IndexStore {
         return count
     }
 
-    /// Sets the entry count of a newly written file without reading the file.
+    /// Sets the entry count of a newly written index file without reading the file.
     mutating func setEntryCount(_ count: Int) {
         self.count = count
         block = .empty
@@ -80,8 +80,9 @@ struct IndexStore {
         return point == 0 ? nil : (block, (point - 1 - start) * entrySize)
     }
 
-    /// Returns the index of the first entry for which `isAfter` is true, and a block that contains the entry before it,
-    /// if any. `start` is the index of the block's first entry.
+    /// Searches the index file for the first entry for which `isAfter` is true, and returns its entry number. Also
+    /// returns a block of entries that contains the preceding entry, if there is one. `start` is the number of the
+    /// block's first entry.
     private mutating func search(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> (point: Int, block: SharedBytes, start: Int) {

@@ -11,7 +11,7 @@ struct RecentBatchPositions {
     }
 
     private var ring: [Boundary] = []
-    /// The index of the oldest entry once the ring is full.
+    /// The array index of the oldest entry once the ring buffer is full.
     private var head = 0
 
     /// Records that the batches at or above `offset` start at `position`.
@@ -25,7 +25,7 @@ struct RecentBatchPositions {
         }
     }
 
-    /// Returns the cached position for exactly `offset`, or nil.
+    /// Returns the cached byte position of `offset` in the segment, or nil if that exact offset is not cached.
     func position(of offset: Offset) -> Int? {
         var low = 0
         var high = ring.count

@@ -21,8 +21,8 @@ extension Segment {
         return found
     }
 
-    /// Returns the position of a batch at least `distance` bytes before `stop`, but not much further, or 0 if none
-    /// exists.
+    /// Returns the byte position of a batch that starts roughly `distance` bytes before `stop`, and no closer. Returns
+    /// 0 if there is no such batch.
     func position(_ distance: Int, before stop: Int) throws(LogError) -> Int {
         guard distance < stop else { return 0 }
         var step: Int64 = 64

@@ -142,8 +142,8 @@ extension Segment {
             bytesToTruncate: bytesToTruncate, batchError: fault ?? scanner.batchError)
     }
 
-    /// Keeps the corrupt batch at which recovery stopped, if all of it lies below `synced` and so cannot be a torn
-    /// write.
+    /// Lets log recovery skip a corrupt batch instead of truncating the log there. The whole batch must be below the
+    /// offset `synced`, which rules out a torn write.
     ///
     /// The batch's own last offset is not trusted. Its end is the base offset of the following batch or segment. If
     /// nothing readable follows, the batch must be the last one below `synced`.

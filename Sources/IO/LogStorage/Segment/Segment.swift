@@ -257,8 +257,8 @@ final class Segment {
         releaseIndexes()
     }
 
-    /// Runs `body`, then releases the files if they were closed before. A pass over all segments uses this to avoid
-    /// accumulating file descriptors.
+    /// Runs `body`, then closes the segment's files again if they were closed before. Code that iterates over all
+    /// segments uses this to avoid accumulating file descriptors.
     func withTemporarilyOpenFiles<Found>(_ body: () throws(LogError) -> Found) throws(LogError)
         -> Found
     {

@@ -14,7 +14,7 @@ protocol IndexEntry: Hashable, Sendable {
 
     /// Returns true for an all-zero entry, which is unused preallocated space.
     func isPadding(after base: Offset) -> Bool
-    /// Returns true if this entry is plausible as the last one of a cleanly closed index file.
+    /// Returns true if this entry is a plausible last entry for a cleanly closed index file.
     func isPlausibleEnd(after base: Offset) -> Bool
     /// Returns true if this entry may follow `previous`, or may be the first entry if `previous` is nil.
     func isOrderedAfter(from previous: Self?, base: Offset) -> Bool
@@ -42,7 +42,7 @@ struct SparseIndex<Element: IndexEntry> {
 
     var count: Int { store.count + pending.count }
     var pendingCount: Int { pending.count }
-    /// The oldest entry that has not been written to the file.
+    /// The oldest buffered index entry that has not been written to the file.
     var firstPending: Element? { pending.first }
 
     // MARK: Reading
@@ -72,7 +72,7 @@ struct SparseIndex<Element: IndexEntry> {
         last = entry
     }
 
-    /// Writes the buffered entries to the file.
+    /// Writes the buffered entries to the index file.
     mutating func write() throws(LogError) {
         guard !pending.isEmpty else { return }
         var writer = ByteWriter(capacity: pending.count * Element.size)
@@ -125,7 +125,7 @@ struct SparseIndex<Element: IndexEntry> {
         try store.trim(isDurable: true)
     }
 
-    /// Sets the entry count and the last entry of a newly written file without reading the file.
+    /// Sets the entry count and the last entry of a newly written index file without reading the file.
     mutating func adopt(count: Int, last: Element?) {
         store.setEntryCount(count)
         self.last = last

@@ -35,7 +35,7 @@ struct TransactionIndex {
     /// Returns all entries, loading the file if needed.
     mutating func transactions() throws(LogError) -> [AbortedTransaction] { try all() }
 
-    /// Sets the entries of a newly written file without reading the file.
+    /// Sets the entries of a newly written transaction index without reading the file.
     mutating func adopt(_ transactions: [AbortedTransaction]) {
         entries = transactions
         store.setEntryCount(transactions.count)
@@ -91,7 +91,8 @@ struct TransactionIndex {
     /// Releases the file descriptor.
     mutating func release() { store.release() }
 
-    /// Returns all entries, or none if the file is missing. Throws `corruptFile` if it is corrupt.
+    /// Returns all aborted transactions in the index, or an empty list if the file is missing. Throws `corruptFile` if
+    /// the file is corrupt.
     private mutating func all() throws(LogError) -> [AbortedTransaction] {
         if let entries { return entries }
         let read = try load()

@@ -17,8 +17,8 @@ extension Coordinator {
     /// Ignores a transaction marker by default. Only the group coordinator has transactional state in its partition.
     package func transactionEnded(_ end: TransactionMarkerWrite, requiredOffset: Offset) {}
 
-    /// Attaches the coordinator to `partition`. Loading starts in a later loop iteration, because the current one may
-    /// make this broker the leader of many partitions.
+    /// Attaches the coordinator to `partition`. Loading starts in a later event loop iteration, because the current
+    /// iteration may be applying many leader changes.
     func begin(at partition: Partition) {
         partition.coordinator = self
         let bound = LoopBound(self, on: context.loop)
@@ -26,11 +26,12 @@ extension Coordinator {
     }
 }
 
-/// Lease checks for responses that are served from memory. A paused or partitioned broker may have been replaced as
-/// coordinator without knowing it. Writes need no check, because a replaced coordinator cannot commit them.
+/// Checks of the broker's leadership lease for coordinator responses that are served from memory. A paused or
+/// network-partitioned broker may have been replaced as coordinator without knowing it. Writes need no check, because a
+/// replaced coordinator cannot commit them.
 extension Coordinator {
-    /// True if no other broker can have become the coordinator. The lease alone is not enough, because a replaced
-    /// broker later obtains a new lease.
+    /// True if this coordinator is active and the broker's lease is valid, so no other broker can have become the
+    /// coordinator. The lease alone is not enough, because a replaced broker later obtains a new lease.
     var hasValidLease: Bool { rejection == nil && context.node.lease.isHeld(at: context.loop.now) }
 
     /// Calls `body` once `hasValidLease` is true, or with NOT_COORDINATOR if it does not become true.

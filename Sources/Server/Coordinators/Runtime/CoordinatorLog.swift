@@ -14,7 +14,7 @@ internal import Wire
 /// A coordinator's view of its partition's log during one leader epoch. It loads the log, appends to it and exposes the
 /// high watermark. Confined to the partition's loop.
 final class CoordinatorLog {
-    /// The number of bytes to load in one loop iteration.
+    /// The number of log bytes that a coordinator loads in one event loop iteration.
     static let stepBytes = 512 << 10
 
     /// An error that prevents the log from being loaded.

@@ -50,7 +50,7 @@ final class CoordinatorRuntime<Reply> {
         self.makeErrorReply = makeErrorReply
     }
 
-    /// The error that requests currently receive, or nil if the coordinator serves them.
+    /// The error with which the coordinator currently rejects requests, or nil if it accepts them.
     var rejection: ErrorCode? {
         switch state {
         case .loading: .coordinatorLoadInProgress
@@ -126,7 +126,7 @@ final class CoordinatorRuntime<Reply> {
         return ticket
     }
 
-    /// Returns the key of a pending request.
+    /// Returns the key, such as the group ID or transactional ID, under which a pending request was registered.
     func requestKey(of ticket: RequestTicket) -> Identifier? { pendingRequests[ticket]?.key }
 
     /// Sends the response once the last write to the request's key is committed.
@@ -147,7 +147,8 @@ final class CoordinatorRuntime<Reply> {
 
     // MARK: Time
 
-    /// Schedules `body` for `next`, unless a timer is already set for that time or earlier.
+    /// Sets the coordinator's timer to run `body` at the time `next`, unless the timer is already set for that time or
+    /// earlier.
     func arm(at next: Instant?, _ body: @escaping () -> Void) {
         guard isActive, let next else { return }
         if let timer {

@@ -29,8 +29,9 @@ final class DeferredEventQueue {
     private var timer: TimerID?
     /// The oldest write that timed out and is not committed yet.
     private var overdue: (required: Offset, since: Instant)?
-    /// The latency of the latest commit, if it exceeded half of the configured timeout after a write had timed out.
-    /// Writes then get twice as long, so that slow replicas do not fail every retry.
+    /// The recent commit latency while commits are slow, or else zero. Commits count as slow from a write timeout until
+    /// their latency falls to half of the configured timeout. The write timeout then becomes twice this latency, so
+    /// that slow replicas do not make every retry fail.
     private var slowLatency = Duration.zero
 
     init(_ log: CoordinatorLog, on loop: any EventLoop, writeTimeout: Duration) {

@@ -15,7 +15,7 @@ package struct DataLossMarker: Sendable {
 
     var path: String { "\(directory)/\(Self.name)" }
 
-    /// An explanation of the marker for operators.
+    /// A message that explains the data loss marker file to operators.
     package var explanation: String {
         "Part of the metadata log was lost to corruption. This controller does not vote until it "
             + "has fetched that part from the other controllers. If a majority of the controllers "
@@ -25,9 +25,10 @@ package struct DataLossMarker: Sendable {
 
     package var exists: Bool { fileSystem.exists(path) }
 
-    /// Creates the marker. Blocks on disk I/O.
+    /// Creates the marker file. Blocks on disk I/O.
     func write() throws(FileError) { try fileSystem.createMarkerFile(Self.name, in: directory) }
 
-    /// Deletes the marker without a sync. If it reappears after a power loss, the controller deletes it again.
+    /// Deletes the data loss marker file without an fsync. If it reappears after a power loss, the controller deletes
+    /// it again.
     func remove() throws(FileError) { try fileSystem.remove(path) }
 }

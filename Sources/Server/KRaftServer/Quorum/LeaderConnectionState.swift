@@ -9,7 +9,7 @@ struct LeaderConnectionState: Equatable, Sendable {
     private var hasResponded = false
     private var brokenSince: Instant?
 
-    /// Starts to track `leader`, unless it is already tracked.
+    /// Starts to track the connection to the quorum leader `leader`, unless it is already tracked.
     mutating func track(_ leader: BrokerID) {
         guard leader != self.leader else { return }
         self = LeaderConnectionState()

@@ -9,11 +9,11 @@ internal import Wire
 /// The contents of a snapshot file (KIP-630): record batches between a header and a footer. Its control records hold
 /// the voter set as of the snapshot's end offset.
 struct MetadataSnapshot: Sendable {
-    /// The offset after the last included record, and that record's epoch.
+    /// The snapshot ID: the offset after the last record in the snapshot, and that record's epoch.
     let id: OffsetAndEpoch
     let records: [MetadataRecord]
     let membership: SnapshotMembership
-    /// The timestamp of the last included record.
+    /// The timestamp of the last record that the snapshot includes.
     let timestamp: Timestamp
     /// The file size in bytes, or 0 until the file is written.
     var bytes: Int64 = 0
@@ -21,7 +21,7 @@ struct MetadataSnapshot: Sendable {
     /// The description of this snapshot that the Raft state machine uses.
     var file: RaftLogState.Snapshot { RaftLogState.Snapshot(id: id, bytes: bytes) }
 
-    /// The log position of the last included record.
+    /// The metadata log position of the last record that the snapshot includes.
     var position: MetadataPosition {
         MetadataPosition(
             lastOffset: id.offset - 1, term: Term(id.epoch.rawValue), timestamp: timestamp)
@@ -29,7 +29,7 @@ struct MetadataSnapshot: Sendable {
 }
 
 extension MetadataSnapshot {
-    /// The number of bytes at the start of a file that are guaranteed to contain the header.
+    /// The number of bytes at the start of a snapshot file that are guaranteed to contain the header.
     static let headerBytesMax = 64 << 10
 
     /// Parses a snapshot file. Pass `needsFooter: false` for the bootstrap file written by formatting, which may lack a
@@ -87,7 +87,8 @@ extension MetadataSnapshot {
         header.value.count >= 10 ? Timestamp(header.value.integer(at: 2)) : nil
     }
 
-    /// The record versions for the snapshot's own `metadata.version`, which is among its leading feature records.
+    /// The metadata record versions with which to encode this snapshot. They follow from the `metadata.version` record
+    /// at the start of the snapshot.
     private var versions: MetadataRecordVersions {
         for record in records {
             guard case .featureLevel(let level) = record else { break }

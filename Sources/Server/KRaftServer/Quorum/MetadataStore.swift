@@ -47,7 +47,8 @@ package final class MetadataStore {
     package var reserve: DiskReserve?
     /// The writer of the snapshot that is being downloaded from the leader, if any.
     private var download: SnapshotWriter?
-    /// The size in bytes that the last failed download reached. A retry starts only if that much space is free.
+    /// The size in bytes that the last failed snapshot download reached. A retry starts only if that much space is
+    /// free.
     var requiredFreeBytes: Int64 = 0
 
     package var directory: String { files.directory }
@@ -104,7 +105,7 @@ package final class MetadataStore {
         return records
     }
 
-    /// Runs `write`, using the reserved space if the disk is full.
+    /// Runs `write`. If the disk is full, releases the disk space reserved for the metadata log and retries.
     func withReserve<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
         guard let reserve else { return try write() }
         return try reserve.withFallback(write)
@@ -235,7 +236,7 @@ extension MetadataStore {
         }
     }
 
-    /// True while a download is in progress. A download may have been abandoned because the disk was full.
+    /// True while a snapshot download is in progress. A download may have been abandoned because the disk was full.
     var isDownloading: Bool { download != nil }
 
     func abandonDownload() throws(LogError) {
@@ -243,7 +244,7 @@ extension MetadataStore {
         try download?.discard()
     }
 
-    /// Ends a completed download and returns its writer.
+    /// Ends a completed snapshot download and returns its writer.
     func finishDownload() -> SnapshotWriter {
         guard let received = download else {
             preconditionFailure("no snapshot download is in progress")

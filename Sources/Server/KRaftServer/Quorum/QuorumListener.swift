@@ -29,7 +29,8 @@ public protocol QuorumListener: AnyObject {
     func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?)
 }
 
-/// How the previous quorum leadership ended, in the cases that its successor detected without a timeout.
+/// The way in which the previous quorum leader lost leadership. It is known only if its successor noticed the loss
+/// without waiting for a timeout.
 public enum PreviousLeaderExit: Equatable, Sendable {
     /// The leader responded to heartbeats until it stepped down at the given time.
     case steppedDown(Instant)

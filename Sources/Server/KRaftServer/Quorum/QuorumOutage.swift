@@ -1,13 +1,13 @@
 internal import Model
 
-/// A period in which this node has no working quorum leader. It limits what the node logs during that period.
+/// Tracks a period in which this node has no working quorum leader, in order to limit repeated log messages.
 ///
 /// A voter without a majority starts a pre-vote about twice a second, indefinitely. The node logs each kind of
 /// transition once per outage, and a diagnosis at a fixed interval.
 struct QuorumOutage {
     /// How long an election may take before the node reports the quorum as unavailable.
     static let reportDelay = Duration.seconds(3)
-    /// The interval between further reports.
+    /// The interval at which the node logs again that the quorum is still unavailable.
     static let reportInterval = Duration.seconds(30)
 
     let since: Instant

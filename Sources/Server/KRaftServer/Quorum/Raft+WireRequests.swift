@@ -2,8 +2,8 @@ package import Model
 package import Raft
 package import WireMessages
 
-/// The protocol versions of Raft requests. This file converts the requests between their `Raft` and wire types. All of
-/// them address `__cluster_metadata-0`.
+/// The supported API versions of the Raft requests, all of which address `__cluster_metadata-0`. This file also
+/// converts those requests between their `Raft` and wire types.
 package enum QuorumProtocol {
     package static let topic = TopicPartition.metadata.topic
     /// The supported Vote versions. Version 2 adds pre-vote (KIP-996).

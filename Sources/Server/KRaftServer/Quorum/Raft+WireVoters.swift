@@ -134,7 +134,8 @@ extension UpdateRaftVoterResponse {
 }
 
 extension ApiVersionsResponse {
-    /// The capabilities that the quorum leader checks before it adds the node as a voter.
+    /// This ApiVersions response converted for the Raft state machine. It lists the features that the quorum leader
+    /// checks before it adds the node as a voter.
     var quorumResponse: Raft.Response? {
         let levels = supportedFeatures.first { $0.name == "kraft.version" }
         let supportsVote = apiKeys.contains { $0.apiKey == ApiKey.vote.rawValue }

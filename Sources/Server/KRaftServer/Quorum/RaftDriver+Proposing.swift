@@ -8,9 +8,9 @@ internal import Raft
 internal import Records
 internal import Wire
 
-/// Appends by the controller, whose records are encoded as batches of the metadata log.
+/// Appends the controller's metadata records to the metadata log as record batches.
 extension RaftDriver {
-    /// The reason why records were not appended.
+    /// The reason why the controller's records were not appended to the metadata log.
     enum ProposeError: Error {
         case notLeader
         case overloaded
@@ -47,7 +47,7 @@ extension RaftDriver {
         }
     }
 
-    /// Appends encoded batches to the log.
+    /// Appends encoded record batches to the metadata log.
     func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedBatches {
         var views: [RecordBatchView] = []
         let end = store.log.logEndOffset

@@ -66,7 +66,8 @@ extension RaftDriver {
         }
     }
 
-    /// Abandons the download and frees its space after the disk and the reserve have filled up.
+    /// Abandons the snapshot download and frees its disk space. Called when the disk is full and the reserved space is
+    /// used up.
     private func abortDownload(_ error: LogError) {
         do throws(LogError) {
             try store.abandonDownload()
@@ -76,7 +77,7 @@ extension RaftDriver {
         }
     }
 
-    /// Rejects the download. The follower fetches the snapshot again after a backoff.
+    /// Rejects the downloaded snapshot. The follower fetches the snapshot again after a backoff.
     private func rejectSnapshot(_ cause: String) {
         node.log.write(
             .warn, "snapshotRejected", peer: store.directory,

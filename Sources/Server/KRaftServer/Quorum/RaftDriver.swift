@@ -127,7 +127,7 @@ package final class RaftDriver {
         if !isSuspended { finishRun() }
     }
 
-    /// Processes one event or effect. Returns false if none is left.
+    /// Processes one queued event or effect of the Raft state machine. Returns false if none is left.
     private func performNext() -> Bool {
         if !urgent.isEmpty {
             step(urgent.removeFirst())

@@ -21,7 +21,8 @@ package protocol SnapshotStore: AnyObject {
 ///
 /// An image is an immutable value, so capturing it is free. The disk thread converts it to records.
 package final class SnapshotGenerator {
-    /// The interval between checks. A snapshot can be late by this much.
+    /// The interval at which the generator checks whether a snapshot is due. A snapshot can be late by up to this
+    /// interval.
     static let checkInterval = Duration.seconds(1)
     /// The backoff after a snapshot could not be written.
     static let retryBackoff = Duration.seconds(60)

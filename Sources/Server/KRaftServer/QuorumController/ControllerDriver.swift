@@ -16,9 +16,11 @@ package import Telemetry
 package final class ControllerDriver {
     /// The default and maximum time that a response waits for a commit.
     static let commitTimeout = Duration.seconds(30)
-    /// The maximum number of expired deadlines that the driver processes before it yields to other events on the loop.
+    /// The maximum number of expired controller timeouts that the driver processes before it yields to other events on
+    /// the loop.
     static let deadlinesPerIterationMax = 100
-    /// The backoff before the driver retries a deadline whose records could not be appended.
+    /// The backoff before the driver processes an expired controller timeout again, after the resulting records could
+    /// not be appended.
     static let retryBackoff = Duration.milliseconds(50)
 
     package let loop: any EventLoop
@@ -38,8 +40,8 @@ package final class ControllerDriver {
     private var isUnwritable = false
     /// The time at which this node became the quorum leader. Reset to nil once the controller is active.
     private var electedAt: Instant?
-    /// Set if periodic no-op records are too rare to reveal that this controller was deposed. The quorum's own check
-    /// cannot replace them, because its timeout backs off (decision 0077).
+    /// True if the controller confirms its leadership on demand, because periodic no-op records are too rare to reveal
+    /// that it was deposed. Raft's check-quorum is no substitute, because its timeout backs off (decision 0077).
     package var confirmsLeadershipOnDemand = false
     private var deferred = DeferredResponseQueue()
     private var deadlineTimer: (id: TimerID, at: Instant)?
@@ -337,8 +339,8 @@ extension ControllerDriver {
         scheduleDeadline()
     }
 
-    /// Arms the timer for the controller's next deadline. Heartbeats usually postpone that deadline, so an earlier
-    /// timer stays armed and is rescheduled when it fires.
+    /// Sets the timer for the controller's next deadline. A timer that is already set for an earlier time is kept and
+    /// rescheduled when it fires, because heartbeats usually postpone the deadline.
     private func scheduleDeadline() {
         guard let next = controller.nextDeadline else { return }
         if let deadlineTimer {

@@ -7,7 +7,8 @@ internal import Telemetry
 
 /// The metrics of an active or standby controller. Only the metadata loop updates them.
 final class ControllerMetrics {
-    /// The minimum interval between recounts, each of which iterates over all partitions.
+    /// The minimum interval between updates of the broker and partition counts, each of which iterates over all
+    /// partitions.
     static let countInterval = Duration.seconds(1)
 
     private let loop: any EventLoop

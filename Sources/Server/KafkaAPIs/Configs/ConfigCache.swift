@@ -17,7 +17,8 @@ struct ConfigCache {
 
     private struct Entry {
         let configs: [Config]
-        /// The position of each configuration by name. Built when a resource first selects keys.
+        /// The index of each config in the cached result, by config name. Built when a request first selects specific
+        /// keys.
         var positions: [String: Int]?
     }
 

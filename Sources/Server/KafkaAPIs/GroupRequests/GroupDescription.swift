@@ -15,7 +15,7 @@ protocol GroupDescription: Sendable {
     var errorMessage: String? { get set }
     var authorizedOperations: Int32 { get set }
     var unknownTaggedFields: [RawTaggedField] { get set }
-    /// Every topic that the description names. The client needs DESCRIBE on all of them.
+    /// Every topic that appears in the group description. The client needs DESCRIBE on all of them.
     var topicNames: [Identifier] { get }
 }
 

@@ -75,7 +75,7 @@ enum ProduceHandler {
     }
 }
 
-/// The first version whose response includes the current leader (KIP-951).
+/// The first Produce version whose response includes the current leader (KIP-951).
 private let currentLeaderFrom: Int16 = 10
 
 /// The partitions of a Produce request as a flat list, each with its position in the request.
@@ -144,8 +144,8 @@ private struct FlattenedProduceRequest {
         }
     }
 
-    /// Records the batch if it is an idempotent producer's first (sequence number 0). Returns true if the log must
-    /// already have state for that producer in order to accept the batch.
+    /// Starts to track the batch if it is an idempotent producer's first batch (sequence number 0). Returns true if the
+    /// log may accept the batch only when it already has state for that producer.
     private mutating func trackFirstBatch(
         _ position: Int, _ topic: ProduceRequest.TopicProduceData, _ partition: Int32,
         _ header: RecordBatchHeader, _ connection: ClientConnection?

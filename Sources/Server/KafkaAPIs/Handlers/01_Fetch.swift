@@ -67,8 +67,8 @@ enum FetchHandler {
         }
     }
 
-    /// The longest wait of a fetch while more than half of the `RequestBudget` is used. A waiting fetch holds its
-    /// share of that budget, so long waits could otherwise stop the node from reading requests.
+    /// The maximum wait time of a fetch, in milliseconds, while more than half of the `RequestBudget` is used. A
+    /// waiting fetch keeps its request memory, so long waits could otherwise stop the node from reading requests.
     static let memoryPressureWaitMs: Int64 = 500
 
     private static func waitMs(of request: FetchRequest, _ shard: Shard) -> Int64 {

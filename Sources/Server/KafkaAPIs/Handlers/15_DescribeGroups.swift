@@ -14,7 +14,8 @@ internal import WireMessages
 /// - v4: returns group instance IDs (KIP-345).
 /// - v6: returns GROUP_ID_NOT_FOUND for an unknown group (KIP-1043).
 enum DescribeGroupsHandler {
-    /// The first version in which an unknown group is an error. Earlier versions report it in the Dead state.
+    /// The first DescribeGroups version in which an unknown group is an error. Earlier versions report it in the Dead
+    /// state.
     private static let groupNotFoundFrom: Int16 = 6
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {

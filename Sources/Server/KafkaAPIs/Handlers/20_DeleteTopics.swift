@@ -69,7 +69,7 @@ enum DeleteTopicsHandler {
         return state
     }
 
-    /// Returns the topic that a DeleteTopics entry selects, or nil unless it has exactly one of a name and an ID.
+    /// Returns the topic name or ID of a DeleteTopics entry, or nil if the entry has both or neither.
     private static func selector(_ state: DeleteTopicsRequest.DeleteTopicState) -> TopicSelector? {
         switch (state.name, state.topicID.isZero) {
         case (let name?, true): .name(name)

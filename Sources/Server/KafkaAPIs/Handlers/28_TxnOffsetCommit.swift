@@ -19,9 +19,9 @@ internal import WireMessages
 /// - v5: adds the group's offsets partition to the transaction implicitly (KIP-890).
 enum TxnOffsetCommitHandler {
     private static let implicitAddVersion: Int16 = 5
-    /// The first version that supports TRANSACTION_ABORTABLE.
+    /// The first TxnOffsetCommit version that supports TRANSACTION_ABORTABLE.
     private static let abortableVersion: Int16 = 4
-    /// The first version whose producers retry after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
+    /// The first TxnOffsetCommit version whose producers retry after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
     private static let loadingVersion: Int16 = 2
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {

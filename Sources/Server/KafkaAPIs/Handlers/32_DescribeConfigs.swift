@@ -31,7 +31,8 @@ enum DescribeConfigsHandler {
         /// Whether the broker resource `name` is this node.
         func isLocalNode(_ name: Identifier) -> Bool { name == "\(nodeID.rawValue)" }
 
-        /// The dynamic configs of a resource. A group or subscription can have them without existing.
+        /// Returns the dynamic configs of a resource. A group or client metrics subscription can have configs even if
+        /// it does not exist.
         func overrides(_ kind: ConfigResourceKind, _ name: Identifier) -> [String: String] {
             image.dictionary(of: ConfigResource(kind, name))
         }

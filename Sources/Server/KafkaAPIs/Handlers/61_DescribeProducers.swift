@@ -38,7 +38,7 @@ enum DescribeProducersHandler {
         }
     }
 
-    /// Removes the entries that name a partition more than `RequestEntryLimits.repeatsMax` times.
+    /// Returns the request with each partition limited to `RequestEntryLimits.repeatsMax` occurrences.
     private static func limitingRepeats(
         in request: DescribeProducersRequest, _ scope: RequestScope
     ) -> DescribeProducersRequest {

@@ -16,7 +16,7 @@ internal import WireMessages
 enum ConsumerGroupHeartbeatHandler {
     private typealias Response = ConsumerGroupHeartbeatResponse
 
-    /// The first version in which members generate their own member IDs.
+    /// The first ConsumerGroupHeartbeat version in which members generate their own member IDs.
     private static let clientGeneratedIDFrom: Int16 = 1
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {

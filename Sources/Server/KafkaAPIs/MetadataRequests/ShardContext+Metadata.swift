@@ -11,9 +11,9 @@ extension ShardContext {
         }.map(\.0)
     }
 
-    /// Returns the broker to which clients should send admin requests. Every broker forwards them, so this broker
-    /// names itself: it is known to be alive, whereas the active controller may just have died. A fenced broker is
-    /// missing from the broker list and names another one.
+    /// Returns the broker to advertise as the controller, to which clients send admin requests. Every broker forwards
+    /// those requests, so this broker returns its own ID: it is known to be alive, whereas the active controller may
+    /// just have failed. A fenced broker is not in the broker list and returns another broker's ID.
     func advertisedController(on listener: String) -> BrokerID {
         if image.endpoint(of: nodeID, on: listener) != nil { return nodeID }
         return image.allBrokers.first { image.endpoint(of: $0.id, on: listener) != nil }?.id

@@ -5,8 +5,8 @@ internal import Synchronization
 package final class BrokerStorage: Sendable {
     /// The node's log directories, in the order of `log.dirs`.
     package let directories: [LogDirectoryHandle]
-    /// The number of replicas in each directory. A moving replica counts in both. Locked because all loops place
-    /// replicas.
+    /// The number of replicas in each log directory. A replica that is being moved counts in both its source and its
+    /// target directory. A lock protects the counts, because all event loops place replicas.
     private let counts: Mutex<[Int]>
     /// The directories that AlterReplicaLogDirs requested for replicas that this broker does not host yet.
     private let preferred = Mutex<[TopicPartition: LogDirectoryHandle]>([:])
@@ -62,7 +62,7 @@ package final class BrokerStorage: Sendable {
         return directory
     }
 
-    /// Counts a replica in `directory` that was not assigned by `chooseLogDirectory()`.
+    /// Increments the replica count of `directory` for a replica that `chooseLogDirectory()` did not place.
     package func addReplica(_ directory: LogDirectoryHandle) {
         adjustReplicaCount(directory, by: 1)
     }

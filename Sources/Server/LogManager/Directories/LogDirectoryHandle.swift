@@ -36,7 +36,8 @@ package final class LogDirectoryHandle: Sendable {
         self.background = background
     }
 
-    /// Schedules a sync of the directory's entries. Calls made before that sync starts share it.
+    /// Schedules an fsync of the log directory itself. Calls that are made before the fsync starts are combined into
+    /// one.
     package func scheduleDirectorySync(
         on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
     ) {
@@ -108,7 +109,8 @@ package final class LogDirectoryHandle: Sendable {
         stale.withLock { $0.names[name] != nil }
     }
 
-    /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
+    /// The number of the latest checkpoint round, in which all checkpoint files are rewritten. The files of that round
+    /// may still list a log that has since been deleted.
     package var round: Int { stale.withLock { $0.round } }
 
     /// Returns true if the checkpoint files no longer list the logs that were deleted in `round`.

@@ -137,7 +137,8 @@ struct LogDirectoryValidator {
             background: fileSystem.makeFlusher(for: path))
     }
 
-    /// Returns an offline handle for a failed directory, with its own ID or the one stored in the other directories.
+    /// Returns an offline handle for a failed log directory. The directory ID comes from the directory itself if it
+    /// could be read, or else from the registration files of the other directories.
     func failedHandle(at path: String, besides others: [LockedLogDirectory]) -> LogDirectoryHandle {
         let own = identities.first { $0.path == path }?.id
         let remembered = others.lazy.compactMap { open in

@@ -2,7 +2,7 @@ internal import Bytes
 package import Model
 package import Ports
 
-/// The previous run's registration, as stored in `.martlet_registration`.
+/// The broker registration of the previous broker process, as stored in `.martlet_registration`.
 package struct StoredRegistration: Hashable, Sendable {
     /// The broker epoch under which the directory was last used, or `.none` if acknowledged records may have been lost.
     var epoch: BrokerEpoch

@@ -35,12 +35,12 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
     private var name: String { "\(Self.prefix).\(key.topicID).\(key.partition).\(target)" }
     private var path: String { "\(sourcePath)/\(name)" }
 
-    /// Creates the marker. Blocks on disk I/O.
+    /// Creates the marker file. Blocks on disk I/O.
     package func write(on fileSystem: any FileSystem) throws(FileError) {
         try fileSystem.createMarkerFile(name, in: sourcePath)
     }
 
-    /// Deletes the marker without a sync. If it reappears after a power loss, it is deleted again.
+    /// Deletes the replica move marker file without an fsync. If it reappears after a power loss, it is deleted again.
     package func remove(on fileSystem: any FileSystem) throws(FileError) {
         guard fileSystem.exists(path) else { return }
         try fileSystem.remove(path)

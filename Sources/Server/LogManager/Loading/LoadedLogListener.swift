@@ -4,7 +4,7 @@ package import Model
 package protocol LoadedLogListener: AnyObject, SendableMetatype {
     /// Takes ownership of an opened log.
     func adopt(_ found: LoadedLog)
-    /// Records the marker of a move between log directories.
+    /// Registers a marker file, found at startup, which shows that a replica has moved between log directories.
     func adopt(_ mark: ReplicaMoveMarker)
     /// Records that a partition's log could not be opened.
     func markUnreadable(_ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)

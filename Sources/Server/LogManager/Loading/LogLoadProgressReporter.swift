@@ -7,7 +7,7 @@ internal import Telemetry
 /// metadata loop until all logs are open.
 package final class LogLoadProgressReporter {
     static let interval = Duration.milliseconds(100)
-    /// The number of checks between two progress messages for a directory.
+    /// The number of progress checks between two log messages about the loading of a log directory.
     static let checksPerLogMessage = 20
 
     private let loading: StartupLogLoader

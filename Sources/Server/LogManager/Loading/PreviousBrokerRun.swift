@@ -1,6 +1,6 @@
 package import Model
 
-/// The state of a broker's previous run, as recorded in its log directories.
+/// The registration of the previous broker process, as recorded in the log directories.
 package struct PreviousBrokerRun: Hashable, Sendable {
     /// The broker epoch under which all directories were last used, or `.none` if they disagree. In that case a
     /// directory is new or was restored, and acknowledged records may be missing.
@@ -8,7 +8,7 @@ package struct PreviousBrokerRun: Hashable, Sendable {
     /// The incarnation ID of a process that exited before it stored the result of its registration, if any.
     package private(set) var pendingIncarnationID: UUID?
 
-    /// Creates the state of a broker with no known previous run.
+    /// Creates the value for a broker that has no known previous registration.
     init() {}
 
     /// - Parameter registrations: The stored registration of each directory, or nil for a directory without one.

@@ -15,9 +15,9 @@ internal import Telemetry
 /// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
 /// fails during loading goes offline, unless the node cannot run without it.
 package final class StartupLogLoader: Sendable {
-    /// The results that the broker needs before it can register.
+    /// The results of log loading that the broker needs before it can register.
     package struct Outcome: Sendable {
-        /// The previous registration, if the broker still has all of its data.
+        /// The registration of the previous broker process. Empty if the broker may have lost data since then.
         package var previousRun = PreviousBrokerRun()
         /// A fatal error that prevents the node from starting.
         package var errorMessage: String?
@@ -242,8 +242,9 @@ package final class StartupLogLoader: Sendable {
             + "one, which is usually in the directory that did not fail, and move the other away."
     }
 
-    /// Promotes each future log that has no current log. Such a copy is complete, because the process crashed between
-    /// the two renames of a swap. Does nothing while a directory is offline, since the current log may be there.
+    /// Makes each future log that has no current log the partition's current log. Such a future log is complete,
+    /// because the process crashed between the two renames that swap the logs. Does nothing while a log directory is
+    /// offline, since the current log may be there.
     private func promoteFutureLogs(
         _ contents: inout [DirectoryID: LogDirectory.Contents]
     ) throws(FileError) {
@@ -389,8 +390,8 @@ package final class StartupLogLoader: Sendable {
 
     // MARK: Moves
 
-    /// Opens future logs in the background to resume their moves. The current logs are already with their loops, and
-    /// startup does not wait for the copies.
+    /// Opens the future logs in the background to resume their moves between log directories. The event loops already
+    /// own the current logs, and startup does not wait for the future logs.
     private func openFutures(_ contents: LogDirectory.Contents?, _ handle: LogDirectoryHandle) {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in

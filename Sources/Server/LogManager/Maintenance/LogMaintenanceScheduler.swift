@@ -18,7 +18,8 @@ package final class LogMaintenanceScheduler {
     private var isStopped = false
     private var isRoundRunning = false
     private var isRoundWanted = false
-    /// The number of times that offsets have been collected from the logs.
+    /// The number of times that the scheduler has collected checkpoint offsets from the logs. It serves as the sequence
+    /// number of each collection.
     private var collectionCount = 0
     /// For each checkpoint file, the sequence number of the newest completed offset collection.
     private var newestCollection: [OffsetCheckpoint.Kind: Int] = [:]
@@ -82,11 +83,11 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// The longest pause after a slow high watermark checkpoint.
+    /// The maximum delay between a slow high watermark checkpoint and the next one.
     private static let checkpointDelayMax = Duration.seconds(60)
 
-    /// Writes the high watermarks, except to directories that are still busy with the previous checkpoint. A checkpoint
-    /// delays the syncs that acknowledgements wait for, so on a slow disk it gets only a fifth of the time.
+    /// Writes the high watermark checkpoint of each log directory whose previous checkpoint has finished. Checkpoints
+    /// delay the syncs of produced records, so they may use at most a fifth of a slow disk's time.
     private func checkpointHighWatermarks() {
         collectOffsets([.highWatermark]) { scheduler, gathered in
             let began = scheduler.loop.now
@@ -103,8 +104,9 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Schedules a write of all checkpoint files, because some logs are blocked by entries that are stale or too high.
-    /// The write is deferred until all logs are open, since the files would otherwise be incomplete.
+    /// Schedules a rewrite of all checkpoint files, for logs that are blocked until their stale or too high checkpoint
+    /// entries are replaced. The rewrite waits until all logs are open, because the files would otherwise be
+    /// incomplete.
     package func requestCheckpoints() {
         isRoundWanted = true
         guard isStarted, !isRoundRunning, !isStopped else { return }
@@ -129,8 +131,8 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Ends a checkpoint round, and retries it after a delay if a full disk prevented a write. The blocked logs keep
-    /// waiting.
+    /// Ends a round of writing all checkpoint files. If a full disk prevented a write, the round is retried after a
+    /// delay, and the logs that wait for it stay blocked.
     private func roundEnded(_ isAllWritten: Bool) {
         isRoundRunning = false
         guard isAllWritten else {
@@ -221,7 +223,8 @@ package final class LogMaintenanceScheduler {
         node.log.error("diskFull", ["directory": open.handle.path, "cause": error])
     }
 
-    /// Syncs everything that recovery would otherwise have to validate, then checkpoints the recovery points.
+    /// Syncs the unsynced files of all logs, so that recovery does not have to validate them, and then checkpoints the
+    /// recovery points.
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
@@ -229,7 +232,8 @@ package final class LogMaintenanceScheduler {
         loop.scheduleTimer(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
     }
 
-    /// Checks for a descriptor shortage periodically, because not all code calls `mayOpenFiles` before opening a file.
+    /// Checks periodically whether file descriptors are scarce, because not all code calls `mayOpenFiles` before
+    /// opening a file.
     private func checkDescriptors() {
         guard node.world.fileSystem.descriptorPressure > .ample else { return }
         shards[0].post { $0.releaseDescriptorsIfDue() }

@@ -14,7 +14,7 @@ struct SyncStallDetector: Sendable {
     /// How long the threshold stays raised after the last sync that exceeded `limit`.
     static let raisedLimitLifetime = Duration.seconds(60)
 
-    /// The observed duration after which a sync is overdue.
+    /// How long a sync may take, counting only time in which the process was running, before it is overdue.
     let limit: Duration
     /// The longest expected interval between two checks while the process is running.
     let gapMax: Duration

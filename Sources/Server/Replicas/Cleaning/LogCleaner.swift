@@ -38,8 +38,8 @@ final class LogCleaner {
             began = now
         }
 
-        /// True if the partition still uses this log. Otherwise the job's files were removed, and its errors do not
-        /// indicate a disk failure.
+        /// True if the partition still uses the log that is being compacted. Otherwise the compaction's files were
+        /// removed, and its errors do not indicate a disk failure.
         var isCurrent: Bool { !partition.isOffline && partition.log === log }
     }
 

@@ -6,8 +6,8 @@ internal import ServerCore
 /// The request-level parameters of a fetch, like Kafka's `FetchParams`.
 package struct FetchParams: Sendable {
     package let reader: FetchClient
-    /// True if the request comes from a node with a node's privileges, even if it only reads. A consumer sends no
-    /// broker epoch.
+    /// True if the Fetch request comes from another cluster node, even one that reads without acting as a follower. A
+    /// node identifies itself by its broker epoch, which consumers do not send.
     package let isByNode: Bool
     package let minBytes: Int
     package let maxBytes: Int
@@ -31,13 +31,13 @@ package struct FetchParams: Sendable {
     package var isFollowerDiskFull: Bool { reader.isFollower && maxBytes <= Self.fullDiskMaxBytes }
 }
 
-/// The resolved partitions of a fetch and their current results.
+/// The partitions that a fetch reads, resolved against the metadata, and their current results.
 package struct FetchPlan {
     /// The resolved partitions, grouped by the shard that owns them.
     package var partsByShard: [(shard: Int, parts: [ResolvedFetchPartition])]
     /// One result per requested partition. A partition that could not be resolved keeps its initial result.
     package var results: [FetchPartitionResult]
-    /// True if idle partitions of the fetch session may join the fetch later.
+    /// True if idle partitions of the fetch session may be added to this fetch while it waits.
     package let mayGainPartitions: Bool
 
     package init(
@@ -85,8 +85,8 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
 
     private let home: ReplicaManager
     private let params: FetchParams
-    /// The callbacks, or nil after completion. The connection retains the operation a little longer, and must not
-    /// retain the request with it.
+    /// The fetch's callbacks, or nil once it has completed. Clearing them frees the request, because the connection
+    /// retains the operation a little longer.
     private var callbacks: Callbacks?
     private var plan: FetchPlan?
     private var phase = Phase.completed
@@ -94,13 +94,15 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
     private var isOverdue = false
     private var timer: TimerID?
     private var watches: [LoopBound<FetchWatch>] = []
-    /// True if idle partitions of the session have joined the fetch since its partitions were last resolved.
+    /// True if idle partitions of the fetch session were added to this fetch since its partition list was last built.
     private var hasNewPartitions = false
     /// The `ResponseBudget` reservation for the records that the fetch has copied and holds while it waits for
     /// `minBytes`.
     private var copies: ResponseReservation?
 
-    /// - Parameter finish: Called once, with a result for each target that was read.
+    /// Creates a fetch operation.
+    ///
+    /// - Parameter finish: Called once, with a result for each partition that was read.
     package init(
         home: ReplicaManager, params: FetchParams, plan: @escaping () -> FetchPlan,
         finish: @escaping ([FetchPartitionResult]) -> Void
@@ -119,14 +121,15 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         read()
     }
 
-    /// Notifies the operation that an idle partition of the session has joined the fetch.
+    /// Notifies the operation that an idle partition of the fetch session has changed and was added to this fetch.
     func partitionJoined() {
         guard !hasNewPartitions else { return }
         hasNewPartitions = true
         if case .waiting = phase { wakeSoon() }
     }
 
-    /// Posts the wakeup, so that one read covers all partitions that join in this loop iteration.
+    /// Schedules the next read instead of reading immediately, so that one read covers all partitions that are added to
+    /// the fetch in this event loop iteration.
     private func wakeSoon() {
         LoopBound(self, on: home.context.loop).postCoalesced { [round] in $0.woken(round: round) }
     }
@@ -180,14 +183,15 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         }
     }
 
-    /// True if the response would reach the end of its partitions without records that were already acknowledged. A
-    /// consumer that is catching up is not delayed: it needs another fetch anyway.
+    /// True if the fetch must wait at a `ReadBarrier`, because its response would omit acknowledged records that are
+    /// still above the high watermark. A consumer that is catching up does not wait, because it must fetch again
+    /// anyway.
     private var needsReadBarrier: Bool {
         guard let results = plan?.results else { return false }
         return results.contains { $0.omitsAcknowledgedRecords } && !results.contains { $0.hasMore }
     }
 
-    /// Reads again once the acknowledged records are visible.
+    /// Waits until the acknowledged records are below the high watermark, and then reads the partitions again.
     private func awaitAcknowledgedWrites() {
         guard let plan else { preconditionFailure("a fetch must read before it waits") }
         let parts = plan.partsByShard.flatMap(\.parts).filter {

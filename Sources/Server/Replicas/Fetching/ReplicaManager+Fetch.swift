@@ -33,8 +33,8 @@ extension ReplicaManager {
         return results
     }
 
-    /// Parks a fetch. The watch fires on the first change after the results in `seen`, or immediately if one has
-    /// occurred.
+    /// Registers a watch for a fetch that waits for records. The watch fires as soon as a partition has changed since
+    /// its result in `seen` was read.
     func watch(
         _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult],
         for reader: FetchClient,

@@ -291,8 +291,8 @@ package final class FutureReplica {
         scheduleStep(after: Self.retryBackoff)
     }
 
-    /// Retries later after reading corrupt data from the source log. Corruption does not take a directory offline. The
-    /// scrubber repairs the data from another replica.
+    /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
+    /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
         if !waitsForRepair {
             partition.context.node.log.warn(
@@ -311,8 +311,9 @@ package final class FutureReplica {
         partition.endMove()
     }
 
-    /// Runs `body` and attributes any failure to the target directory. The partition stays in the source directory. A
-    /// corrupt batch is the exception, because it came from the source log.
+    /// Runs `body`, which accesses the future log, and treats a failure as one of the target directory. The partition
+    /// then stays in the source directory. A corrupt batch is not blamed on the target directory, because it came from
+    /// the source log.
     private func withTargetLog(_ body: () throws(LogError) -> Void) {
         do throws(LogError) {
             try body()
@@ -332,8 +333,8 @@ package final class FutureReplica {
     }
 }
 
-/// The section of a log that is fetched again from the leader because the local replica has a corrupt range in its
-/// compacted section.
+/// The part of a log that a replica fetches again from the leader, because corruption in compacted segments cannot be
+/// repaired in place.
 package struct ReplicaResync {
     let leader: BrokerID
     let epoch: LeaderEpoch

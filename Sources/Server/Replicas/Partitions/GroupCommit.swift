@@ -33,7 +33,7 @@ final class GroupCommit {
         self.metrics = metrics
     }
 
-    /// Queues `partition` so that its unsynced records are included in the next group.
+    /// Queues `partition` so that the next group commit syncs its unsynced records.
     func add(_ partition: Partition) {
         switch partition.syncState {
         case .queued, .syncingAndWritten: break
@@ -78,7 +78,7 @@ final class GroupCommit {
         reportResult(group, directory, failure)
     }
 
-    /// Reports the result of a sync to the partitions of a group.
+    /// Reports the result of a group commit to the partitions that it synced.
     ///
     /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
     /// synced. This is not a failure of the log directory, so the other partitions of the group retry.

@@ -9,7 +9,8 @@ internal import Telemetry
 ///
 /// The logs are synced in groups. Syncing thousands of logs one at a time would exceed the process's shutdown timeout.
 extension LogMaintenance {
-    /// The number of logs that all loops together close per sync. Each log holds about four open files until that sync.
+    /// The maximum number of logs, across all event loops, that are closed with one sync at shutdown. Each log keeps
+    /// about four files open until that sync.
     private static let closedTogetherMax = 500
 
     private typealias Closed = (partition: Partition, ticket: FlushRequest)

@@ -5,7 +5,7 @@ internal import Replication
 internal import ServerCore
 
 extension LogMaintenance {
-    /// Takes the replicas of a stalled directory out of their ISRs where they delay acknowledgements and enough other
+    /// Removes the replicas of a stalled log directory from their ISRs if they delay acknowledgements and enough other
     /// replicas remain. They rejoin like any follower when the stall ends.
     package func leaveISRs(inStalled directory: DirectoryID) {
         guard !context.isClosed else { return }

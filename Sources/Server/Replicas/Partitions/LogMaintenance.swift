@@ -94,7 +94,8 @@ package final class LogMaintenance: LogMaintainer {
     /// The longest time that a maintenance pass may occupy the event loop at once. Also the retry delay when the pass
     /// is blocked.
     private static let maintenanceTimeSlice = Duration.milliseconds(2)
-    /// The limit on checkpoints in flight when descriptors are scarce. Each may open three files before it closes any.
+    /// The maximum number of log checkpoints in flight while file descriptors are scarce. Each checkpoint may open
+    /// three files before it closes any.
     private static let checkpointsMaxWhenScarce = 4
 
     private func continueRound(_ round: MaintenanceRound, with waiting: ArraySlice<Partition>) {
@@ -154,7 +155,7 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    /// Removes segments all of whose records were deleted.
+    /// Deletes the segments that lie entirely below the log start offset.
     func removeSegmentsBelowStart(of partition: Partition) {
         do throws(LogError) {
             guard let removal = try partition.log.deleteSegmentsBelowStart() else { return }
@@ -184,7 +185,7 @@ package final class LogMaintenance: LogMaintainer {
         remove(removal, of: partition)
     }
 
-    /// Renames a log's old files now, and removes them after `file.delete.delay.ms`.
+    /// Renames the files of deleted segments now, and removes them after `file.delete.delay.ms`.
     func remove(_ removal: SegmentRemoval, of partition: Partition) {
         let (fileSystem, log) = (context.node.world.fileSystem, context.node.log)
         let (directory, name, me) = (

@@ -6,18 +6,19 @@ internal import ServerCore
 /// A range of offsets whose records are corrupt on this replica's disk. These records are never served.
 package struct CorruptRange: Equatable {
     package let from: Offset
-    /// The first offset after the range.
+    /// The first offset after the corrupt range.
     package let to: Offset
     /// True if no repair is in progress: no other replica has the records, or the repair is blocked until the next
     /// scrub round.
     package var isUnrepaired = false
-    /// True if the range is waiting for the scrubber, because a read hit it or a repair may have become possible.
+    /// True if the log scrubber still has to check the range, because a read found it corrupt or a repair may have
+    /// become possible.
     var isSuspected = false
 }
 
 extension Partition {
-    /// Records a corrupt range. A known range that could not be repaired keeps that state unless `corruptRange`
-    /// requests a re-examination.
+    /// Adds a corrupt offset range to the partition. An existing range with the same start offset is replaced only if
+    /// its repair has failed and `corruptRange` is marked as suspected, which requests a new check.
     func addCorruptRange(_ corruptRange: CorruptRange) {
         if let known = corruptRanges.firstIndex(where: { $0.from == corruptRange.from }) {
             guard corruptRange.isSuspected, corruptRanges[known].isUnrepaired else { return }

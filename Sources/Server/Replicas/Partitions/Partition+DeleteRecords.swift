@@ -81,8 +81,8 @@ extension Partition {
         }
     }
 
-    /// Completes the deletions that the low watermark has reached. Called when a follower fetches or a broker changes
-    /// state.
+    /// Completes the DeleteRecords requests whose offset the low watermark has reached. Called when a follower fetches
+    /// or a broker changes state.
     func finishDeletions() {
         guard !deletionWaiters.isEmpty else { return }
         let low = lowWatermark
@@ -92,14 +92,14 @@ extension Partition {
         deletionWaiters.removeAll { $0.isDone }
     }
 
-    /// Fails the deletions whose deadline has passed with REQUEST_TIMED_OUT.
+    /// Fails the pending DeleteRecords requests whose deadline has passed with REQUEST_TIMED_OUT.
     func expireDeletions(at now: Instant) {
         let outcome = DeleteRecordsResult(error: .requestTimedOut, lowWatermark: lowWatermark)
         for waiter in deletionWaiters where waiter.deadline <= now { waiter.finish(outcome) }
         deletionWaiters.removeAll { $0.isDone }
     }
 
-    /// Fails all pending deletions because this replica is no longer the leader.
+    /// Fails all pending DeleteRecords requests because this replica is no longer the leader.
     func failDeletions(_ error: ErrorCode) {
         let waiters = deletionWaiters
         deletionWaiters = []

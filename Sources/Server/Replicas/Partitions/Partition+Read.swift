@@ -37,8 +37,8 @@ extension Partition {
         leader != nil || (follower != nil && reader.map(followerCanServe(for:)) == true)
     }
 
-    /// Returns true if a follower may serve `reader`. A follower serves the leader when that repairs its log, tools
-    /// that compare replicas, and consumers if fetching from followers is enabled (KIP-392).
+    /// Returns true if a follower may serve `reader`. Followers serve three kinds of readers: a leader that is
+    /// repairing its log, tools that compare replicas, and consumers if fetching from followers is enabled (KIP-392).
     private func followerCanServe(for reader: FetchClient) -> Bool {
         switch reader {
         case .follower(let id, _): return id == assigned.leader
@@ -225,8 +225,8 @@ extension Partition {
         return [.bytes(bytes)]
     }
 
-    /// Returns a check that verifies batch CRCs before sending. It applies to the data that passes through this
-    /// process, which is the data that has to be read from disk. A failed check triggers an immediate scrub of the
+    /// Returns a verifier that checks batch CRCs before the batches are sent. It covers only data that has to be read
+    /// from disk, because only that data passes through this process. A CRC mismatch triggers an immediate scrub of the
     /// segment.
     private func crcCheck(from start: Offset) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)

@@ -32,7 +32,7 @@ package final class Partition {
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
     package var settings: TopicSettings
-    /// The state last applied from the metadata.
+    /// The partition's leader, epochs, replicas and ISR, as last applied to this replica.
     package private(set) var assigned: ReplicaAssignmentState
 
     /// The leader state machine, or nil if this replica is not the leader.
@@ -118,9 +118,12 @@ package final class Partition {
 
     // MARK: Roles
 
-    /// Applies partition state from the metadata or, if `isFromResponse` is true, from an AlterPartition response.
-    /// Ignores older partition epochs. The current epoch is applied again only to complete a response: a response has
-    /// no replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
+    /// Applies the partition's leader, ISR and replicas from the metadata or, if `isFromResponse` is true, from an
+    /// AlterPartition response. An update with an older partition epoch is ignored.
+    ///
+    /// An update with the current partition epoch is applied only if it adds to an earlier AlterPartition response.
+    /// Such a response has no replica list, and replicas that it removes from the ISR still count until the metadata
+    /// confirms their removal.
     func apply(_ state: ReplicaAssignmentState, isFromResponse: Bool = false) {
         let isAlreadyApplied =
             state.replicas == assigned.replicas
@@ -220,8 +223,8 @@ package final class Partition {
         replicaManager.followerListener?.followingBegan(self)
     }
 
-    /// Leaves the current role. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and waiting fetches are
-    /// woken.
+    /// Ends the replica's role as leader or follower. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and
+    /// waiting fetches are woken.
     private func stepDown() {
         idleHighWatermark = highWatermark
         if leader != nil {
@@ -239,12 +242,14 @@ package final class Partition {
         }
     }
 
-    /// The end offset that counts for acknowledgements: the durable end with `flush.before.ack`, otherwise the log end.
+    /// The offset up to which this replica may acknowledge records: the end of the synced data if `flush.before.ack` is
+    /// set, and the log end offset otherwise.
     var acknowledgeableEnd: Offset {
         settings.flushBeforeAck ? log.durableEndOffset : log.logEndOffset
     }
 
-    /// Applies a topic configuration change. Relaxed settings take effect only after `useNewSettings`.
+    /// Applies a topic configuration change. Changes that weaken a guarantee, such as a lower `min.insync.replicas`,
+    /// take effect only after `useNewSettings`.
     func apply(_ settings: TopicSettings) {
         self.settings = settings
         log.configuration = settings.log
@@ -255,9 +260,9 @@ package final class Partition {
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
     }
 
-    /// Applies relaxed topic settings, such as a lower `min.insync.replicas`, after the partition changes of the same
-    /// metadata update. Applying them earlier could commit records wrongly, because that update may also contain the
-    /// election of a new leader.
+    /// Applies topic settings that weaken a guarantee, such as a lower `min.insync.replicas`, after the partition
+    /// changes of the same metadata update. Applying them earlier could commit records wrongly, because that update may
+    /// also contain the election of a new leader.
     func useNewSettings() {
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
         // `flush.before.ack` may have changed.
@@ -330,7 +335,8 @@ package final class Partition {
         releaseReadBarriers(upTo: committed)
     }
 
-    /// Inserts a waiter in order of required offset. A retried batch may wait for a lower offset than earlier waiters.
+    /// Adds a delayed produce request to the list, which is sorted by required offset. A retried batch may wait for a
+    /// lower offset than earlier requests.
     func wait(_ waiter: DelayedProduce) {
         var place = produceWaiters.count
         while place > 0, produceWaiters[place - 1].requiredOffset > waiter.requiredOffset {
@@ -339,8 +345,8 @@ package final class Partition {
         produceWaiters.insert(waiter, at: place)
     }
 
-    /// Removes timed-out waiters from the front of the list, because the high watermark may not advance for a long
-    /// time.
+    /// Removes timed-out produce requests from the front of the list, because the high watermark may not advance for a
+    /// long time.
     func dropExpiredWaiters() {
         produceWaiters.removeFirst(produceWaiters.prefix { $0.isDone }.count)
     }

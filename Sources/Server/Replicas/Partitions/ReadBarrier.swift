@@ -38,8 +38,9 @@ final class ReadBarrier {
 }
 
 extension ReplicaManager {
-    /// Runs `read` once the high watermarks of `keys` cover all records acknowledged so far. It waits only for records
-    /// that depend on this broker's disk alone, and for at most `ReadBarrier.waitMax`.
+    /// Runs `read` once the high watermarks of the partitions `keys` cover all records acknowledged so far. The read
+    /// waits only for records that need nothing but this broker's sync to commit, and for at most
+    /// `ReadBarrier.waitMax`.
     func afterAcknowledgedWrites(to keys: some Sequence<PartitionKey>, read: @escaping () -> Void) {
         var seen: Set<PartitionKey> = []
         var lagging: [(partition: Partition, offset: Offset)] = []

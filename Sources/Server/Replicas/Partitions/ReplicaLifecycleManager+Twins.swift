@@ -45,9 +45,9 @@ extension ReplicaLifecycleManager {
         return logs.max { $0.log.logEndOffset < $1.log.logEndOffset }
     }
 
-    /// Returns true if a log found at startup must stay inactive. That is the case if the metadata places the replica
-    /// in another, offline directory and the partition depends on the replica. This log may be a stale duplicate and
-    /// must not become leader.
+    /// Returns true if a log found at startup must stay inactive because it may be a stale duplicate. That is the case
+    /// if the metadata assigns the replica to another log directory, that directory is offline, and the partition
+    /// depends on this replica's data.
     func waitsForOfflineDuplicate(_ partition: Partition, _ state: PartitionImage) -> Bool {
         guard partition.isUnconfirmed, state.reliesOnData(of: context.nodeID),
             let assignedDirectory = state.directory(on: context.nodeID),

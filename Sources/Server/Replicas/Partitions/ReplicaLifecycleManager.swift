@@ -11,13 +11,15 @@ internal import Telemetry
 package final class ReplicaLifecycleManager: LoadedLogListener {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
-    /// Logs whose name was found in several directories at startup. They stay here until the metadata is known.
+    /// The logs that exist in more than one log directory at startup. They stay in this list until the metadata shows
+    /// which copy to use.
     var duplicateLogs: [Partition] = []
     /// True if the next image is a full reload (at startup or from a snapshot), so unassigned replicas must be removed.
     package var mustReconcile = true
     /// Replicas waiting to be opened because a deleted topic of the same name still occupies their path.
     var unopened: [PartitionKey] = []
-    /// True until the first image has been applied. Its replicas predate this process and may already have logs.
+    /// True until the first metadata image has been applied. The replicas in that image were assigned before this
+    /// process started and may already have logs.
     package var isFirstImage = true
     /// Replicas that may be in an offline directory or whose log is unreadable. They are not created in another
     /// directory.
@@ -104,7 +106,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         moveMarkers.removeAll { $0.key == key }
     }
 
-    /// Whether the log was moved into a directory that is offline.
+    /// Returns true if the replica's log was moved to a log directory that is offline.
     private func isInOfflineDirectory(_ key: PartitionKey) -> Bool {
         moveMarkers.contains { $0.key == key && replicaManager.storage.directory($0.target) == nil }
     }
@@ -395,7 +397,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         }
     }
 
-    /// Records the marker file of a log directory move that was found on disk at startup.
+    /// Registers a marker file, found at startup, which shows that a replica has moved between log directories.
     package func adopt(_ mark: ReplicaMoveMarker) { moveMarkers.append(mark) }
 
     /// Records a log that could not be opened at startup, so that no empty log replaces it.

@@ -1,10 +1,11 @@
 internal import ServerCore
 
-/// A fetch copies small record sets into its response, which saves a system call for each set. The copies stay in
-/// memory until the client reads them, so their total size is limited. Other record sets are sent from their files, as
-/// in Kafka.
+/// Limits how many record bytes a fetch copies into its response.
+///
+/// Copying a small record set saves a system call, but the copy stays in memory until the client reads it. Other record
+/// sets are sent from their files, as in Kafka.
 extension ReplicaManager {
-    /// The bytes of records that one fetch may copy on one loop.
+    /// The maximum number of record bytes that one fetch may copy into its response on one event loop.
     static let copiedBytesMax = 1 << 20
 
     /// Resets the number of record bytes that the next fetch read may copy into its response.

@@ -54,7 +54,7 @@ extension ReplicaManager {
                 + "the leader. Refresh the metadata and retry.")
     }
 
-    /// Applies a new status, and completes the delayed requests that can no longer succeed.
+    /// Applies a new leader isolation status, and completes the delayed requests that can no longer succeed.
     package func isolationChanged(to status: LeaderIsolationDetector.Status) {
         isolation = status
         guard !status.isEmpty else { return }

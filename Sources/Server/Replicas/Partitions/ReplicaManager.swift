@@ -25,7 +25,8 @@ package final class ReplicaManager {
     /// The partitions whose settings changed in the metadata update that is being applied.
     var partitionsWithNewSettings: [Partition] = []
     package private(set) lazy var descriptors = FileDescriptorLimiter(self)
-    /// The followers that have stopped fetching while this broker has no lease.
+    /// The leader isolation status: the followers that have stopped fetching while this broker's leadership lease is
+    /// expired.
     package var isolation = LeaderIsolationDetector.Status()
     package let topicSettings: TopicSettingsCache
     package private(set) lazy var placement = ReplicaLifecycleManager(self)
@@ -174,7 +175,7 @@ package final class ReplicaManager {
         partitionsWithNewSettings = []
     }
 
-    /// Re-evaluates pending deletions and repairs after a broker's registration has changed.
+    /// Re-evaluates pending DeleteRecords requests and log repairs after a broker's registration has changed.
     package func brokerChanged(_ id: BrokerID) {
         for partition in partitionsInOrder {
             partition.finishDeletions()

@@ -72,9 +72,11 @@ final class ReplicaReader {
 
     func close() { connections.close() }
 
-    /// Builds a sessionless fetch request. A follower omits its replica ID, because a follower fetch at an earlier
-    /// offset would retract its acknowledgements. A leader sends its ID, because a follower would otherwise reject the
-    /// fetch. The broker epoch identifies the sender as a node, which needs no Read ACL on the topic.
+    /// Builds a sessionless Fetch request that reads from another replica.
+    ///
+    /// If this replica is a follower, the request omits the replica ID, because a follower fetch at an earlier offset
+    /// would retract its acknowledgements. If it is the leader, the request includes the ID, because followers would
+    /// otherwise reject it. The broker epoch identifies the sender as a node, which needs no Read ACL on the topic.
     private func request(from offset: Offset) -> FetchRequest {
         var request = FetchRequest()
         request.replicaState.replicaEpoch = context.brokerEpoch.rawValue

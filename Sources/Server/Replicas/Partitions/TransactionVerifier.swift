@@ -6,9 +6,9 @@ internal import ProducerState
 internal import ServerCore
 internal import Transactions
 
-/// Holds a transaction's first batch until the transaction coordinator confirms that the partition was added (KIP-890),
-/// like Kafka's `AddPartitionsToTxnManager`. This prevents hanging transactions, which would block `read_committed`
-/// consumers forever. Confined to the partitions' event loop.
+/// Delays a transaction's first batch until the transaction coordinator confirms that the partition was added
+/// (KIP-890), like Kafka's `AddPartitionsToTxnManager`. This prevents hanging transactions, which would block
+/// `read_committed` consumers forever. Confined to the partitions' event loop.
 ///
 /// Only the first batch of a transaction triggers a request. Later batches from the same producer queue behind it.
 package final class TransactionVerifier {
@@ -22,7 +22,7 @@ package final class TransactionVerifier {
         let partition: TopicPartition
         /// The deadline for retrying after retriable coordinator errors.
         let deadline: Instant
-        /// The number of retriable errors so far.
+        /// The number of retriable errors that the transaction coordinator has returned for this verification.
         var failures = 0
         /// The queued batches of this producer ID. They may have an older or newer epoch than the one being verified.
         var waiting: [(verification: TransactionVerificationRequest, body: (ErrorCode) -> Void)]

@@ -34,8 +34,8 @@ extension RecordAppender {
         }
     }
 
-    /// Appends a partition's queued records until it reaches a large batch or has used a quarter of the append work
-    /// budget.
+    /// Appends a partition's queued batches. Stops at a batch that needs background validation, or after using a
+    /// quarter of the `AppendWorkBudget`.
     private func appendQueued(_ key: PartitionKey) {
         guard !context.isClosed else { return }
         // The scheduler limits this work, so it does not count against the requests that arrive in this loop iteration.

@@ -132,8 +132,9 @@ package final class RecordAppender {
 }
 
 extension RecordAppender {
-    /// The record weight that one thread validates and writes in about half a millisecond. Up to this weight, other
-    /// threads are not woken if this loop is otherwise idle, because waking them would cost up to 10% more.
+    /// The largest Produce request `weight` that counts as small: about half a millisecond of validation and writing.
+    /// An otherwise idle event loop does not wake other threads for a small request, because that would cost up to 10%
+    /// more.
     private static let smallRequestWeightMax = 1 << 20
 
     /// Dispatches the per-partition data of a Produce request to the event loops that own the partitions.

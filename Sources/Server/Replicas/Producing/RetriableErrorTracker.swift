@@ -24,10 +24,10 @@ struct RetriableErrorTracker {
         var behind = RetriableErrorTracker.behindMax
     }
 
-    /// The maximum number of batches in flight behind the first.
+    /// The maximum number of batches that a producer can have in flight after the one that was rejected.
     static let behindMax = ProducerStateEntry.batchesMax - 1
-    /// The maximum number of tracked producers. Exceeding it clears all entries, and those producers get Kafka's
-    /// behavior.
+    /// The maximum number of tracked producers. Exceeding it clears all entries, and those producers receive
+    /// OUT_OF_ORDER_SEQUENCE_NUMBER as in Kafka.
     static let limit = 10_000
 
     private var open: [Key: Rejection] = [:]

@@ -36,7 +36,7 @@ package enum OffsetLookup {
         package let currentLeaderEpoch: LeaderEpoch
         package let reader: FetchClient
         package let version: Int16
-        /// Whether the request names this partition more than once, which Kafka rejects.
+        /// Whether the request lists this partition more than once, which Kafka rejects.
         package var isDuplicate = false
         /// The offset from which a search by timestamp continues.
         var searchStart = Offset.zero
@@ -53,7 +53,7 @@ package enum OffsetLookup {
         }
     }
 
-    /// The number of large batches that one loop may have waiting for a search on a background thread.
+    /// The maximum number of timestamp searches in large batches that one event loop may queue on background threads.
     static let backgroundSearchesMax = 64
 
     package struct PartitionLookupResult: Sendable {

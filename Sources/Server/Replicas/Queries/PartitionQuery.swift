@@ -78,7 +78,7 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
         private let handler: Handler
         private let finish: ([Output]) -> Void
         private var results: [Output] = []
-        /// True while `handler` has returned without a reply.
+        /// True while the cursor waits for an asynchronous reply from `handler`.
         private var isSuspended = false
 
         init(

@@ -155,7 +155,7 @@ extension ReplicaFetcher {
     }
 
     /// Backs off one partition after an error, which usually means that the leader's metadata is behind or ahead of
-    /// ours.
+    /// this broker's.
     private func delayPartition(_ key: PartitionKey) {
         guard let member = members[key] else { return }
         let backoff = Self.partitionBackoff.doubled(member.failures, upTo: Self.backoffMax)

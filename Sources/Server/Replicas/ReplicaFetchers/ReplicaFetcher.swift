@@ -46,7 +46,7 @@ final class ReplicaFetcher {
     var syncing = 0
     var failures = 0
     private var isFetchScheduled = false
-    /// True if a connection to the leader was established and its end has not been reported.
+    /// True from the time that a connection to the leader is established until its disconnect has been handled.
     private var wasConnected = false
     /// The end of the current backoff. No request is sent before this time.
     var backoffUntil = Instant.zero
@@ -57,7 +57,8 @@ final class ReplicaFetcher {
         var isSyncing = false
         /// True if the partition is in the leader's session.
         var isInSession = false
-        /// The state last sent to the leader, and the number of that request. Responses to earlier requests are stale.
+        /// The fetch offset last sent to the leader. The next properties hold the other values sent and the number of
+        /// that request. Responses to earlier requests are stale.
         var sentFetchOffset = Offset.none
         var sentLogStartOffset = Offset.none
         var sentLeaderEpoch = LeaderEpoch.none
@@ -111,7 +112,8 @@ final class ReplicaFetcher {
         scheduleFetch()
     }
 
-    /// Sends the partition again because its log start or end offset differs from what the leader last received.
+    /// Includes the partition in the next Fetch request, because its log start or end offset differs from what the
+    /// leader last received.
     func offsetsChanged(_ partition: Partition) {
         guard members[partition.key]?.partition === partition else { return }
         refetch(partition.key)
@@ -160,8 +162,9 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Sends one fetch although syncs are pending. The fetch repeats offsets that are already durable and is marked
-    /// like that of a full disk (decision 0053), so the leader removes the lagging replicas from the ISR at once.
+    /// Reports a stalled log directory to the leader by sending one Fetch request although syncs are pending. The
+    /// request repeats offsets that are already durable and uses the full-disk signal (decision 0053), so the leader
+    /// removes the lagging replicas from the ISR at once.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

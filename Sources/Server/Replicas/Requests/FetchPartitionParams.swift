@@ -3,7 +3,7 @@ package import Model
 internal import Ports
 internal import Records
 
-/// How a fetch request names a topic: by name below v13, by id from then on (KIP-516).
+/// The topic identifier in a Fetch request: the topic name before v13, and the topic ID from v13 on (KIP-516).
 package enum TopicReference: Hashable, Sendable {
     case name(Identifier)
     case id(TopicID)
@@ -34,8 +34,8 @@ package struct FetchPartitionParams: Sendable {
     var lastFetchedEpoch: LeaderEpoch
     /// The follower's log start offset. `.none` for consumers.
     var logStartOffset = Offset.none
-    /// The follower's high watermark, if it wants an immediate response when that can advance (KIP-1166). Otherwise
-    /// `.max`.
+    /// The high watermark that the follower knows, or `.max` if the request does not include it. The leader responds
+    /// immediately if it can advance this value (KIP-1166).
     var knownHighWatermark = Offset(.max)
     /// True if the request comes from a follower whose disk is full.
     package var isFollowerDiskFull = false
@@ -114,7 +114,8 @@ package struct FetchPartitionResult: Sendable {
     var isResponseFull = false
     /// True if a size limit left out records that the reader may see.
     var hasMore = false
-    /// True if acknowledged records become visible with the leader's next syncs (see `ReadBarrier`).
+    /// True if the result omits acknowledged records that become readable only after the leader has synced them (see
+    /// `ReadBarrier`).
     var omitsAcknowledgedRecords = false
     /// The offset up to which the reader could read when this result was built. A parked fetch is woken when it
     /// changes.

@@ -2,7 +2,8 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// A watch on an idle partition of a fetch session, meaning one for which the client is fully up to date.
+/// A one-time change notification for an idle partition of a fetch session. A partition is idle when the client has
+/// fetched all of its records.
 ///
 /// The session's fetches skip the partition until the watch fires, which it does once, on any change. The cost of a
 /// fetch therefore depends on the number of changed partitions and not on the size of the session (decision 0061).
@@ -27,7 +28,8 @@ final class IdlePartitionWatch: Sendable {
 
     var isDead: Bool { dead.load(ordering: .relaxed) }
 
-    /// Wakes the partition in its session. Called on the partition's loop.
+    /// Marks the idle partition as active in its fetch session, so that fetches read it again. Called on the
+    /// partition's event loop.
     func fire() {
         guard !dead.exchange(true, ordering: .relaxed) else { return }
         home.runCoalesced { $0.watchFired(self, in: self.sessionID) }
@@ -45,7 +47,7 @@ struct CaughtUpState: Sendable {
     let changeCount: Int
 }
 
-/// The holder of the fetch sessions that an `IdlePartitionWatch` notifies.
+/// The owner of fetch sessions, which an `IdlePartitionWatch` notifies when an idle partition changes.
 protocol SessionWatchListener: AnyObject, SendableMetatype {
     /// Called on the session's loop after the watched partition has changed.
     func watchFired(_ watch: IdlePartitionWatch, in sessionID: Int32)

@@ -20,7 +20,8 @@ package struct OffloadedValidationQueue {
     }
 
     private var queues: [PartitionKey: Queue] = [:]
-    /// The number of queues. The produce path reads it to skip the lookup.
+    /// The number of partitions that have a validation queue. The produce path reads it to skip the queue lookup when
+    /// it is zero.
     private(set) var queueCount = 0
 
     /// Queues an append and returns true if earlier appends to its partition are waiting.
@@ -88,8 +89,8 @@ struct AppendWorkBudget {
     var work = 0
     private var lastResetIteration = Instant.distantFuture
 
-    /// Resets the used-up budget, at most once per event loop iteration. `now` is the start time of the current
-    /// iteration.
+    /// Resets the append work budget and returns true, unless it was already reset in this event loop iteration. `now`
+    /// is the start time of the iteration.
     mutating func renew(at now: Instant) -> Bool {
         guard now != lastResetIteration else { return false }
         lastResetIteration = now

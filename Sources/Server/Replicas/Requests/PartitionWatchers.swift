@@ -35,7 +35,7 @@ final class FetchWatch {
 struct PartitionWatchers {
     private var fetches = WatchQueue<FetchWatch>()
     private var sessions = WatchQueue<IdlePartitionWatch>()
-    /// The number of changes so far that may be relevant to a reader.
+    /// A counter of the partition changes that can affect the result of a fetch.
     private(set) var changeCount = 0
 
     mutating func add(_ watch: FetchWatch) { fetches.add(watch) }
@@ -55,7 +55,7 @@ struct PartitionWatchers {
         fetches.fire { $0.firesOnHighWatermark }
     }
 
-    /// Records a change that does not complete a parked fetch but that the next fetch must see.
+    /// Increments the change count without waking waiting fetches, so that only the next fetch sees the change.
     mutating func recordChange() {
         changeCount += 1
         sessions.fire { _ in true }
@@ -67,7 +67,7 @@ struct PartitionWatchers {
     }
 }
 
-/// A one-shot notification. It is dead once it has fired or been cancelled.
+/// A one-time notification of a partition change. A watch is dead once it has fired or been cancelled.
 private protocol Watch: AnyObject {
     var isDead: Bool { get }
     func fire()
@@ -81,7 +81,7 @@ private struct WatchQueue<Element: Watch> {
     private static var sweepMin: Int { 8 }
 
     private var list: [Element] = []
-    /// The list size at which dead watches are next removed.
+    /// The list size at which fired and cancelled watches are next removed.
     private var sweepAt = sweepMin
 
     mutating func add(_ watch: Element) {

@@ -110,8 +110,8 @@ extension LogScrubber {
         scrubNext(in: partition.directory)
     }
 
-    /// Starts a resync from the leader if the corrupt range is in a compacted segment. Only identical batches can
-    /// repair such a range in place, and no replica had them.
+    /// Starts to refetch the log from the leader if the corrupt range is in a compacted segment. Called after an
+    /// in-place repair has failed because no replica had identical batches.
     private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption)
         -> Bool
     {

@@ -15,7 +15,7 @@ internal import Telemetry
 /// leader, and a leader that could not transfer repairs from the other replicas. If no replica has the records, the
 /// error is logged once and the log stays in use.
 final class LogScrubber {
-    /// The scrub of one segment.
+    /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
         let partition: Partition
         var scan: SegmentIntegrityScan
@@ -38,7 +38,7 @@ final class LogScrubber {
         var offset = Offset.zero
     }
 
-    /// A segment of a log.
+    /// The key that identifies one segment of a partition's log.
     struct SegmentKey: Hashable {
         let key: PartitionKey
         let baseOffset: Offset
@@ -51,7 +51,7 @@ final class LogScrubber {
     private var runs: [DirectoryID: SegmentScrub] = [:]
     /// The connections used for segment comparisons, by directory. They stay open until the round ends.
     private var connections: [DirectoryID: ReplicaConnectionPool] = [:]
-    /// The positions at which reads found corruption. They are checked before the regular round.
+    /// The segments in which reads found corruption. The scrubber checks them before it continues its periodic pass.
     private var urgent: [SegmentKey] = []
     /// The maximum number of queued urgent checks. Further corrupt positions wait for the next scrub round.
     private static let urgentMax = 64

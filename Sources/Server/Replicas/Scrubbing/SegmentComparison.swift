@@ -15,7 +15,8 @@ final class SegmentComparison {
     enum Outcome: Equatable {
         case same
         case differs(from: Offset, below: Offset)
-        /// The leader has deleted the records, has a corrupt copy, or did not respond.
+        /// The segment could not be compared, because the leader has deleted the records, has a corrupt copy or did not
+        /// respond.
         case unknown
     }
 

@@ -19,7 +19,8 @@ final class SegmentRepair {
         case closed
     }
 
-    /// The timeout and the backoff for retrying replicas that return retriable errors.
+    /// How long the repair keeps retrying replicas that return retriable errors. It waits `retryBackoff` between
+    /// attempts.
     private static let retryTimeout = Duration.seconds(10)
     private static let retryBackoff = Duration.milliseconds(200)
 
@@ -27,7 +28,7 @@ final class SegmentRepair {
     private let job: SegmentRewriteJob
     private unowned let replicaManager: ReplicaManager
     private var context: ShardContext { replicaManager.context }
-    /// The replicas that have not been ruled out. The next one to try is last.
+    /// The replicas from which the repair can still fetch intact batches. The last element is tried next.
     private var sources: [BrokerID]
     /// The leader epoch in which `sources` was chosen.
     private var epoch: LeaderEpoch

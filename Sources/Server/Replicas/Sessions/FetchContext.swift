@@ -9,12 +9,13 @@ package final class FetchContext {
     let epoch: Int32
     /// True if the response includes only the partitions that changed.
     let isIncremental: Bool
-    /// True if the fetch started without some of the session's partitions.
+    /// True if the fetch skipped some of the fetch session's partitions when it started.
     package let isPartial: Bool
     package private(set) var targets: [FetchPartitionParams]
     /// The position in the fetch session of each partition in `targets`. Empty for a sessionless fetch.
     private(set) var positions: [Int]
-    /// The operation to notify when a partition joins. The two objects retain each other until the fetch completes.
+    /// The fetch operation to notify when an idle partition is added to the fetch. The operation and this context
+    /// retain each other until the fetch completes.
     package var operation: FetchOperation?
 
     /// Creates the state for a sessionless fetch.

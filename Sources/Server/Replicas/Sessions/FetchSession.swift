@@ -30,9 +30,9 @@ final class FetchSession {
     private var activePositions: Set<Int> = []
     /// The fetches in flight, usually at most one.
     private var inFlight: [FetchContext] = []
-    /// The reader of the most recent fetch, or nil before the first fetch.
+    /// The consumer or follower that sent the session's most recent fetch, or nil before the first fetch.
     private var reader: FetchClient?
-    /// When a fetch last read all partitions.
+    /// The time at which a fetch last read all partitions of the session, including the idle ones.
     private(set) var lastFullRead: Instant
     /// The position at which the next response starts. It rotates so that full responses do not starve any partition.
     private var cursor = 0
@@ -130,7 +130,7 @@ final class FetchSession {
         activePositions.remove(position)
     }
 
-    /// Wakes the watch's partition. Ignores a watch that was cancelled while it was firing.
+    /// Makes the idle partition of a fired watch active again. Ignores a watch that was cancelled while it was firing.
     func handleFiredWatch(_ watch: IdlePartitionWatch) {
         if let position = positions[watch.key], watches[position] === watch { wake(position) }
     }

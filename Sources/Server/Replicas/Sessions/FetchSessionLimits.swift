@@ -11,15 +11,16 @@ enum FetchSessionLimits {
     /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
     /// deleted.
     static let unknownPartitionsMax = 1_000
-    /// The number of partitions in all sessions of a node at which consumers get no session. The limit for followers is
-    /// twice as high.
+    /// The maximum total number of partitions in a broker's fetch sessions. Beyond it, consumers get no session. The
+    /// limit for followers is twice as high.
     static let partitionsMax = 500_000
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249
 }
 
 extension FetchSessionManager {
-    /// Whether a session may cache `added` in addition to `cached`. Increments the request limit metric if it may not.
+    /// Returns true if a fetch session may cache the partitions `added` in addition to `cached`. Otherwise increments
+    /// the request limit metric and returns false.
     func sessionMayCache(
         _ added: [FetchPartitionParams], besides cached: ArraySlice<FetchPartitionParams>,
         isFollower: Bool

@@ -37,9 +37,11 @@ package final class FetchSessionManager: SessionWatchListener {
         case rejected(ErrorCode)
     }
 
-    /// Returns the shard that owns all partitions of a request that opens a session, or nil if there is no such shard.
-    /// A replica fetcher requests the partitions of one of its loops. If both brokers have the same number of loops,
-    /// those partitions share a loop here too, and that loop is the best one to serve the connection.
+    /// Returns the shard that owns all partitions of a Fetch request that opens a session, or nil if no single shard
+    /// does.
+    ///
+    /// A replica fetcher requests only the partitions of one event loop on the follower. If both brokers have the same
+    /// number of loops, those partitions also share a loop on this broker, and that loop should serve the connection.
     package func owner(ofAllIn request: FetchRequest) -> Int? {
         guard request.sessionEpoch == 0 else { return nil }
         var owner: Int?
@@ -70,7 +72,7 @@ package final class FetchSessionManager: SessionWatchListener {
         }
     }
 
-    /// Finds, opens or closes the session a request names (KIP-227).
+    /// Looks up, opens or closes the fetch session that a Fetch request refers to (KIP-227).
     package func resolveSession(
         _ request: FetchRequest, version: Int16, by reader: FetchClient,
         as principal: Identifier = AclBinding.anonymous

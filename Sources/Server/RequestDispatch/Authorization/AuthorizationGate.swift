@@ -7,9 +7,9 @@ internal import Wire
 /// The authorization step that runs before an API's handler if an authorizer is configured. It removes unauthorized
 /// entries from the request and adds their errors to the response.
 ///
-/// A gate only removes entries from a request and appends their errors to the response. It never removes anything
-/// from a response, and never matches response entries to request entries. A handler that can return resources that
-/// the request did not name checks them itself (decision 0076).
+/// A gate only removes entries from a request and appends their errors to the response. It never removes anything from
+/// a response, and never matches response entries to request entries. A handler that can return resources that the
+/// request did not list checks them itself (decision 0076).
 struct AuthorizationGate: Sendable {
     /// Authorizes a request. Returns the scope for the handler, or nil if the gate has already responded.
     let authorize: @Sendable (RequestScope, RequestAuthorizer) throws(DecodeError) -> RequestScope?

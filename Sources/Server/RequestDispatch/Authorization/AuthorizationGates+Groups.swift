@@ -58,9 +58,8 @@ extension AuthorizationGate {
         .offsetFetch: .checking(OffsetFetchRequest.self, authorizeOffsetFetch),
     ]
 
-    /// Returns a authorization gate that requires `operation` on the request's group and reports a denial in the
-    /// top-level error
-    /// code.
+    /// Returns an authorization gate that requires `operation` on the request's group and reports a denial in the
+    /// top-level error code.
     static func group<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AclOperation, _ groupID: FieldPath<Request, Identifier>,
         _ code: FieldPath<Request.Response, ErrorCode>

@@ -13,7 +13,8 @@ public final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 16 << 20
-    /// A new reserve takes the free space divided by this number, so that it stays small on a small disk.
+    /// The divisor that limits the size of a new disk reserve to a fraction of the free space, so that the reserve
+    /// stays small on a small disk.
     static let freeSpaceDivisor: Int64 = 16
 
     public let size: Int64
@@ -41,7 +42,7 @@ public final class DiskReserve: Sendable {
 
     private static func path(in directory: String) -> String { "\(directory)/\(name)" }
 
-    /// Returns the size in bytes of the reserve that a previous run left in `directory`, or nil if there is none.
+    /// Returns the size in bytes of the reserve that a previous process left in `directory`, or nil if there is none.
     public static func size(
         in directory: String, on fileSystem: any FileSystem
     ) throws(FileError) -> Int64? {
@@ -54,7 +55,8 @@ public final class DiskReserve: Sendable {
 
     public var isHeld: Bool { held.load(ordering: .acquiring) }
 
-    /// Allocates the reserve unless it is already held. Blocks on disk I/O. Throws `noSpace` if the disk is full.
+    /// Allocates the reserve file unless it is already allocated. Blocks on disk I/O. Throws `noSpace` if the disk is
+    /// full.
     public func allocate() throws(FileError) {
         guard !isHeld else { return }
         let file = try fileSystem.open(path, .create)
@@ -65,7 +67,7 @@ public final class DiskReserve: Sendable {
         held.store(true, ordering: .releasing)
     }
 
-    /// Releases the reserved space. Returns false if it was not held.
+    /// Releases the reserved disk space. Returns false if no space was reserved.
     public func release() throws(FileError) -> Bool {
         guard held.exchange(false, ordering: .acquiringAndReleasing) else { return false }
         releasing()

@@ -2,8 +2,8 @@ public import LogStorage
 public import Ports
 
 extension Flusher {
-    /// Syncs the files of `tickets` and then their parent directories. Calls `completion` on `loop` with the first
-    /// error.
+    /// Syncs the files listed in the flush requests `tickets` and then their parent directories. Calls `completion` on
+    /// `loop` with the first error.
     public func sync(
         _ tickets: [FlushRequest], on loop: any EventLoop,
         completion: @escaping @Sendable (FileError?) -> Void

@@ -3,8 +3,8 @@ internal import Synchronization
 /// The memory budget that a node's compactions share for their offset maps (`log.cleaner.dedupe.buffer.size`). Each
 /// compaction reserves a share when it starts and returns it when it ends.
 public final class CleanerMemoryPool: Sendable {
-    /// The smallest share, in bytes, for a compaction that needs more. A smaller map would require too many passes over
-    /// the log.
+    /// The minimum offset map size in bytes that a compaction receives, unless it requests less. A smaller map would
+    /// require too many passes over the log.
     static let shareMin = 1 << 20
 
     private let reserved = Mutex(0)

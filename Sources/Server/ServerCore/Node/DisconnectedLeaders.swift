@@ -1,7 +1,8 @@
 public import Model
 private import Synchronization
 
-/// The leaders whose replication connections to this broker were closed a moment ago. Any loop may use it.
+/// The partition leaders that recently closed their replication connection with this broker. Safe to use from any event
+/// loop.
 ///
 /// A closed connection usually means that the leader's process has exited and that the controller is about to elect a
 /// new leader. An entry expires after `electionTimeout`, because the controller may not agree.

@@ -10,13 +10,14 @@ public struct FetchSettings: Sendable {
     public let socketTimeout: Duration
     /// The socket receive buffer size of a replica fetcher, or -1 for the OS default.
     public let receiveBufferBytes: Int
-    /// The byte limits of a follower's fetch, per partition and per response.
+    /// The maximum number of bytes that a follower fetches per partition. `responseMaxBytes` is the limit per response.
     public let partitionMaxBytes: Int32
     public let responseMaxBytes: Int32
-    /// The longest time that a session skips idle partitions: a sixth of `replica.lag.time.max.ms`. The leader
-    /// refreshes a follower's last caught-up time only when a fetch reads the partition.
+    /// The longest time that a fetch session skips its idle partitions: a sixth of `replica.lag.time.max.ms`. The limit
+    /// exists because the leader updates a follower's last caught-up time only when a fetch reads the partition.
     public let idleMax: Duration
-    /// This broker's rack, and whether consumers are redirected to replicas in their own rack (KIP-392).
+    /// This broker's rack. If `usesRackAwareReplicas` is true, consumers are redirected to replicas in their own rack
+    /// (KIP-392).
     public let rack: Identifier?
     public let usesRackAwareReplicas: Bool
 

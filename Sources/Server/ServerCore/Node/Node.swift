@@ -23,7 +23,8 @@ public final class Node: Sendable {
     /// The maximum number of fetch sessions across all event loops.
     public let fetchSessionSlots: Int
     public let shareSessions: SynchronizedShareSessions
-    /// The connection counts and limits for clients, and for nodes that use the same listener.
+    /// The limiter for the number of connections. It counts clients, and other nodes that share a listener with
+    /// clients.
     public let connections: ConnectionLimiter
     /// The limit of open file descriptors at startup.
     public let descriptorLimit: Int
@@ -43,7 +44,8 @@ public final class Node: Sendable {
     /// A lock that a background thread holds while it decompresses a large batch, so that only one such batch is in
     /// memory at a time.
     public let largeDecompression = Mutex(())
-    /// The replication throttles for sending as a leader and for fetching as a follower.
+    /// The replication quota for data that this broker sends as a leader. `followerQuota` limits what it fetches as a
+    /// follower.
     public let leaderQuota = ReplicationQuota()
     public let followerQuota = ReplicationQuota()
     /// The clients' usage of their quotas.
@@ -63,7 +65,7 @@ public final class Node: Sendable {
     private let loading = Atomic<Int>(0)
     private let rawState = Atomic<Int>(BrokerState.starting.rawValue)
 
-    /// The broker's state as Kafka numbers it in `BrokerState`.
+    /// The broker's lifecycle state, with the same numeric values as Kafka's `BrokerState`.
     public enum BrokerState: Int, Sendable {
         case notRunning = 0
         case starting = 1
@@ -122,8 +124,8 @@ public final class Node: Sendable {
         set { rawState.store(newValue.rawValue, ordering: .releasing) }
     }
 
-    /// True if the node can serve requests. A broker opens, and accepts clients, once it has replayed its own
-    /// registration. A controller-only node is open while the quorum has a leader.
+    /// True if the node can serve requests. A broker can once it has replayed its own registration. A controller-only
+    /// node can while the quorum has a leader.
     public var isOpen: Bool {
         get { open.load(ordering: .acquiring) }
         set { open.store(newValue, ordering: .releasing) }
@@ -192,8 +194,9 @@ public final class SharedLeaseExpiry: Sendable {
         renewalDeadline.store(lease.renewalDeadline.nanoseconds, ordering: .releasing)
     }
 
-    /// True if the lease is held, or if the controller responds slowly and its next response is not overdue. This
-    /// grants nothing; it distinguishes a slow controller from a lost one.
+    /// Returns true if the broker's lease is valid, or if a renewal from a slow controller is not overdue yet. The
+    /// result only distinguishes a slow controller from an unreachable one, and does not permit the broker to act as a
+    /// leader.
     public func isRenewing(at now: Instant) -> Bool {
         isHeld(at: now) || now.nanoseconds < renewalDeadline.load(ordering: .acquiring)
     }

@@ -7,7 +7,7 @@ public import WireMessages
 /// different builds, so requests use only versions that the peer has advertised.
 public struct PeerAPIVersions: Hashable, Sendable {
     private var offered: [ApiKey: ClosedRange<Int16>] = [:]
-    /// Nil if the peer does not report its identity.
+    /// The cluster and node identity that the peer reported, or nil if it reported none.
     let identity: NodeIdentity?
 
     init(_ response: ApiVersionsResponse) {

@@ -3,8 +3,8 @@ internal import Model
 /// The timeouts of the connections to one peer, which double after each expiry so that a slow peer is eventually
 /// reached. A response within the original timeout resets them.
 public struct PeerBackoff: Equatable, Sendable {
-    /// How long the peer's kernel may leave data or keep-alive probes unacknowledged. Closing the connection then
-    /// avoids waiting for ever rarer retransmissions after a partition heals.
+    /// How long the peer's kernel may leave data or keep-alive probes unacknowledged. The connection is then closed, so
+    /// that recovery from a network partition does not wait for TCP's retransmission backoff.
     static let silenceLimit = Duration.seconds(5)
     /// The upper bound for a timeout that is doubled after each expiry.
     static let timeoutMax = Duration.seconds(60)

@@ -66,7 +66,7 @@ public final class PeerConnection {
     private var secondAttempt: (connection: any Connection, began: Instant, correlationID: Int32)?
     /// When the latest complete frame arrived.
     private var lastFrameAt = Instant.zero
-    /// When the ApiVersions request was sent, and how long the response took.
+    /// The time at which the connection's ApiVersions request was sent, used to measure `roundTripTime`.
     private var handshakeSentAt = Instant.zero
     private var roundTripTime = Duration.zero
     private var waiting: [PeerRequest] = []
@@ -225,8 +225,9 @@ public final class PeerConnection {
         max(lastFrameAt, current?.lastReceiveTime() ?? .zero)
     }
 
-    /// Returns the earliest time for a response to the oldest request in flight, which is one round trip after it was
-    /// sent, and when bytes last arrived after it was sent. Returns nil if no request was sent.
+    /// Returns the progress of the oldest request in flight, or nil if no request is in flight. `expectedAt` is one
+    /// round trip after the request was sent. `receivedAt` is the last time that bytes arrived since it was sent, if
+    /// any did.
     public func progress() -> (expectedAt: Instant, receivedAt: Instant?)? {
         guard let request = waiting.first, request.sentVersion != nil else { return nil }
         let receivedAt = lastReceiveTime()
@@ -270,7 +271,8 @@ public final class PeerConnection {
         }
     }
 
-    /// Continues the setup on the second attempt, which received a response before the first.
+    /// Continues the connection setup on the second, parallel connection attempt, which received a response before the
+    /// first.
     private func adoptSecondAttempt() {
         guard let attempt = secondAttempt else { return }
         secondAttempt = nil

@@ -11,11 +11,11 @@ public enum PeerError: Error, Equatable {
     case timedOut
     case undecodable(DecodeError)
     case unencodable(EncodeError)
-    /// The other node offers none of the versions that this one can use.
+    /// The peer supports none of the API versions that this node can send.
     case unsupportedVersion(ApiKey)
     /// SASL authentication with the other node failed.
     case authenticationFailed(ClientAuthenticationError)
-    /// The address leads to another node or cluster than the expected one.
+    /// The peer at the address has a different node ID or cluster ID than expected.
     case wrongPeer(NodeIdentity.Mismatch)
     /// `inFlightMax` requests are already queued or in flight.
     case tooManyRequests

@@ -1,6 +1,6 @@
 public import Model
 
-/// Substitutes for error codes that an API supports only from version `first`.
+/// Replaces error codes that older API versions do not support with codes that those versions understand.
 extension ErrorCode {
     /// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for versions before `first` (KIP-588).
     public func downgradingProducerFenced(before first: Int16, in version: Int16) -> ErrorCode {

@@ -25,7 +25,7 @@ public final class TimeSliceScheduler {
     /// Whether the event loop's current time slice is used up.
     public var isSliceOver: Bool { isSliceOver(at: loop.clock) }
 
-    /// Whether the current slice is used up at `clock`, which the caller has just read.
+    /// Returns true if the current time slice is used up at the time `clock`.
     public func isSliceOver(at clock: Instant) -> Bool {
         clock.nanoseconds - loop.now.nanoseconds >= Self.sliceNanoseconds
             && clock.nanoseconds - sliceStart >= Self.sliceNanoseconds

@@ -2,7 +2,7 @@ internal import Model
 
 /// The bit fields of authorized operations in responses (KIP-430). Bit n stands for the ACL operation with code n.
 enum AuthorizedOperations {
-    /// The bit field of all topic operations. Like `cluster` and `group`, it applies if no authorizer is configured.
+    /// The bit field that contains every topic operation. Responses report it if no authorizer is configured.
     static let topic = bits(topicOperations)
     static let cluster = bits(clusterOperations)
     static let group = bits(groupOperations)

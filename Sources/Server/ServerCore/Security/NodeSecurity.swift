@@ -157,7 +157,7 @@ public struct PeerSecurity: Sendable {
     /// The SASL login, or nil if the listener does not use SASL.
     let login: SASLClientConfig?
     private let log: Log?
-    /// The identity that the peer must report. Nil matches any value.
+    /// The cluster ID that the peer must report, or nil to accept any. The same applies to `nodeID`.
     private let clusterID: String?
     private var nodeID: BrokerID?
 

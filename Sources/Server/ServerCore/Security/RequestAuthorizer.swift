@@ -70,12 +70,12 @@ public struct RequestAuthorizer: Sendable {
 /// Authorization checks for handlers that list resources. A handler skips an unauthorized resource before it can affect
 /// a response, a cursor or a count. A nil authorizer means that authorization is disabled.
 extension RequestAuthorizer? {
-    /// Whether the client may describe a resource that it did not name in its request. A denial is not logged.
+    /// Whether the client may describe a resource that it did not list in its request. A denial is not logged.
     public func canSee(_ kind: AclResourceType, _ name: Identifier) -> Bool {
         self?.isAllowed(.describe, kind, name) ?? true
     }
 
-    /// Whether the client may describe a topic that it named. A denial is logged.
+    /// Whether the client may describe a topic that it listed in its request. A denial is logged.
     public func mayDescribe(topic name: Identifier) -> Bool {
         self?.authorize(.describe, .topic, name) ?? true
     }

@@ -50,8 +50,8 @@ public enum AlterPartitionOutcome: Equatable, Sendable {
     case state(ReplicaAssignmentState)
     /// The controller definitely rejected the change. The previous ISR remains valid.
     case rejected
-    /// The controller has a newer partition state, which may include the change. The leader takes both ISRs into
-    /// account until that state arrives in the metadata.
+    /// The controller has a newer partition epoch, which may include the ISR change. The leader takes both the old and
+    /// the proposed ISR into account until the metadata update arrives.
     case superseded
     /// The controller did not process the change. The broker retries it.
     case retriable

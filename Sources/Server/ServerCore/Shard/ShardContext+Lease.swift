@@ -2,9 +2,9 @@ internal import Model
 internal import Ports
 internal import Replication
 
-/// Waits for the broker's `LeadershipLease`. The lease expires briefly when the machine or the quorum's disks stall,
-/// and during a controller failover. Requests wait a short time instead of failing, because clients would report the
-/// error to the application or write their records again.
+/// Lets requests wait for the broker's `LeadershipLease`. The lease expires briefly when the machine or the quorum's
+/// disks stall, and during a controller failover. Requests wait a short time instead of failing, because clients would
+/// report the error to the application or write their records again.
 extension ShardContext {
     private static let leaseWaitMax = Duration.seconds(1)
     private static let leasePollInterval = Duration.milliseconds(20)

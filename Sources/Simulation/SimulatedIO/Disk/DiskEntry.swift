@@ -21,7 +21,7 @@ package final class DiskFile {
     var lastWritten = Timestamp(0)
     /// The number of modifications to the file that are durable.
     private var changesDurable = 0
-    /// The lowest offsets at which the visible and the durable content changed since the checker last read them.
+    /// The lowest file offset at which the visible content has changed since the invariant checker last read it.
     private var dirtyFrom = 0
     private var durablyDirtyFrom = 0
 
@@ -71,7 +71,8 @@ package final class DiskFile {
 
     // MARK: Change tracking
 
-    /// Returns the lowest offset modified since the previous call, or `Int.max` if none was. Supports one reader only.
+    /// Returns the lowest file offset modified since the previous call, or `Int.max` if none was. Supports one reader
+    /// only.
     package func takeDirtyOffset() -> Int {
         defer { dirtyFrom = .max }
         return dirtyFrom
@@ -169,7 +170,7 @@ package final class DiskDirectory {
     let number: UInt64
     private(set) var entries: [String: DiskEntry] = [:]
     package private(set) var durable: [String: DiskEntry] = [:]
-    /// The log segment files among `entries` and among `durable`, respectively.
+    /// The index of the log segment files among the directory's visible entries.
     package private(set) var segments = SegmentFileIndex()
     package private(set) var durableSegments = SegmentFileIndex()
 
@@ -216,7 +217,7 @@ struct DirectoryEntryChange {
         let name: String
     }
 
-    /// The name to remove, provided that it still refers to `entry`.
+    /// The directory entry name that this change removes, provided that the name still refers to `entry`.
     var removed: Name?
     /// The directory entry name that this change adds, if any.
     var added: Name?

@@ -10,7 +10,7 @@ public struct FileReplacementFault: Equatable, Sendable {
     }
 
     let step: Step
-    /// The name suffix of the affected files.
+    /// The file name suffix that selects the files whose replacement fails.
     let names: String
 
     /// Creates a fault that makes `step` of an atomic file replacement fail.

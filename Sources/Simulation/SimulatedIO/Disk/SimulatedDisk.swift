@@ -47,17 +47,18 @@ public final class SimulatedDisk: @unchecked Sendable {
     public var replacementFault: FileReplacementFault? { didSet { updateFailureFlag() } }
     /// The file descriptor availability reported to the node. Opening a file succeeds regardless of this value.
     public var descriptorSupply = FileDescriptorPressure.ample
-    /// The number of the process's flusher thread that hangs, and the time at which it continues.
+    /// The flusher thread that is blocked by fault injection, and the time at which it resumes.
     private var hanging: (thread: Int, until: Instant) = (0, .zero)
     /// If true, fsync reports success without making anything durable.
     public var ignoresSyncs = false { didSet { updateFailureFlag() } }
-    /// True if the disk has had a fault since the host's current process started. The process may then take it offline.
+    /// True if the disk has had a fault since the host's current process started. The broker is then allowed to take
+    /// the disk offline.
     package private(set) var hasFailed = false
 
     /// The number of disk operations that still complete before the scheduled power loss.
     private var operationsLeft: Int?
     private var onPowerFailure: (() -> Void)?
-    /// The directory tree that survives, captured when the power failed in the middle of an event.
+    /// The directory tree that survives a power loss, captured if the power failed in the middle of a simulation event.
     private var survivingTree: DiskDirectory?
 
     public init(time: VirtualTime, seed: UInt64) {
@@ -84,7 +85,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         ignoresSyncs = false
     }
 
-    /// Blocks all fsyncs for `length`.
+    /// Blocks all fsyncs for the duration `length`.
     public func stall(for length: Duration) {
         stalledUntil = time.now + length
         updateFailureFlag()
@@ -109,7 +110,8 @@ public final class SimulatedDisk: @unchecked Sendable {
         if !isHealthy || isHanging { hasFailed = true }
     }
 
-    /// Resets `hasFailed` for a new process on the host. It stays true if the process could find earlier corruption.
+    /// Resets `hasFailed` when a new process starts on the host. The flag stays true if a file on this disk was ever
+    /// corrupted.
     package func processStarts() {
         hasFailed = corruptionCount > 0
         updateFailureFlag()

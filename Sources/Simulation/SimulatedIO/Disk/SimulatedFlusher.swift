@@ -61,7 +61,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         time.schedule(after: disk.randomSyncLatency()) { self.finish(turn, marked) }
     }
 
-    /// The files of one request, each with its state at the start of the fsync.
+    /// The files of one flush request, each with a snapshot of its content at the start of the fsync.
     private typealias FileSyncSnapshots = [(file: SimulatedFile, mark: DiskFile.SyncSnapshot)]
 
     private func finish(_ turn: FlushQueue.SyncBatch, _ marked: [FileSyncSnapshots]) {

@@ -41,7 +41,7 @@ package final class SimulatedConnection: Connection, ProcessSocket, @unchecked S
     /// The period in which the peer receives a steady stream of bytes over a link with limited bandwidth.
     var throttledTransfer = Instant.zero..<Instant.zero
     private var suppressesCloseNotification = false
-    /// The number of packet arrivals blocked by a cut link.
+    /// The number of packets that cannot be delivered because the network link is cut.
     private var blockedPacketCount = 0
 
     // Incoming.

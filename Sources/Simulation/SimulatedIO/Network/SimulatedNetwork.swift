@@ -21,7 +21,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public struct LinkQuality: Sendable {
         /// The latency added to each packet.
         public var extraDelay = Duration.zero
-        /// One packet in this many is lost and retransmitted by the kernel. Zero disables packet loss.
+        /// The packet loss rate, as 1 in N. The simulated kernel retransmits lost packets. Zero disables packet loss.
         public var lossOneIn = 0
         /// The extra delay of each connection attempt, which simulates a slow name server and the TLS handshake.
         public var connectDelay = Duration.zero
@@ -62,7 +62,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
     private var nextPort: UInt16 = 30_000
     /// The range of packet latencies in microseconds. One packet in fifty takes ten times as long.
     public var delay = 30...400
-    /// One connection attempt in this many reaches the listener twice. Zero disables duplication.
+    /// The rate, as 1 in N, at which a connection attempt reaches the listener twice. Zero disables duplication.
     public var duplicateConnectionOneIn = 0
 
     public init(time: VirtualTime) { self.time = time }
@@ -96,7 +96,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         return length
     }
 
-    /// Returns the quality of a degraded link, or nil.
+    /// Returns the latency and packet loss of the link between two hosts, or nil if the link is not degraded.
     func quality(from: String, to: String) -> LinkQuality? {
         qualities.isEmpty ? nil : qualities[Link(from: from, to: to)]
     }

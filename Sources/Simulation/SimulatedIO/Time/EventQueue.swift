@@ -14,7 +14,8 @@ struct EventQueue {
         fileprivate let isNear: Bool
     }
 
-    /// The threshold for the heap of near events. It holds events due within this interval after the last executed one.
+    /// The interval that separates near events from distant ones. An event goes into the heap of near events if it is
+    /// due within this interval after the last executed event.
     private static let nearInterval = Duration.milliseconds(1)
 
     private var near = EventHeap()

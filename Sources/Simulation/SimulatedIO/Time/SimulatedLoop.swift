@@ -28,8 +28,8 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     private var endOfTurn: [LoopTask] = []
     private var isWoken = false
     private var busyUntil = Instant.zero
-    /// A hook that inspects state on the loop after each iteration. It also runs after the iteration in which the
-    /// process ended, because other nodes may have observed what the process did earlier in that iteration.
+    /// A callback that runs after each event loop iteration to inspect the node. It also runs after the iteration in
+    /// which the process ended, because other nodes may have observed what the process did earlier in that iteration.
     package var afterTurn: (() -> Void)?
 
     public init(_ process: SimulatedProcess, number: UInt64) {

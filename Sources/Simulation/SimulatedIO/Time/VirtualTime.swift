@@ -19,7 +19,7 @@ public final class VirtualTime: @unchecked Sendable {
     private var random: PRNG
     /// The loop or flusher that is currently running work.
     private(set) var current: AnyObject?
-    /// The simulated time that the current work has consumed so far.
+    /// The simulated time that the running event loop or flusher task has consumed so far.
     private(set) var lag = Duration.zero
 
     /// The limit on events per virtual second, ten times the rate of a busy second. Exceeding it indicates a busy loop
@@ -77,7 +77,7 @@ public final class VirtualTime: @unchecked Sendable {
         return lag
     }
 
-    /// Simulates blocking the current work for `length`.
+    /// Simulates a blocking call that delays the running task by `length`.
     func spend(_ length: Duration) { if current != nil { lag += length } }
 
     // MARK: Advancing time
@@ -105,7 +105,8 @@ public final class VirtualTime: @unchecked Sendable {
 
     func register(_ process: SimulatedProcess) { processes.append(process) }
 
-    /// Ends all processes and drops all scheduled events. Both form reference cycles that would otherwise leak.
+    /// Ends all simulated processes and drops all scheduled events, to break reference cycles that would otherwise
+    /// leak.
     package func end() {
         isHalted = true
         for process in processes { process.end() }

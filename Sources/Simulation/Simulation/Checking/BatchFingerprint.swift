@@ -8,8 +8,8 @@ struct BatchFingerprint: Hashable {
     let nextOffset: Offset
     let leaderEpoch: LeaderEpoch
     let size: Int
-    /// The batch's own CRC if it is valid, which covers everything that the fields above do not. For a corrupt batch,
-    /// the CRC of all its bytes.
+    /// The batch's CRC. For a valid batch, this is the CRC from its header. For a corrupt batch, it is computed over
+    /// all the batch's bytes.
     let checksum: UInt32
 
     init(_ batch: RecordBatchView) {

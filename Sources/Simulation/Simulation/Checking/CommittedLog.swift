@@ -9,8 +9,8 @@ struct CommittedLog {
     /// The highest log start offset of any replica. Data below it is neither required nor compared.
     var start = Offset.zero
     var end: Offset { max(fingerprints.last?.nextOffset ?? .zero, unseenEnd) }
-    /// The end of the records that the checker never read, because they were committed and deleted in the same event
-    /// loop iteration. never read them.
+    /// The end offset of the records that the invariant checker never read, because they were committed and deleted in
+    /// the same event loop iteration.
     var unseenEnd = Offset.zero
     /// The leader epoch of the last committed batch.
     var lastEpoch: LeaderEpoch? { fingerprints.last?.leaderEpoch }
@@ -18,8 +18,9 @@ struct CommittedLog {
     /// The offset up to which each leader committed, by leader epoch.
     private var ends: [(epoch: LeaderEpoch, end: Offset)] = []
 
-    /// Returns the end offset committed in `epoch` or earlier, which the leader of `epoch` must have. A leader that
-    /// learns of its election late may lack whatever its successors committed, including records from earlier epochs.
+    /// Returns the highest end offset committed in `epoch` or earlier. The leader of `epoch` must have all records
+    /// below it. A leader that learns of its election late may lack records that later leaders committed, even records
+    /// from earlier epochs.
     func end(through epoch: LeaderEpoch) -> Offset {
         ends.lazy.filter { $0.epoch <= epoch }.map(\.end).max() ?? .zero
     }

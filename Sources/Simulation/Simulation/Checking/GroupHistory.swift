@@ -9,16 +9,16 @@ public final class GroupHistory {
     private let report: (Invariant, String) -> Void
     let timeline: Timeline
     private var owners: [TopicPartition: Int] = [:]
-    /// The highest offset whose commit was acknowledged.
+    /// The highest offset of each partition that the group has successfully committed.
     private var committedOffsets: [TopicPartition: Offset] = [:]
-    /// Partitions whose new owner has not read from them yet.
+    /// Newly assigned partitions that their group member has not read from yet.
     private var unreadPartitions: Set<TopicPartition> = []
     private var highestPositions: [TopicPartition: Offset] = [:]
-    /// Members that the coordinator may have expelled without their knowledge.
+    /// Members that the coordinator may have removed from the group without their knowledge.
     private var possiblyExpelled: Set<Int> = []
     /// The number of acknowledged offset commits.
     public private(set) var commitCount = 0
-    /// The total number of partitions assigned to members over the run.
+    /// The total number of partitions assigned to members during the simulation.
     public private(set) var assignmentCount = 0
 
     public init(_ timeline: Timeline, report: @escaping (Invariant, String) -> Void) {
@@ -26,10 +26,10 @@ public final class GroupHistory {
         self.report = report
     }
 
-    /// The number of partitions that have an owner.
+    /// The number of partitions that are assigned to a group member.
     public var ownedCount: Int { owners.count }
 
-    /// The number of partitions that each owner has, in ascending order.
+    /// The number of partitions assigned to each group member, in ascending order.
     public var partitionCountsByOwner: [Int] {
         var counts: [Int: Int] = [:]
         for owner in owners.values { counts[owner, default: 0] += 1 }

@@ -6,7 +6,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A voter casts at most one vote per term, including across restarts and votes for itself. Only votes that another
     /// node received count.
     case oneVotePerTerm
-    /// A voter remembers after a restart every vote that another node received from it.
+    /// After a restart, a voter still has every vote that it cast and that another node received.
     case votesAreRemembered
     /// The term on a voter's disk never decreases, and a stored vote is not lost within its term.
     case termsOnDiskNeverFall
@@ -22,7 +22,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case quorumCommitsItsTerm
     /// A leader appends a voter set only after the previous one is committed, so that their majorities overlap.
     case votersChangeOneByOne
-    /// A node's current voter set is in its log. Truncation also reverts the truncated voter sets (KIP-853).
+    /// The voter set that a node uses is always in its metadata log. Truncating a voter set from the log reverts it
+    /// (KIP-853).
     case votersAreOfTheLog
     /// All metadata logs are byte-identical below their high watermarks.
     case quorumLogsMatch
@@ -37,8 +38,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case partitionStatesAreValid
     /// No fenced broker is in an ISR.
     case fencedAreNotInSync
-    /// The controller never generates a record that its own validation rejects. That validation protects the cluster,
-    /// but it would hide the bug from all other invariants.
+    /// The controller never generates a metadata record that its own validation rejects. That validation protects the
+    /// cluster, but it would hide the bug from all other invariants.
     case decisionsAreSound
 
     // Partition invariants, checked on each replica and its disk after every iteration of its loop.
@@ -59,8 +60,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case logStartRespectsRetention
     /// A reassignment completes only when its new replicas are in the ISR. Until then the old replicas are needed.
     case addedReplicasAreInSync
-    /// A broker does not recreate a replica while one of its log directories holds the log, because an offline disk may
-    /// come back with all its data (KIP-858).
+    /// A broker never recreates a replica whose log still exists in one of its log directories, because an offline disk
+    /// may come back with all its data (KIP-858).
     case replicasKeepTheirLogs
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
@@ -105,10 +106,11 @@ public enum Invariant: String, CaseIterable, Sendable {
     case readsAreConsistent
 
     // Consumer group invariants, checked from the members' view.
-    /// No partition has two owners at the same time, and only its owner reads it.
+    /// No partition is assigned to two members of a consumer group at the same time, and only the assigned member reads
+    /// it.
     case partitionOwnershipIsExclusive
-    /// A new owner resumes from the group's committed offset. It never starts before an acknowledged commit and never
-    /// skips records.
+    /// A partition's newly assigned consumer resumes from the group's committed offset. It never starts before an
+    /// acknowledged commit and never skips records.
     case groupCommitsAreKept
     /// Within a bounded time after the last fault, all partitions are assigned and all records are consumed.
     case groupSettles
@@ -125,7 +127,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     case acknowledgedIsNotRedelivered
     /// A record that one member has acquired is not delivered to another until the acquisition lock expires.
     case acquisitionsAreExclusive
-    /// A record's delivery count increases within a leader epoch and never exceeds the limit.
+    /// A record's delivery count increases within a leader epoch and never exceeds the delivery count limit.
     case deliveriesAreCounted
     /// A share partition's start offset never decreases.
     case shareStartsRise
@@ -140,8 +142,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case clusterRecovers
     /// While all disks or all links are slow, the quorum keeps a leader and every partition accepts writes.
     case slowClusterIsAvailable
-    /// Each partition whose leader is cut off from the other nodes, but not from its clients, accepts writes and
-    /// delivers them to consumers again within `IsolatedLeaderCheck.limit`.
+    /// If a leader is isolated from the other nodes but not from its clients, each of its partitions serves producers
+    /// and consumers again within `IsolatedLeaderCheck.limit`.
     case clientsLeaveIsolatedLeaders
     /// No component enters a busy loop.
     case noBusyLoop

@@ -77,7 +77,7 @@ public final class InvariantChecker {
     /// The violations, in the order in which they were detected.
     public var violations: [Violation] { violationLog.list }
 
-    /// The number of terms that had a leader.
+    /// The number of Raft terms in which the metadata quorum had a leader.
     public var leaderCount: Int { quorum.leaders.count }
 
     /// The reason why the cluster is not fully healthy according to its metadata, or nil if it is healthy.
@@ -124,7 +124,7 @@ public final class InvariantChecker {
         metadata.key(of: topicPartition).map { partitions.repairableBatches($0, on: node) } ?? []
     }
 
-    /// Records that a bit of a node's replica was flipped. The node must repair it from other replicas.
+    /// Records a bit flip in a node's replica. The node must repair the corruption from other replicas.
     public func recordCorruption(of topicPartition: TopicPartition, on node: BrokerID) {
         if let key = metadata.key(of: topicPartition) { partitions.recordCorruption(key, on: node) }
     }
@@ -199,7 +199,8 @@ public final class InvariantChecker {
         }
     }
 
-    /// Observes the lease and metadata state of one of a node's loops. `image` is called only if the metadata is new.
+    /// Observes the leader lease and the metadata image of one of a node's event loops. `image` is called only if the
+    /// metadata is new.
     ///
     /// - Returns: True if the node is fenced but still holds a lease. The caller must then pass its replicas to
     ///   `checkLease`.
@@ -209,7 +210,8 @@ public final class InvariantChecker {
         leases.observe(shardStatus, of: node, image: image)
     }
 
-    /// Checks a replica on a loop that still holds a lease although its node is fenced.
+    /// Checks the lease invariant for a replica whose event loop still holds a leader lease although its node is
+    /// fenced.
     public func checkLease(_ status: LocalReplicaStatus, of node: BrokerID) {
         leases.check(status, of: node)
     }
@@ -232,12 +234,14 @@ public final class InvariantChecker {
         return log?.records(in: .zero..<Offset(.max)).map { $0.value?.utf8 ?? "" } ?? []
     }
 
-    /// Returns the partition's key in the topic that has this name now or had it last.
+    /// Returns the `PartitionKey` of a partition that is given by topic name. If no topic has that name now, the last
+    /// topic that had it is used.
     func key(of topicPartition: TopicPartition) -> PartitionKey? {
         metadata.key(of: topicPartition)
     }
 
-    /// Returns the previous leader if it was fenced and replaced but still acts as leader. Otherwise returns nil.
+    /// Returns the partition's stale leader, which was fenced and replaced but still acts as leader. Returns nil if
+    /// there is none.
     func replacedLeader(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
         partitions.replacedLeader(of: key).flatMap { leases.isFenced($0.node) ? $0 : nil }
     }
@@ -273,7 +277,7 @@ public final class InvariantChecker {
 
     // MARK: Client observations
 
-    /// Records the requests and responses between share consumers and partition leaders in `violationLog`.
+    /// Starts recording the traffic between share consumers and partition leaders in the given share group history.
     func observeShareTraffic(for violationLog: ShareGroupHistory) {
         shareObserver = ShareTrafficObserver(violationLog, now: { [timeline] in timeline.now }) {
             [partitions] key in

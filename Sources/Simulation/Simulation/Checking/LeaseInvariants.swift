@@ -2,18 +2,18 @@ internal import Broker
 internal import Metadata
 internal import Model
 
-/// The lease invariant: a leader that was fenced and replaced must not still hold the lease that lets it respond
-/// without its followers.
+/// The checker for the lease invariant: a leader that was fenced and replaced must no longer hold a lease. A lease lets
+/// a leader respond without waiting for its followers.
 final class LeaseInvariants {
     private let violations: ViolationLog
-    /// The newest metadata image observed on any loop.
+    /// The newest metadata image observed on any event loop.
     private var newest = MetadataImage()
-    /// The brokers that are fenced in that image, with their broker epochs.
+    /// The brokers that are fenced in the newest metadata image, with their broker epochs.
     private var fenced: [BrokerID: BrokerEpoch] = [:]
 
     init(_ violations: ViolationLog) { self.violations = violations }
 
-    /// Observes the lease and metadata state of one loop.
+    /// Observes the leader lease and the metadata image of one event loop.
     ///
     /// - Returns: True if the loop holds a lease while its node is fenced.
     func observe(

@@ -7,7 +7,7 @@ internal import Wire
 /// The invariants of the metadata images that nodes have applied. Nodes apply only committed records, so the first
 /// image observed at an offset is the reference for all nodes.
 final class MetadataInvariants {
-    /// The maximum number of images retained for comparison.
+    /// The maximum number of metadata images retained for comparison.
     static let imagesMax = 400
 
     private let violations: ViolationLog
@@ -16,14 +16,14 @@ final class MetadataInvariants {
     private var newest = Offset.none
     private var unhealthyReasonOffset: Offset?
     private var cachedUnhealthyReason: String?
-    /// The newest image observed on any node.
+    /// The newest metadata image observed on any node.
     private var latest = MetadataImage()
     private var states: [PartitionKey: [PartitionEpoch: PartitionImage]] = [:]
     private var keys: [TopicPartition: PartitionKey] = [:]
     private var applied: [BrokerID: Offset] = [:]
-    /// The checker's own image, built by replaying the committed records one at a time.
+    /// The invariant checker's reference metadata image, built by replaying the committed records one at a time.
     private var referenceImage = MetadataImage()
-    /// Called with the partition's key and name for each partition state that was not seen before.
+    /// Called for each newly observed version of a partition's metadata, with the partition's key and name.
     var changed: (PartitionKey, TopicPartition, PartitionImage) -> Void = { _, _, _ in }
 
     /// Called for each topic whose deletion was committed.
@@ -61,7 +61,8 @@ final class MetadataInvariants {
         }
     }
 
-    /// Records the partition states that `change` produced, and returns the partitions whose state is new.
+    /// Stores the partition metadata that `change` produced, and returns the partitions whose metadata was not seen
+    /// before.
     private func replayed(_ change: MetadataChange) -> [PartitionKey] {
         if case .topicDeleted(let topic) = change { deleted(topic.id) }
         let keys: [PartitionKey] =
@@ -112,7 +113,7 @@ final class MetadataInvariants {
         }
     }
 
-    /// Validates and records a partition state. Returns true if the state is new.
+    /// Validates and stores one version of a partition's metadata. Returns true if that version was not seen before.
     private func recordState(
         _ partition: PartitionImage, of key: PartitionKey, _ name: TopicPartition,
         from source: String
@@ -189,7 +190,7 @@ final class MetadataInvariants {
         return found
     }
 
-    /// Returns the partition state that the controller committed at `epoch`.
+    /// Returns the partition metadata that the controller committed at partition epoch `epoch`.
     func state(of key: PartitionKey, at epoch: PartitionEpoch) -> PartitionImage? {
         states[key]?[epoch]
     }

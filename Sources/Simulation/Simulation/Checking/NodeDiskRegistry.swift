@@ -72,8 +72,8 @@ final class NodeDiskRegistry {
     /// Returns a counter that changes whenever the durable directory entries on the node's disk may have changed.
     func durableNamesVersion(of node: BrokerID) -> Int { disks[node]?.durableNamesVersion ?? 0 }
 
-    /// Returns the file that would have `name` in the directory `path` after a power loss. Returns nil if there is none
-    /// or if the disk ignores fsync.
+    /// Returns the durable version of the file `name` in the directory `path`, as it would be found after a power loss.
+    /// Returns nil if there is none or if the disk ignores fsync.
     func durableFile(_ name: String, of node: BrokerID, in path: String) -> DiskFile? {
         guard !nodesIgnoringFsync.contains(node), let directory = disks[node]?.directory(at: path)
         else {
@@ -90,7 +90,8 @@ final class NodeDiskRegistry {
         log(of: node, in: location(of: partition, of: node, on: disks[node]).path, depth)
     }
 
-    /// The log in the directory where the node last had the replica, without a fallback to other directories.
+    /// Returns the partition's log from the log directory in which the node's replica was last observed. Other log
+    /// directories are not searched.
     func currentLog(of node: BrokerID, _ partition: TopicPartition) -> OnDiskLogView? {
         locations[ReplicaName(node: node, partition: partition)].flatMap {
             log(of: node, in: $0.path, .visible)

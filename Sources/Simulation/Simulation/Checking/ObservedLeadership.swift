@@ -1,6 +1,7 @@
 internal import Model
 
-/// A leader epoch observed on a node. From then on, the node's epoch for the partition is at least this one.
+/// A partition's leader and leader epoch, as observed by the invariant checker. The node's leader epoch for the
+/// partition never falls below this one afterwards.
 public struct ObservedLeadership: Sendable {
     let topicPartition: TopicPartition
     let node: BrokerID

@@ -19,7 +19,7 @@ final class OnDiskLogView {
         let base: Offset
         let file: DiskFile
         var fingerprints: [BatchFingerprint] = []
-        /// The end position of each batch in the file.
+        /// The byte position at which each batch ends in the segment file.
         var ends: [Int] = []
 
         /// The offset after the last batch, or the base offset if the segment is empty.
@@ -224,7 +224,7 @@ final class OnDiskLogView {
 public struct ClosedSegmentBatch: Sendable {
     /// The path of the segment file.
     public let path: String
-    /// The batch's byte range in that file.
+    /// The batch's byte range in the segment file.
     public let bytes: Range<Int>
     public let offsets: Range<Offset>
 }

@@ -2,7 +2,7 @@ internal import Broker
 internal import Metadata
 internal import Model
 
-/// The checker's state for one partition.
+/// The data that the invariant checker tracks for one partition.
 final class PartitionCheckState {
     /// The last observed state of a replica, used to skip the checks when nothing has changed.
     struct ReplicaObservation: Equatable {
@@ -41,7 +41,7 @@ final class PartitionCheckState {
     var committed = CommittedLog()
     var tenures: [LeaderEpoch: LeaderTenure] = [:]
     var observations: [InvariantChecker.Incarnation: ReplicaObservation] = [:]
-    /// The partition state that the controller committed most recently.
+    /// The partition metadata that the controller committed most recently.
     var newest: PartitionImage?
     /// Nodes that lost durable data and that the controller has not yet removed from the ISR and ELR.
     var exempted: Set<BrokerID> = []
@@ -52,7 +52,7 @@ final class PartitionCheckState {
     var lastDirectories: [BrokerID: String] = [:]
     /// Nodes that were removed from the replica set at some point. Their earlier logs are irrelevant.
     var removedReplicas: Set<BrokerID> = []
-    /// Nodes whose replica has a flipped bit that is not yet repaired.
+    /// Nodes whose replica was corrupted by a bit flip and is not yet repaired.
     var corruptReplicas: Set<BrokerID> = []
     /// True if records are acknowledged without an fsync, so committed records may be lost.
     var isVolatile = false

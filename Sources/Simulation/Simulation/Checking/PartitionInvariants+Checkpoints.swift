@@ -47,11 +47,12 @@ extension PartitionInvariants {
         )
     }
 
-    /// The share coordinator deletes the records of this topic after it has rewritten them, independently of retention.
+    /// The name of the share coordinator's internal topic. It is exempt from the retention check, because the
+    /// coordinator deletes its records after rewriting them.
     private static let shareStateTopic: Identifier = "__share_group_state"
 
-    /// Checks that a log start offset higher than any observed before is justified. Other replicas may then advance to
-    /// it too.
+    /// Checks that retention or a deletion request allows a partition's new highest log start offset. Other replicas
+    /// may then advance to that offset too.
     func checkStart(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
@@ -80,7 +81,7 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
-    /// Checks that a replica that leaves the adding set of a reassignment is either in the ISR or being removed.
+    /// Checks that a replica leaves a reassignment's adding replicas only if it is in the ISR or is being removed.
     func checkAddedReplicas(
         from before: PartitionImage, to state: PartitionImage, _ track: PartitionCheckState
     ) {
@@ -95,8 +96,8 @@ extension PartitionInvariants {
                 + "\(state.isr.map(\.rawValue))")
     }
 
-    /// Checks that a replica did not leave a longer log behind in its previous log directory. Called when the replica
-    /// is first observed after a restart or has moved.
+    /// Checks that a replica's previous log directory does not contain a longer log than its current one. Called when
+    /// the replica has moved or is first observed after a restart.
     func checkPreviousDirectory(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState

@@ -33,7 +33,8 @@ final class PartitionInvariants {
         return (tenure.value.incarnation.node, tenure.key)
     }
 
-    /// Returns the previous leader if the controller has replaced it but it still acts as leader.
+    /// Returns the partition's stale leader, which the controller has replaced but which still acts as leader. Returns
+    /// nil if there is none.
     func replacedLeader(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
         guard let track = partitionStates[key], let newest = track.newest else { return nil }
         let former = track.tenures.filter { $0.key < newest.leaderEpoch }

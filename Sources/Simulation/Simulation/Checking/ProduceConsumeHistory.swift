@@ -2,7 +2,8 @@ public import Model
 
 /// The history of the records produced to and consumed from one topic. It checks the client-visible invariants.
 public final class ProduceConsumeHistory {
-    /// The value of a workload record: its producer, its partition and its index among that producer's records there.
+    /// The value of a workload record: its producer, its partition and its index among that producer's records for the
+    /// partition.
     public struct Value: Hashable, Sendable, CustomStringConvertible {
         public let producer: Int
         public let partition: Int32
@@ -66,10 +67,10 @@ public final class ProduceConsumeHistory {
     private var lastRead: [TopicPartition: Offset] = [:]
     private(set) var acknowledgedTotal = 0
     public private(set) var failedCount = 0
-    /// The time of the most recent acknowledgement.
+    /// The time at which a produced record was last acknowledged.
     public private(set) var lastAcknowledgement = Instant.zero
     private var lastAcknowledgements: [TopicPartition: Instant] = [:]
-    /// The longest time between two acknowledgements of the same partition.
+    /// The longest time between two consecutive produce acknowledgements for the same partition.
     public private(set) var longestGap = Duration.zero
 
     public init(

@@ -25,12 +25,12 @@ final class QuorumInvariants {
     /// Called when a leader has appended a voter set that is not yet committed.
     var onVoterSetAppended: (BrokerID) -> Void = { _ in }
     private var observedStates: [InvariantChecker.Incarnation: ObservedState] = [:]
-    /// The log offset of the voter set that each incarnation currently uses.
+    /// For each node process, the log offset of the voter set that it currently uses.
     private var voterSets: [InvariantChecker.Incarnation: Offset] = [:]
     /// For each superseded leader, the period for which it has been running without a pause.
     private var replaced: [InvariantChecker.Incarnation: RunningPeriod] = [:]
 
-    /// The largest timeout extension of each leader since it was elected.
+    /// The largest amount by which each quorum leader has extended its timeouts since it was elected.
     private var timeoutExtensions: [InvariantChecker.Incarnation: Duration] = [:]
 
     private struct RunningPeriod {
@@ -195,9 +195,9 @@ final class QuorumInvariants {
                 + "\(holders[0].map { "\($0)" }) of the voters \(sets[0].map { "\($0)" })")
     }
 
-    /// Returns the voters that durably hold `range`. A voter whose disk was replaced after it replicated the range
-    /// counts, because a quorum tolerates the loss of a minority of disks. A copy under a different directory id does
-    /// not count.
+    /// Returns the voters that have the offsets in `range` durably on disk. A voter whose disk was replaced after it
+    /// replicated the range counts, because a quorum tolerates the loss of a minority of disks. A copy under a
+    /// different directory id does not count.
     private func holders(of range: Range<Offset>, among voters: [ReplicaKey]) -> [ReplicaKey] {
         voters.filter { voter in
             let log =

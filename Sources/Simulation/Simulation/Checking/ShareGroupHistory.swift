@@ -17,7 +17,7 @@ public final class ShareGroupHistory {
         }
     }
 
-    /// A member's request, with the time at which the leader received it.
+    /// A share group member's request, with the time at which the leader received it.
     public struct ObservedRequest: Hashable, Sendable {
         let member: Identifier
         let connection: UInt64
@@ -48,13 +48,14 @@ public final class ShareGroupHistory {
     }
 
     private struct Entry {
-        /// The request that most recently acquired the record.
+        /// The ShareFetch request that most recently acquired the record.
         var request: ObservedRequest
         /// The leader that delivered the record, or nil if leadership may have changed during the request.
         var tenure: LeaderTenure?
         var respondedAt: Instant
         var deliveries: Int16
-        /// True until the member acknowledges the record or its session or connection ends.
+        /// True while the member has the record acquired: until it acknowledges the record, or its share session or
+        /// connection ends.
         var isHeld = true
         /// True if a member sent a terminal acknowledgement, whether or not it succeeded.
         var hasTerminalAcknowledgement = false
@@ -189,7 +190,8 @@ public final class ShareGroupHistory {
         }
     }
 
-    /// Releases a member's records, because a leader received a request that opens or closes its share session.
+    /// Releases the records that a member has acquired, because a leader received a request that opens or closes its
+    /// share session.
     public func sessionEnded(of member: Identifier) { free { $0.member == member } }
 
     public func connectionEnded(_ connection: UInt64) { free { $0.connection == connection } }

@@ -1,8 +1,8 @@
 internal import Model
 public import SimulatedIO
 
-/// A ring buffer of recent events as text, printed when a seed fails. A run that only needs to detect failure disables
-/// recording, because the seed can be replayed.
+/// A ring buffer of text lines that describe recent simulation events. It is printed when a seed fails. Recording can
+/// be disabled for speed, because a failing seed can be replayed.
 public final class Timeline: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

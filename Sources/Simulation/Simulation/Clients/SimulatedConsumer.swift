@@ -60,7 +60,7 @@ public final class SimulatedConsumer: @unchecked Sendable {
         }
     }
 
-    /// Returns whether the consumer has passed every acknowledged record that `history` requires to be retained.
+    /// Returns whether the consumer has read past every acknowledged record in `history` that must not be lost.
     public func hasReached(_ history: ProduceConsumeHistory) -> Bool {
         topicPartitions.allSatisfy { topicPartition in
             // Retention may have deleted the remaining records, in which case the position skips past them.

@@ -95,8 +95,8 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
         }
     }
 
-    /// True for every second member. While a slow member processes records, the client buffers more of them and does
-    /// not revoke any partitions.
+    /// True if this member processes records slowly, as every odd-numbered member does. While it processes records, its
+    /// client buffers more of them and does not revoke any partitions.
     private var isSlow: Bool { number % 2 == 1 }
 
     private func recordsArrived() {

@@ -9,7 +9,7 @@ internal import SimulatedIO
 public final class SimulatedProducer: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The limit on records in flight. A tick sends nothing while the limit is reached.
+    /// The maximum number of records in flight. The producer sends no more while it is at this limit.
     static let inFlightMax = 200
 
     private let host: SimulatedClientHost

@@ -139,7 +139,7 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
         Int.random(in: range, using: &random)
     }
 
-    /// Returns a random processing time, which occasionally exceeds the acquisition lock.
+    /// Returns a random processing time, which occasionally exceeds the acquisition lock duration.
     private func workTime() -> Duration {
         if acceptsEverything { return .milliseconds(1) }
         return randomInt(0...19) == 0

@@ -11,8 +11,8 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
     static let requestTimeout = Duration.seconds(3)
     /// The backoff before a failed request is retried.
     static let retryBackoff = Duration.milliseconds(250)
-    /// The number of subtopologies. The application repartitions and counts, so both subtopologies have one task per
-    /// input partition.
+    /// The number of subtopologies in the simulated Streams application, which repartitions its input and counts it.
+    /// Each subtopology has one task per input partition.
     static let subtopologyCount = 2
 
     let number: Int

@@ -25,7 +25,7 @@ enum BootstrapSnapshots {
         return writer.finish()
     }
 
-    /// The first snapshot of a cluster that keeps its voters in the log (KIP-853).
+    /// Builds the initial metadata snapshot for a dynamic quorum, which stores its voters in the log (KIP-853).
     static func voters(_ voters: [VotersRecord.Voter], now: Timestamp) throws -> SharedBytes {
         var header = SnapshotHeaderRecord()
         header.lastContainedLogTimestamp = now.rawValue

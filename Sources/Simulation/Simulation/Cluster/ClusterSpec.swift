@@ -24,8 +24,8 @@ public struct ClusterSpec: Sendable {
     public var directoryCount = 1
     /// If true, each broker has its own rack and consumers fetch from the replica in their rack (KIP-392).
     public var fetchesFromFollowers = false
-    /// If true, controller listeners have their own event loop, as in a real process. Otherwise they share the data
-    /// loops, which keeps the histories of recorded seeds.
+    /// If true, controller listeners have their own event loop, as in a real process. Otherwise they share the
+    /// data-plane event loops, so that existing regression seeds replay unchanged.
     public var hasControllerListenerLoop = false
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []

@@ -30,11 +30,11 @@ public final class SimulatedNode: @unchecked Sendable {
     private let checker: InvariantChecker
     private let timeline: Timeline
     private var entropy: PRNG
-    /// The number of the current process incarnation, starting at 1.
+    /// The sequence number of the node's current process, starting at 1 and incremented on each restart.
     private(set) var incarnation = 0
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
-    /// The server and loops of each incarnation.
+    /// The server and event loops of each process that has run on this node.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// True while the node serves clients.
     public private(set) var isServing = false

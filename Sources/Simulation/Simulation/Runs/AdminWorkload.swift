@@ -105,9 +105,10 @@ final class AdminWorkload {
         }
     }
 
-    /// Pauses a leader whose records wait for the third of three replicas, and pauses the second replica too. The third
-    /// replica becomes leader and `min.insync.replicas` is lowered. The old leader then learns of both changes together
-    /// (decision 0027).
+    /// Lowers `min.insync.replicas` while a partition leader is paused (decision 0027). One of the two followers is
+    /// killed first, so that the leader has uncommitted records. The leader and the other follower are then paused, and
+    /// the killed follower restarts and becomes leader. On resuming, the old leader learns of the new leader and the
+    /// new minimum together.
     private func lowerMinISRWhileLeaderIsPaused() {
         let workload = drawGuarded()
         let inSync = cluster.checker.inSync(workload.partitions[0]).map {

@@ -19,8 +19,8 @@ public final class ConsumerGroupScenario {
         /// Threads of a Kafka Streams application, which are assigned tasks (KIP-1071).
         case streams
 
-        /// The rebalance protocols that a seed can select. `streams` was added later and is excluded, so existing seeds
-        /// keep their histories.
+        /// The rebalance protocols that a seed can select. `streams` is excluded so that existing seeds replay
+        /// unchanged.
         static let selectableBySeed = allCases.filter { $0 != .streams }
     }
 
@@ -39,7 +39,7 @@ public final class ConsumerGroupScenario {
     private var leavers: [any SimulatedGroupMember] = []
     private var memberCount = 0
     private var faultCount = 0
-    /// When the first broker fault that has not been healed yet began.
+    /// The start time of the current broker outage, or nil if all broker faults are healed.
     private var outageStart: Instant?
 
     /// - Parameters:
@@ -129,7 +129,7 @@ public final class ConsumerGroupScenario {
             history: history)
     }
 
-    /// The first instance id that no current or leaving member uses.
+    /// The first `group.instance.id` that no current or leaving member uses.
     private var freeInstance: Identifier? {
         let taken = Set((members + leavers).compactMap(\.instanceID))
         return (0..<Self.memberMax).map { "i-\($0)" }.first { !taken.contains($0) }

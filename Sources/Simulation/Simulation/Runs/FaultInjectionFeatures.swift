@@ -1,7 +1,7 @@
 internal import Model
 
-/// The optional features and faults of a `FaultInjectionScenario`. Every third seed chooses most of them with a
-/// separate random generator, so adding a feature does not change the histories of the other seeds.
+/// The optional features and faults of a `FaultInjectionScenario`. Most are enabled only in every third seed and are
+/// chosen by a separate random generator, so the other seeds replay unchanged when a feature is added.
 struct FaultInjectionFeatures {
     /// If true, random bits flip on disk and the log scrubber runs continuously.
     private(set) var flipsBits = false

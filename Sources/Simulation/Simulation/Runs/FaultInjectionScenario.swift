@@ -4,7 +4,7 @@ internal import SimulatedIO
 /// The general fault injection simulation for one seed. A cluster under load undergoes faults and admin operations, and
 /// must recover completely after all faults are healed.
 public final class FaultInjectionScenario {
-    /// The cluster size and duration of a run.
+    /// The cluster size and duration of a fault injection simulation.
     public struct Size: Equatable, Sendable {
         /// The number of combined nodes, or nil to let the seed choose the topology.
         public var nodeCount: Int?
@@ -28,11 +28,11 @@ public final class FaultInjectionScenario {
     /// records.
     static let burstMax = 5
 
-    /// The event budget per virtual second, ten times the average of a busy run.
+    /// The maximum number of simulation events per virtual second. It is ten times the average of a busy simulation.
     static let eventsPerSecondMax = 50_000
 
     public let cluster: SimulatedCluster
-    /// The topics with their clients. The first one has the strongest guarantees.
+    /// The workloads, each a topic with its producers and consumers. The first has the strongest delivery guarantees.
     public let workloads: [Workload]
     /// The workload whose topic has `retention.bytes=0`. Nil in most runs.
     private let zeroRetentionWorkload: Workload?
@@ -111,7 +111,7 @@ public final class FaultInjectionScenario {
         cluster.checker.onViolation = { [time = cluster.time] in time.halt() }
     }
 
-    /// Returns the workloads that every run has.
+    /// Returns the workloads that every fault injection simulation includes.
     private static func baseWorkloads(
         on cluster: SimulatedCluster, _ features: FaultInjectionFeatures
     ) -> [Workload] {
@@ -330,7 +330,7 @@ public final class FaultInjectionScenario {
         return !cluster.time.isHalted
     }
 
-    /// True if the node whose disk was replaced was the last ISR member of partitions with no other eligible replica.
+    /// True if a disk replacement destroyed the last in-sync replica of a partition that has no other eligible leader.
     /// The controller then waits for an operator to choose a leader.
     private var needsUncleanElection: Bool {
         faultInjector.replaced.map { cluster.checker.lacksLeader(since: $0) } ?? false

@@ -4,8 +4,8 @@ internal import SimulatedIO
 /// Faults in the small state files that nodes store next to their logs: the recovery point, cleaner, high watermark and
 /// leader epoch checkpoints, and `quorum-state`.
 extension FaultInjector {
-    /// The state of the checkpoint fault. It has its own random generator, so it does not affect the run's other
-    /// choices.
+    /// Tracks the injected fault in which checkpoint writes fail or hang. It has its own random generator, so it does
+    /// not affect the simulation's other random choices.
     struct CheckpointFault {
         var random: PRNG
         /// The time at which the fault ends. The fault occurs at most once per run.

@@ -36,7 +36,7 @@ extension FaultInjector {
         }
     }
 
-    /// In half of the cases, temporarily isolates a quorum leader that has appended a new voter set but not yet
+    /// With 50% probability, temporarily isolates a quorum leader that has appended a new voter set but not yet
     /// replicated it.
     func votersWritten(by id: BrokerID) {
         guard !isOver, cluster.randomInt(0...1) == 0,

@@ -7,10 +7,11 @@ internal import WireMessages
 /// Faults that are timed to coincide with an AlterPartition request that expands an ISR. The request and its response
 /// are in flight for about a millisecond, so random faults would rarely hit them.
 extension FaultInjector {
-    /// The minimum interval between two of these faults, which lets the ISRs recover.
+    /// The minimum interval between two faults that target an ISR expansion, which lets the ISRs recover.
     private static let isrFaultInterval = Duration.milliseconds(1_500)
 
-    /// Called when a client or node sends `bytes` on `connection`. May inject a fault if they expand an ISR.
+    /// Called when a client or node sends `bytes` on `connection`. May inject a fault if they are an AlterPartition
+    /// request that expands an ISR.
     func requestSent(_ bytes: SharedBytes, by connection: SimulatedConnection) {
         guard connection.port == NodeLayout.controllerPort, !isOver,
             cluster.time.now >= nextISRFaultTime,
@@ -25,8 +26,8 @@ extension FaultInjector {
         }
     }
 
-    /// Delays the request and crashes the joining follower, so its broker epoch is stale when the request arrives
-    /// (KIP-903).
+    /// Delays an AlterPartition request and crashes the joining follower, so its broker epoch is stale when the request
+    /// arrives (KIP-903).
     private func delayRequest(
         of leader: SimulatedNode, on connection: SimulatedConnection, about joiner: SimulatedNode
     ) {
@@ -48,8 +49,9 @@ extension FaultInjector {
         }
     }
 
-    /// Drops the response and delays the leader's metadata, while the joining follower immediately starts to lag. The
-    /// leader must count the follower as an ISR member without knowing that the controller added it (KIP-497).
+    /// Drops the AlterPartition response and delays the leader's metadata, while the joining follower immediately
+    /// starts to lag. The leader must count the follower as an ISR member without knowing that the controller added it
+    /// (KIP-497).
     private func dropResponse(
         to leader: SimulatedNode, on connection: SimulatedConnection, about joiner: SimulatedNode
     ) {
@@ -67,8 +69,8 @@ extension FaultInjector {
         }
     }
 
-    /// Runs `injectFault` after a short delay, because the request is sent in the middle of a node's event loop
-    /// iteration.
+    /// Runs `injectFault` after a short delay, because the AlterPartition request is sent in the middle of a node's
+    /// event loop iteration.
     private func scheduleFault(_ injectFault: @escaping () -> Void) {
         cluster.time.schedule(after: cluster.time.microseconds(1...2_000)) { [weak self] in
             if self?.isOver == false { injectFault() }

@@ -20,24 +20,25 @@ final class FaultInjector {
     /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
     private var nodesNeedingRestart: Set<BrokerID> = []
 
-    /// Returns whether a voter's disk may be replaced now. The lost voter must be a minority of the current voter set.
+    /// Returns whether a voter's disk may be replaced now. The other voters must still form a majority of the current
+    /// voter set.
     var mayReplaceVoterDisk: () -> Bool = { true }
 
     /// Called when the quorum leader is isolated with a new voter set that it has not replicated.
     var onLeaderIsolated: (SimulatedNode) -> Void = { _ in }
 
-    /// Called when a bit of a partition's log is flipped.
+    /// Called when a bit flip is injected into a partition's log.
     var onBitFlip: (TopicPartition) -> Void = { _ in }
 
-    /// The node on whose disk bits flip. No other disk may be corrupted.
+    /// The node whose disk is corrupted with bit flips. No other disk may be corrupted.
     private var bitFlipNode: BrokerID?
-    /// Partitions in which bits may flip. Empty in most runs.
+    /// Partitions whose logs may be corrupted with bit flips. Empty in most simulations.
     private let corruptiblePartitions: [TopicPartition]
     /// Partitions with a durability guarantee.
     let durablePartitions: [TopicPartition]
 
     private let lacksDescriptors: Bool
-    /// The state of the checkpoint fault. Nil in most runs.
+    /// The fault in which checkpoint writes fail or hang, or nil if this simulation does not inject it.
     var checkpointFault: CheckpointFault?
     /// The end of the election storm. Until then, voters may crash right after they grant a vote.
     var stormUntil = Instant.zero
@@ -156,7 +157,8 @@ final class FaultInjector {
         cluster.timeline.add("disk of node \(node.id.rawValue) \(fault)")
     }
 
-    /// Sets a random level of file descriptor availability. The level does not change when the node closes descriptors.
+    /// Makes the node see a randomly chosen level of file descriptor pressure. The level stays the same when the node
+    /// closes descriptors.
     private func changeDescriptorSupply(of node: SimulatedNode) {
         let stages: [FileDescriptorPressure] = [.ample, .low, .rejectingAllConnections, .exhausted]
         let supply = stages[cluster.randomInt(0...stages.count - 1)]
@@ -221,8 +223,8 @@ final class FaultInjector {
     /// CRC does not cover, and the magic byte, without which even the checker cannot parse the log.
     private static let firstCorruptibleByte = 17
 
-    /// In half of the cases, cuts the power shortly after a truncation, before later appends and checkpoints are
-    /// durable.
+    /// With 50% probability, cuts a node's power shortly after it truncates a log, before later appends and checkpoints
+    /// are durable.
     private func logTruncated(on id: BrokerID) {
         guard !isOver, cluster.randomInt(0...1) == 0 else { return }
         let (delay, downtime) = (

@@ -6,8 +6,8 @@ internal import SimulatedIO
 /// The check cuts the links between one leader and all other nodes, while clients still reach that leader. Each of
 /// its partitions must then accept a write and deliver it to the consumer within `limit`.
 public struct IsolatedLeaderCheck {
-    /// The time within which clients must move to the new leader. It is shorter than their request timeout, so only a
-    /// redirect by the broker can meet it.
+    /// The time within which clients must move to the new leader. It is shorter than their request timeout, so they
+    /// succeed only if the isolated broker redirects them.
     public static let limit = Duration.seconds(4)
     /// How long the clients get to connect to the leaders before a leader is isolated.
     private static let warmUp = Duration.milliseconds(500)

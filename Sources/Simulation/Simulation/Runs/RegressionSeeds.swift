@@ -3,7 +3,7 @@
 /// Changing how the simulator generates random numbers changes the histories of these seeds. For that reason, a bug
 /// that can be reproduced in a single state machine also has a unit test there.
 public enum RegressionSeeds {
-    /// The regression seeds, each with the kind and size in which it failed.
+    /// The regression seeds, each with the simulation configuration that failed and the bug that it found.
     public static let found: [(config: SimulationConfig, bug: String)] =
         ofFaults.map { (SimulationConfig($0.seed, .faults), $0.bug) }
         + ofGroups.map { (SimulationConfig($0.seed, .groups), $0.bug) }

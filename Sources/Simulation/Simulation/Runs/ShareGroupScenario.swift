@@ -31,7 +31,7 @@ public final class ShareGroupScenario {
     private var members: [SimulatedShareConsumer] = []
     private var memberCount = 0
     private var faultCount = 0
-    /// The only kind of fault to inject, or nil to inject all kinds.
+    /// The node to fail during share state writes as the only injected fault, or nil to inject all kinds of fault.
     private let victim: FaultTarget?
     public private(set) var stateWriteFaultCount = 0
     /// The transaction history, or nil if the group uses `read_uncommitted`.

@@ -4,20 +4,20 @@ internal import SimulatedIO
 // Code shared by the runs that have a single workload.
 
 extension SimulatedCluster {
-    /// The event budget of a run, ten times what a long run needs.
+    /// The maximum number of events in one simulation. It is ten times what a long simulation needs.
     private static let eventsMax = 4_000_000
 
-    /// Configures the run to halt at the first violation or when it exceeds its event budget.
+    /// Configures the simulation to halt at the first invariant violation or when it exceeds its event limit.
     func beginRun(recordsTimeline: Bool) {
         timeline.isRecording = recordsTimeline
         time.eventsMax = Self.eventsMax
         checker.onViolation = { [time] in time.halt() }
     }
 
-    /// The outcome of the run: `ok`, or `FAILED` followed by the first violated invariant.
+    /// The outcome of the simulation: `ok`, or `FAILED` followed by the first violated invariant.
     var verdict: String { checker.violations.first.map { "FAILED \($0.rule)" } ?? "ok" }
 
-    /// Executes a run to completion or to the first violation.
+    /// Runs a simulation scenario until it completes or an invariant is violated.
     ///
     /// - Parameters:
     ///   - begin: Called once the workload's topic exists.

@@ -2,7 +2,7 @@
 public struct SimulationConfig: Equatable, Sendable {
     public let seed: UInt64
     public let kind: SimulationKind
-    /// The size of the run. It applies only to the kind `faults`.
+    /// The cluster size and duration. They apply only to simulations of the kind `faults`.
     public let size: FaultInjectionScenario.Size
 
     /// Creates the parameters of a simulation run for `seed`.
@@ -16,7 +16,7 @@ public struct SimulationConfig: Equatable, Sendable {
         self.size = size
     }
 
-    /// The command-line arguments that reproduce this run.
+    /// The command-line arguments that reproduce this simulation.
     public var arguments: [String] {
         var arguments = ["\(seed)"]
         if kind != SimulationKind(of: seed) { arguments.append(kind.rawValue) }

@@ -7,7 +7,7 @@ public struct SimulationResult {
 
     public let seed: UInt64
     public let hasPassed: Bool
-    /// A one-line summary that does not include the seed.
+    /// A one-line summary of the simulation that does not include the seed.
     public let summary: String
     /// The violations, the events before them and the command to reproduce them. Empty if the seed passed and no
     /// timeline was requested.

@@ -22,7 +22,7 @@ extension TransactionScenario: SimulationRun {}
 extension ShareGroupScenario: SimulationRun {}
 extension SlowClusterScenario: SimulationRun {}
 
-/// The kind of run that a seed executes. The raw values are the command-line flags.
+/// The kind of simulation that a seed executes. The raw values are the command-line flags.
 public enum SimulationKind: String, Sendable {
     case faults = "--faults"
     case groups = "--groups"
@@ -30,11 +30,12 @@ public enum SimulationKind: String, Sendable {
     case shares = "--shares"
     /// The streams group simulation. It runs only when requested explicitly, and no seed selects it by default.
     case streams = "--streams"
-    /// All disks or all links are slow at once. Not part of the default mix.
+    /// The slow cluster simulation, in which all disks or all network links are slow. It runs only when requested
+    /// explicitly.
     case slow = "--slow"
 
-    /// Derives the kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and one share
-    /// groups.
+    /// Derives the simulation kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and
+    /// one share groups.
     init(of seed: UInt64) {
         switch seed % 16 {
         case 0, 8: self = .groups

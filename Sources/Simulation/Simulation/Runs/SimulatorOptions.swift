@@ -1,6 +1,6 @@
 /// The parsed command line of the `simulate` executable, for example `200`, `17-400`, `--timeline` or `--twice`.
 public struct SimulatorOptions: Equatable, Sendable {
-    /// The runs to execute, in order.
+    /// The simulations to run, in order.
     public let configs: [SimulationConfig]
     /// If true, the full timeline is printed for every seed, whether or not it fails.
     public var showsTimeline = false

@@ -7,7 +7,7 @@ internal import SimulatedIO
 /// The liveness check runs while the slowdown lasts. Every partition must accept writes with `acks=all` and with
 /// `acks=1`, the quorum must keep its leader, and the killed node must rejoin. Afterwards failover must be fast again.
 public final class SlowClusterScenario {
-    /// How long the quorum must keep one leader, and the brokers must stay unfenced.
+    /// How long the quorum leader must stay the same, with no broker fenced, for the cluster to count as stable.
     static let stablePeriod = Duration.seconds(15)
     /// The time after the slowdown ends within which the timeouts must return to normal.
     static let timeoutRecoveryPeriod = Duration.seconds(10)

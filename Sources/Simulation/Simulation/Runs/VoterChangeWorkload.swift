@@ -2,8 +2,8 @@ internal import InternalRecords
 internal import Model
 internal import SimulatedIO
 
-/// The admin workload that removes voters from the quorum and adds them back (KIP-853). It also replaces a voter whose
-/// disk was replaced with that node's new directory id.
+/// The admin workload that removes voters from the quorum and adds them back (KIP-853). After a voter's disk is
+/// replaced, it also re-adds that voter under its new directory id.
 ///
 /// At most one voter is removed at a time. A request whose response was lost may take effect much later, when a paused
 /// broker resumes and forwards it. The size of the voter set is then unknown, so no disk may be replaced afterwards.
@@ -20,15 +20,15 @@ final class VoterChangeWorkload {
     /// half of the runs.
     private let concurrentAdmin: SimulatedAdmin?
     private let controllers: [SimulatedNode]
-    /// Each controller's identity when it was last added as a voter.
+    /// The voter entry of each controller, as of the last time that it was added to the quorum.
     private var known: [VotersRecord.Voter]
     private var state = State.complete
-    /// The node being added by a request that does not wait for the commit.
+    /// The node that is being added as a voter by an AddRaftVoter request that does not wait for the commit.
     private var adding: SimulatedNode?
-    /// A node that was added and that `concurrentAdmin` may have removed again.
+    /// A node that was added as a voter and that `concurrentAdmin` may have removed again.
     private var possiblyRemoved: SimulatedNode?
     private var requestCount = 0
-    /// The number of remove-and-add cycles started.
+    /// The number of times that the workload has started to remove a voter and add it back.
     private(set) var changeCount = 0
 
     init(on cluster: SimulatedCluster) {
@@ -55,7 +55,7 @@ final class VoterChangeWorkload {
         }
     }
 
-    /// May start one voter change, unless the previous one is still pending.
+    /// Randomly decides whether to start a voter change. Does nothing while the previous change is pending.
     func performRandomOperation() {
         guard isIdle else { return }
         switch state {
@@ -70,7 +70,8 @@ final class VoterChangeWorkload {
         }
     }
 
-    /// True if no request is pending. As a side effect, a node that may have been removed again is marked as removed.
+    /// True if no voter change request is pending. As a side effect, reading this property marks the node in
+    /// `possiblyRemoved` as removed from the voter set.
     private var isIdle: Bool {
         guard admin.isIdle, concurrentAdmin?.isIdle != false else { return false }
         adding = nil

@@ -46,9 +46,10 @@ extension MetadataDraft {
         }
     }
 
-    /// Moves replicas out of directories that a restarted broker no longer has because a disk was replaced or removed.
-    /// Their data is lost, so they first leave the ISR and ELR. The last in-sync replica keeps its old directory until
-    /// the partition continues without it (`PartitionChangeBuilder`), because an empty log must not become leader.
+    /// Reassigns the replicas of log directories that a restarted broker no longer has, because a disk was replaced or
+    /// removed. These replicas lost their data, so they first leave the ISR and ELR. The last in-sync replica is
+    /// reassigned only once the partition no longer relies on it (see `PartitionChangeBuilder`), because an empty log
+    /// must not become leader.
     mutating func reassignMissingDirectories(_ broker: BrokerRegistration) {
         guard image.metadataVersion.hasDirectories else { return }
         removeFromISR(broker.id, isUnclean: true) { partition in

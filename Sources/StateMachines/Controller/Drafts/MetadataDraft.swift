@@ -70,7 +70,7 @@ struct MetadataDraft {
         return registration.hasOnline(directory)
     }
 
-    /// Creates an empty change for the partition, with the topic's rules.
+    /// Creates a `PartitionChangeBuilder` for the partition, using the topic's configs and the current feature levels.
     ///
     /// - Parameter leaving: A broker that must not become leader, even if it is active.
     func change(

@@ -34,7 +34,7 @@ struct PartitionChangeBuilder {
     /// The replicas that may lead: unfenced, not shutting down, and in an online directory. This is a list because a
     /// closure would retain the image and cause a copy on every mutation.
     let acceptable: [BrokerID]
-    /// The replacement directory for each replica whose broker no longer has its directory.
+    /// The new log directory for each replica whose current directory is missing from its broker's registration.
     let replacementDirectories: [BrokerID: DirectoryID]
 
     var election = LeaderElectionStrategy.clean
@@ -82,7 +82,7 @@ struct PartitionChangeBuilder {
         lastKnown = lastKnown.filter(all.contains)
     }
 
-    /// Returns the record for this change, or nil if the partition is unchanged.
+    /// Returns the `PartitionChangeRecord` for this change, or nil if the partition is unchanged.
     consuming func record() -> PartitionChangeRecord? {
         finishReassignment()
         computeELR()
@@ -219,8 +219,9 @@ extension PartitionChangeBuilder {
         }
     }
 
-    /// Moves a replica whose directory is missing to a new one when this change removes it from the ISR, ELR and last
-    /// known leader. Until then it keeps the missing directory, which prevents an empty log from becoming leader.
+    /// Assigns a new log directory to a replica whose directory is missing, once the replica is not in the ISR or ELR
+    /// and is not the last known leader. Until then the replica keeps the missing directory, which prevents an empty
+    /// log from becoming leader.
     private mutating func replaceMissingDirectories() {
         guard !replacementDirectories.isEmpty else { return }
         func isElectable(_ broker: BrokerID) -> Bool {

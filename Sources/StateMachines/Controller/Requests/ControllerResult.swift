@@ -1,7 +1,7 @@
 public import InternalRecords
 
-/// The result of a controller operation: records to append atomically, and the response to send once they are
-/// committed. If there are no records, the response waits for the commit of the earlier records on which it is based.
+/// The result of a controller operation: metadata records to append atomically, and the response to send once they are
+/// committed. A result without records waits until the earlier records that it depends on are committed.
 public struct ControllerResult<Response: Sendable>: Sendable {
     public let records: [MetadataRecord]
     public let response: Response

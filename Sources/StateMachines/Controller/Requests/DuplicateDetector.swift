@@ -1,4 +1,5 @@
-/// A count of each key in a request. It detects duplicates in linear time, as a request may contain a million keys.
+/// Detects duplicate keys in a request by counting them. This takes linear time, which matters because a request may
+/// contain a million keys.
 struct DuplicateDetector<Key: Hashable> {
     private var counts: [Key: Int] = [:]
 

@@ -57,7 +57,8 @@ public struct TopicResult<Value: Sendable>: Sendable {
         self.outcome = outcome
     }
 
-    /// Replaces a success with `error`, for use when the commit is not confirmed in time. An existing error is kept.
+    /// Replaces a successful result with `error`. Used when the metadata records are not committed in time. An existing
+    /// error is kept.
     public func replacingSuccess(with error: ControllerError) -> TopicResult {
         guard case .success = outcome else { return self }
         return TopicResult(name: name, outcome: .failure(error))

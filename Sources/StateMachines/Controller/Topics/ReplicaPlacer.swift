@@ -20,7 +20,7 @@ struct ReplicaPlacer {
 
     private var racks: [Rack] = []
     private var start = 0
-    /// The number of partitions that the current request has placed. Its caller counts them.
+    /// The number of partitions whose replicas were placed for the current request. The caller updates this count.
     var placedCount = 0
     private let usable: Int
     private let unfencedCount: Int

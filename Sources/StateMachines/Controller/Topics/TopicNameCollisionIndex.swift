@@ -6,7 +6,7 @@ internal import Model
 struct TopicNameCollisionIndex {
     private var byNormalized: [[UInt8]: Identifier]?
 
-    /// Returns the existing topic with which a new topic called `name` would collide.
+    /// Returns the existing topic whose name collides with `name` in metric names, where `.` is written as `_`.
     mutating func collision(of name: Identifier, in image: MetadataImage) -> Identifier? {
         guard TopicNameValidator.mayCollide(name) else { return nil }
         var names = byNormalized ?? [:]

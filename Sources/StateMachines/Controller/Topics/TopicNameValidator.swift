@@ -2,10 +2,11 @@ public import Model
 
 /// The validation rules for topic names.
 public enum TopicNameValidator {
-    /// The maximum name length in characters. The name, a partition number and a suffix must fit in a directory name.
+    /// The maximum length of a topic name in characters. The name, a partition number and a suffix must fit in a
+    /// directory name.
     public static let lengthMax = 249
 
-    /// Returns the reason why the name is invalid, or nil if it is valid.
+    /// Returns the reason why the topic name is invalid, or nil if it is valid.
     public static func validationError(in name: Identifier) -> String? {
         if name.isEmpty { return "Topic name is invalid: the empty string is not allowed" }
         if name == "." || name == ".." { return "Topic name is invalid: '\(name)' is not allowed" }

@@ -18,12 +18,12 @@ public struct TaskID: Hashable, Comparable, OrderedKey {
 
 /// A member's tasks, grouped by role (KIP-1071).
 public struct StreamsTasks: Equatable, Sendable {
-    /// The tasks whose records the member processes.
+    /// The active tasks, whose input records the member processes.
     public var active: Set<TaskID> = []
-    /// The tasks whose state the member replicates.
+    /// The standby tasks, whose state stores the member replicates.
     public var standby: Set<TaskID> = []
-    /// The tasks whose state the member restores before they become active. Kafka 4.4 assigns warm-up tasks; this
-    /// coordinator does not.
+    /// The warm-up tasks, whose state stores the member restores before the tasks become active. Kafka 4.4 assigns
+    /// warm-up tasks; this coordinator does not.
     public var warmup: Set<TaskID> = []
 
     public init() {}
@@ -38,10 +38,10 @@ public struct StreamsTasks: Equatable, Sendable {
 
     var isEmpty: Bool { active.isEmpty && standby.isEmpty && warmup.isEmpty }
 
-    /// The tasks in all roles.
+    /// All of the member's active, standby and warm-up tasks.
     var all: Set<TaskID> { active.union(standby).union(warmup) }
 
-    /// Returns true if the task is not present in any role.
+    /// Returns true if the task is not among the active, standby or warm-up tasks.
     func lacks(_ task: TaskID) -> Bool {
         !active.contains(task) && !standby.contains(task) && !warmup.contains(task)
     }

@@ -27,7 +27,7 @@ public struct TargetAssignment<Assignment: Equatable & Sendable>: Equatable, Sen
     }
 }
 
-/// The target assignment computations in flight, as a task number per group.
+/// Tracks the target assignment computation that is in flight for each group, identified by a task number.
 struct InFlightTargetAssignments: Sendable {
     private var inFlightTargets: [Identifier: UInt64] = [:]
     private var next: UInt64 = 1

@@ -29,7 +29,8 @@ struct AssignableTopic: Equatable, Sendable {
 enum ConsumerAssignor: String, Sendable {
     /// Balances partitions as evenly as possible while moving as few as possible.
     case uniform
-    /// Assigns ranges of each topic's partitions, and the same partition numbers of topics that are consumed together.
+    /// Assigns each member a contiguous range of each topic's partitions. Topics that are consumed together are split
+    /// in the same way.
     case range
 
     /// Returns each member's target assignment. `members` must be sorted by ID and `topics` by name.
@@ -78,8 +79,8 @@ enum ConsumerAssignor: String, Sendable {
         return result
     }
 
-    /// A set of subscribers and a partition count. Topics that agree on both are split identically, which takes
-    /// priority over rack locality.
+    /// A key that groups topics by their subscribers and partition count. The range assignor splits topics with equal
+    /// keys identically, even at the cost of rack locality.
     private struct SubscriberGroup: Hashable {
         /// The subscribers' indices in the sorted member list.
         let subscribers: [Int]

@@ -63,7 +63,8 @@ private struct SubscriberGroupAssignment {
         for partition in held.joined() { holders[partition, default: 0] += 1 }
     }
 
-    /// Divides `total` evenly. The remainder goes to the members that have the most partitions, to minimize movement.
+    /// Returns each member's partition quota by dividing `total` evenly. The remainder goes to the members that have
+    /// the most partitions, to minimize movement.
     private static func quotas(of counts: [Int], total: Int) -> [Int] {
         let least = total / counts.count
         var quotas = Array(repeating: least, count: counts.count)

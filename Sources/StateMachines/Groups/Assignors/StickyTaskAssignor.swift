@@ -89,7 +89,8 @@ struct StickyTaskAssignor {
 
     // MARK: Active tasks
 
-    /// An even limit on tasks per member. The remainder lets some members have one task more.
+    /// The maximum number of tasks per member in a balanced assignment. If the tasks do not divide evenly, some members
+    /// may have one more.
     private struct TaskQuota {
         private let least: Int
         private var extra: Int
@@ -178,8 +179,9 @@ struct StickyTaskAssignor {
         }
     }
 
-    /// Returns the processes that do not have the task. With tags, returns only those that share the fewest tag values
-    /// with the processes that have it.
+    /// Returns the Kafka Streams processes that may receive a standby of the task, which are those that do not have it
+    /// yet. If `tags` is not empty, only the processes that share the fewest tag values with the task's current
+    /// processes are returned.
     private func eligibleProcesses(for task: TaskID, _ tags: [Identifier]) -> [Int] {
         let taken = taskProcesses[task] ?? []
         let free = processes.indices.filter { !taken.contains($0) }

@@ -1,6 +1,6 @@
 internal import Model
 
-/// One run of the `uniform` assignor. Kafka's class has the same name.
+/// The `uniform` assignor of consumer groups. Each instance computes one assignment. Kafka's class has the same name.
 ///
 /// 1. *Keep*: Each member keeps its subscribed partitions up to its quota, except those that have no replica in its
 /// rack but do have one in another subscriber's rack (KIP-1101: member and replica racks can change).
@@ -43,7 +43,8 @@ struct UniformAssignor {
         return result
     }
 
-    /// Lets members keep their eligible partitions, and returns the partitions that remain unassigned.
+    /// Keeps members' current partitions where subscriptions, racks and quotas allow. Returns the partitions that
+    /// remain unassigned.
     private mutating func retainCurrent() -> [(topic: AssignableTopic, partition: Int32)] {
         var retained: [PartitionKey: Int] = [:]
         let quotas = quotas()

@@ -102,7 +102,8 @@ extension ClassicGroup {
         }
     }
 
-    /// Updates a rejoining member's protocols and timeouts, and holds its request until the join phase ends.
+    /// Updates a rejoining member's protocols and timeouts, and delays its JoinGroup response until the join phase
+    /// ends.
     private mutating func update(
         _ request: JoinRequest, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) {

@@ -9,8 +9,8 @@ extension ClassicGroup {
         .classicGroup(GroupMetadataKey(group: id), metadataValue(context))
     }
 
-    /// Returns the group metadata record for a generation that has no assignment yet. The record has no leader, which
-    /// makes a coordinator that loads it start a rebalance.
+    /// Returns the group metadata record for a generation that has no assignment yet. The record specifies no group
+    /// leader, so a coordinator that loads it starts a rebalance.
     func recordWithoutAssignment(_ context: GroupEventContext) -> GroupRecord {
         var value = metadataValue(context)
         value.leader = nil
@@ -42,7 +42,7 @@ extension ClassicGroup {
     /// The tombstone that deletes the group.
     var tombstone: GroupRecord { .classicGroup(GroupMetadataKey(group: id), nil) }
 
-    /// Restores a group from its record.
+    /// Restores a classic group from its metadata record in `__consumer_offsets`.
     init(_ key: GroupMetadataKey, _ value: GroupMetadataValue) {
         self.init(id: key.group)
         generation = value.generation
@@ -120,7 +120,8 @@ extension ClassicGroup {
         return subscription(in: metadata, budget: &budget)
     }
 
-    /// Decodes a subscription and subtracts its array elements from `budget`. Returns nil if they exceed it.
+    /// Decodes a consumer's subscription and deducts the number of decoded array elements from `budget`. Returns nil if
+    /// the budget is exceeded.
     static func subscription(
         in metadata: SharedBytes, budget: inout Int
     ) -> ConsumerProtocolSubscription? {

@@ -29,7 +29,7 @@ struct ClassicGroup: Sendable {
         case completing
         case stable
 
-        /// The group state as Kafka names it, such as `PreparingRebalance`.
+        /// Kafka's name for the group state, such as `PreparingRebalance`.
         var name: String {
             switch self {
             case .empty: "Empty"
@@ -68,7 +68,7 @@ struct ClassicGroup: Sendable {
 
     /// The deadline of the current join phase.
     var joinDeadline: Instant?
-    /// The time by which the initial rebalance delay may still be extended past `joinDeadline`.
+    /// How much longer the initial rebalance delay may be extended beyond `joinDeadline`.
     var initialRemaining = Duration.zero
     /// True if a member joined during the current round of the initial delay.
     var hasNewMember = false
@@ -76,7 +76,8 @@ struct ClassicGroup: Sendable {
     var nextNumber: UInt64 = 0
 
     var rebalance: OngoingRebalance?
-    /// True if the group must rebalance once loaded because its record has no leader, as after a downgrade.
+    /// True if the group must rebalance after it is loaded, because its metadata record specifies no leader. This
+    /// happens after a downgrade from the consumer protocol.
     var needsRebalanceAfterLoad = false
 
     init(id: Identifier) { self.id = id }

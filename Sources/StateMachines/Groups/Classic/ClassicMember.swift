@@ -4,7 +4,7 @@ internal import Model
 
 /// A member of a classic group.
 struct ClassicMember: Equatable, Sendable {
-    /// The member's request that is waiting for a response.
+    /// The JoinGroup or SyncGroup request for which the member awaits a response.
     enum AwaitedResponse: Equatable, Sendable {
         case nothing
         case join(RequestTicket)
@@ -22,7 +22,8 @@ struct ClassicMember: Equatable, Sendable {
     var protocols: [ClassicProtocol]
     var assignment = SharedBytes.empty
     var wait = AwaitedResponse.nothing
-    /// True until the member receives its first successful JoinGroup response. It cannot send heartbeats before.
+    /// True until the member receives its first successful JoinGroup response. The member cannot send heartbeats until
+    /// then.
     var isNew = false
     /// True for a restarted static member whose new member ID is not in the log yet.
     var hasUnstoredMemberID = false
@@ -42,8 +43,8 @@ struct ClassicMember: Equatable, Sendable {
         protocols.first { candidates.contains($0.name) }?.name
     }
 
-    /// Renews the session. Returns the due time for a new timer if the existing timer would fire too late. An existing
-    /// timer that fires too early reschedules itself.
+    /// Renews the member's session. Returns the time for which the caller must set a new session timer, or nil if the
+    /// existing timer fires early enough. A timer that fires early reschedules itself.
     mutating func renewSession(at now: Instant, timeout length: Duration) -> Instant? {
         deadline = now + length
         guard deadline < timerDueAt else { return nil }

@@ -35,8 +35,8 @@ extension ConsumerGroup {
         }
     }
 
-    /// Returns a predicate for the member's subscribed topics. A topic that is missing from the image counts as
-    /// subscribed, so the target assignment decides about it.
+    /// Returns a predicate that tests whether the member subscribes to a topic. A topic that is missing from the
+    /// metadata image counts as subscribed, so only the target assignment determines whether the member keeps it.
     private func subscription(
         of member: ConsumerMember, _ image: MetadataImage
     ) -> (TopicID) -> Bool {
@@ -82,7 +82,7 @@ extension ConsumerGroup {
         return owner == member.id && !member.revoking.contains(key)
     }
 
-    /// Returns true if the member's target includes a partition that has not been released yet.
+    /// Returns true if the member's target assignment includes a partition that has not been revoked yet.
     func isWaiting(_ member: ConsumerMember, _ image: MetadataImage) -> Bool {
         let targetAssignment = (target[member.id] ?? PartitionSet())
             .inTopics(where: subscription(of: member, image))

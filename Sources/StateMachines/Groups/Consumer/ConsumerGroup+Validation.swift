@@ -2,7 +2,8 @@ internal import Metadata
 internal import Model
 
 extension ConsumerMember {
-    /// Applies the fields that the heartbeat sets. From then on the member counts as using the consumer protocol.
+    /// Updates the member with the fields that are present in the heartbeat request. From then on the member counts as
+    /// using the consumer protocol.
     mutating func update(_ request: ConsumerHeartbeat) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }

@@ -24,7 +24,8 @@ struct ResolvedRegularExpression: Equatable, Sendable {
 ///
 /// Invariant: a partition has at most one owner. A member remains the owner until it confirms the revocation.
 ///
-/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ConsumerGroupDraft`).
+/// The coordinator makes every change on a working copy of the group, and the cost of copying does not depend on the
+/// number of members (see `ConsumerGroupDraft`).
 struct ConsumerGroup: ReconcilingGroup {
     typealias RecordFactory = ConsumerGroupRecordFactory
 
@@ -50,15 +51,15 @@ struct ConsumerGroup: ReconcilingGroup {
 
     // MARK: Queries
 
-    /// The group state as Kafka names it, such as `Reconciling` or `Stable`.
+    /// Kafka's name for the group state, such as `Reconciling` or `Stable`.
     var state: String {
         if members.isEmpty { return "Empty" }
         if epoch > targetEpoch { return "Assigning" }
         return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
     }
 
-    /// Returns true if the sender of a keep-alive heartbeat is stable at the current group epoch. The method is
-    /// `mutating` only to inspect the group and the member in place, without copying them.
+    /// Returns true if a heartbeat can skip reconciliation, because its sender is stable at the current group epoch.
+    /// The method is `mutating` only to avoid copying the group and the member.
     mutating func canUseFastPath(_ request: ConsumerHeartbeat) -> Bool {
         guard epoch == targetEpoch, epoch == request.epoch else { return false }
         // Capture only the compared fields, because a closure copies everything that it refers to.

@@ -17,7 +17,8 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
         groups[group]?.isSubscribed(to: topic) ?? false
     }
 
-    /// Starts tracking a rebalance, or records a member timeout in the rebalance in progress.
+    /// Starts tracking a group's rebalance. If one is already in progress, only a member timeout is noted in its
+    /// summary.
     mutating func rebalanceStarted(
         _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier,
         _ context: GroupEventContext
@@ -35,10 +36,11 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
             group.id, generation: group.epoch, members: group.members.count, last, context)
     }
 
-    /// Marks the group stale, so that the next heartbeat bumps its epoch.
+    /// Marks the group's topic metadata as stale, so that the next heartbeat bumps the group epoch.
     mutating func markStale(_ group: Identifier) { stale.insert(group) }
 
-    /// Marks a group's regex resolution as in flight. If one already is, queues another and returns false.
+    /// Marks a group's regex resolution as in flight. If a resolution is already in flight, queues another one and
+    /// returns false.
     mutating func beginResolving(_ group: Identifier) -> Bool {
         let isInFlight = resolving[group] != nil
         resolving[group] = isInFlight
@@ -140,7 +142,8 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
 }
 
 extension GroupRecord {
-    /// True if the record implies that its group exists. After compaction it may precede the group metadata record.
+    /// True if replaying this record must create its group when the group is missing. After compaction, such a record
+    /// may precede the group metadata record.
     fileprivate var impliesGroupExists: Bool {
         switch self {
         case .consumerGroup(_, let value): value != nil

@@ -33,11 +33,12 @@ struct ConsumerMember: ReconcilingMember, Equatable {
 
     init(id: Identifier) { self.id = id }
 
-    /// True if a joining member with the same instance ID may replace this static member. That holds after a temporary
-    /// leave, and always for classic members, which send no LeaveGroup request.
+    /// True if a joining member with the same instance ID may replace this static member. This is allowed after a
+    /// temporary leave. It is always allowed for static classic members, which send no LeaveGroup request.
     var isReplaceable: Bool { hasLeftTemporarily || classic != nil }
 
-    /// The error code, in the member's protocol, for a request with the wrong epoch.
+    /// The error code for a request with the wrong epoch: STALE_MEMBER_EPOCH, or ILLEGAL_GENERATION for a classic
+    /// member.
     var staleEpochError: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }
 
     /// Returns a copy of this static member with a new member ID.

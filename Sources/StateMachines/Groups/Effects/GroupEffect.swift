@@ -3,7 +3,8 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// An action that the group coordinator's state machine returns for its driver to perform. Effects run in order.
+/// An action that the group coordinator's state machine returns for its caller to perform, such as a log append or a
+/// response. Effects run in order.
 public enum GroupEffect: Equatable, Sendable {
     /// Sends the response to a request.
     case reply(RequestTicket, GroupReply)

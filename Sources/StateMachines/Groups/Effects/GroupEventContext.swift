@@ -2,7 +2,8 @@ internal import Coordination
 internal import InternalRecords
 internal import Model
 
-/// The context for handling one shard event. It provides the time and settings, and collects effects and timers.
+/// The context in which the group coordinator handles one request or timer event. It provides the time and settings,
+/// and collects effects and timers.
 struct GroupEventContext {
     let now: Instant
     /// The wall-clock time, used for timestamps that are stored or displayed.
@@ -34,7 +35,7 @@ struct GroupEventContext {
         }
     }
 
-    /// True if this event produced a write, whose records the shard has not replayed yet.
+    /// True if handling the current event has produced records that the group coordinator has not replayed yet.
     private(set) var hasWritten = false
 
     mutating func write(
@@ -72,7 +73,8 @@ struct GroupEventContext {
     }
 }
 
-/// A timer of the shard. Timers are never cancelled, so each handler checks the current deadline when one fires.
+/// A timer of the coordinator shard. Timers are never cancelled, so each handler checks the current deadline when one
+/// fires.
 enum GroupTimer: Hashable, Sendable {
     /// The timeout for a classic group's join phase.
     case join(group: Identifier)

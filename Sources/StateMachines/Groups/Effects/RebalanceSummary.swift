@@ -78,15 +78,16 @@ struct OngoingRebalance: Equatable, Sendable {
     }
 }
 
-/// The rebalances in progress for groups whose members reconcile independently. Kept in memory only.
+/// Tracks the rebalances in progress for groups whose members reconcile independently (KIP-848). This state is not
+/// persisted.
 struct OngoingRebalances: Sendable {
     private var open: [Identifier: OngoingRebalance] = [:]
 
     func isOpen(_ group: Identifier) -> Bool { open[group] != nil }
     mutating func remove(_ group: Identifier) { open[group] = nil }
 
-    /// Starts tracking a rebalance. If one is already in progress and the cause is a timeout, records `member` as the
-    /// member that the group waited for.
+    /// Starts tracking a group's rebalance. If one is already in progress and the cause is a timeout, `member` is noted
+    /// as the member that the group waited for.
     mutating func rebalanceStarted(
         _ group: Identifier, _ cause: RebalanceSummary.Cause, _ member: Identifier,
         _ context: GroupEventContext

@@ -11,12 +11,12 @@ public struct ShareStateTask: Equatable, Sendable {
         case delete
     }
 
-    /// One topic or partition of the admin request that waits for this task.
+    /// One topic or partition of an admin request that is waiting for a share state change.
     enum RequestItem: Equatable, Sendable {
-        /// The result is already known, and no share coordinator was contacted.
+        /// A topic or partition whose result is known without contacting a share coordinator.
         case resolved(ErrorCode)
         case partition(PartitionKey)
-        /// A topic, which fails if any of its partitions fails.
+        /// A requested topic. Its result is an error if the change fails for any of its partitions.
         case topic(TopicID)
     }
 
@@ -33,6 +33,6 @@ public struct ShareStateTask: Equatable, Sendable {
     public let partitions: PartitionSet
     public let change: Change
     let purpose: Purpose
-    /// Distinguishes this task from other tasks of the same group.
+    /// A number that distinguishes this share state request from the group's other ones.
     let number: UInt64
 }

@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// A working copy of a group that collects records to write. Each record is replayed on the copy, so later decisions
-/// see its result. The real group changes only after the driver appends the records.
+/// see its result. The original group changes only after the records are appended to the log.
 struct GroupDraft<Group: ModernGroup> {
     private(set) var group: Group
     private(set) var records: [GroupRecord]
@@ -27,7 +27,7 @@ struct GroupDraft<Group: ModernGroup> {
 }
 
 extension GroupDraft where Group: ReconcilingGroup {
-    /// Adds records for the member targets that changed, followed by the target epoch record.
+    /// Adds a record for each member whose target assignment changed, followed by the target epoch record.
     mutating func applyTarget(
         _ target: TargetAssignment<Group.Member.Assignment>, _ context: GroupEventContext
     ) {

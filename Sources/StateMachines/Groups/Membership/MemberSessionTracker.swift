@@ -14,7 +14,8 @@ struct MemberSessionTracker: Sendable {
         /// The time at which the timer that checks this session's expiry fires.
         var timerDueAt: Instant
 
-        /// Updates the deadline. Returns false, changing nothing, if the existing timer would fire after it.
+        /// Sets the session deadline. Returns false without changing it if the existing timer would fire after the new
+        /// deadline.
         mutating func move(to deadline: Instant) -> Bool {
             guard timerDueAt <= deadline else { return false }
             self.deadline = deadline
@@ -38,8 +39,9 @@ struct MemberSessionTracker: Sendable {
         context.setTimer(timer, at: deadline)
     }
 
-    /// Checks a session when the timer set for `due` fires, and sets `timer` for the next check. Returns true if
-    /// the session has expired. An expired session is restarted, so that the removal is retried if its write fails.
+    /// Handles a member's session timer, which was set for `due`, and schedules `timer` for the next check. Returns
+    /// true if the session has expired. An expired session is restarted, so that the member's removal is retried if the
+    /// write fails.
     mutating func expireSession(
         _ key: GroupMemberKey, due: Instant, timeout: Duration, timer: GroupTimer,
         _ context: inout GroupEventContext
@@ -66,7 +68,7 @@ struct MemberSessionTracker: Sendable {
     mutating func cancelRebalanceTimeout(_ key: GroupMemberKey) { rebalanceDeadlines[key] = nil }
 
     /// Returns true, and clears the deadline, if the member's rebalance timeout has expired. The caller starts a new
-    /// timeout in case the removal fails.
+    /// timeout, so that a failed removal of the member is retried.
     mutating func expireRebalanceTimeout(_ key: GroupMemberKey, now: Instant) -> Bool {
         guard let known = rebalanceDeadlines[key], known.deadline <= now else { return false }
         rebalanceDeadlines[key] = nil

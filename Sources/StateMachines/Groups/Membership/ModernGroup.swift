@@ -11,7 +11,7 @@ protocol ModernGroup: Sendable {
 
     var id: Identifier { get }
     var members: PersistentMap<Identifier, Member> { get }
-    /// The group state as Kafka names it, such as `Empty` or `Stable`.
+    /// Kafka's name for the group state, such as `Empty` or `Stable`.
     var state: String { get }
 
     mutating func replay(_ record: Record)
@@ -25,7 +25,7 @@ extension ModernGroup {
     var sortedMembers: [Member] { members.values }
 }
 
-/// The groups of one type in a shard.
+/// A table of a coordinator shard's groups of one type: consumer, share or streams.
 protocol ModernGroupTable {
     associatedtype Group: ModernGroup
 

@@ -19,7 +19,7 @@ enum MemberReconciliationState: Int8, Sendable {
         }
     }
 
-    /// Decodes the state in a consumer group record.
+    /// Decodes a member's reconciliation state from its code in a consumer group record.
     ///
     /// Earlier Martlet builds wrote the streams group codes into these records. The two encodings can be read together,
     /// because a member has partitions pending revocation only in the `unrevoked` state.
@@ -66,7 +66,8 @@ protocol ReconcilingMember: Sendable {
 extension ReconcilingMember {
     var hasLeftTemporarily: Bool { epoch == MemberEpoch.temporaryLeave }
 
-    /// Returns this static member after a temporary leave. It keeps its assignment and has nothing to revoke.
+    /// Returns a copy of this static member, marked as having left temporarily. The member keeps its assignment and has
+    /// nothing to revoke.
     func afterTemporaryLeave() -> Self {
         var next = self
         next.previousEpoch = epoch

@@ -23,7 +23,7 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
 
     var isJoining: Bool { epoch == 0 }
 
-    /// True for a full request, to which the response always includes the assignment.
+    /// True for a full (not incremental) heartbeat request. The response to it always includes the member's assignment.
     var isFull: Bool {
         isJoining || (rebalanceTimeout != nil && (topics != nil || pattern != nil) && owned != nil)
     }

@@ -15,7 +15,7 @@ public struct ShareHeartbeat: Equatable, Sendable {
 
     var isJoining: Bool { epoch == 0 }
 
-    /// True for a full request, to which the response always includes the assignment.
+    /// True for a full (not incremental) heartbeat request. The response to it always includes the member's assignment.
     var isFull: Bool { isJoining || topics != nil }
 
     /// The error response if the request is invalid regardless of group state; otherwise nil.

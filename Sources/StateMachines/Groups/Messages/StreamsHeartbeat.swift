@@ -73,7 +73,8 @@ public struct StreamsHeartbeat: Equatable, Sendable {
 }
 
 extension StreamsGroupTopologyValue {
-    /// The maximum total number of subtopologies, topics and copartition groups. A log record holds fewer than this.
+    /// The maximum total number of subtopologies, topics and copartition groups in a topology. A larger topology would
+    /// not fit in one log record.
     static let maxSize = 20_000
 
     private var size: Int {

@@ -13,7 +13,7 @@ public struct CommittedOffset: Equatable, Sendable {
     let expiryTime: Timestamp?
     /// The topic ID, or zero if it was unknown at commit time.
     public let topicID: TopicID
-    /// The replay sequence number. A later commit has a larger number.
+    /// A sequence number that orders offset commits as they are replayed. A later commit has a larger number.
     let order: UInt64
 
     init(_ value: OffsetCommitValue, order: UInt64) {

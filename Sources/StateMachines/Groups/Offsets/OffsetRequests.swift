@@ -8,7 +8,7 @@ public struct OffsetCommitEntry: Equatable, Sendable {
     public var offset = Offset.zero
     public var leaderEpoch = LeaderEpoch.none
     public var metadata: String?
-    /// An error that the broker found before the request reached the shard, such as an unknown topic.
+    /// An error that the broker found before the request reached the group coordinator, such as an unknown topic.
     public var error = ErrorCode.none
 
     public init(topic: Identifier, topicID: TopicID, partition: Int32) {

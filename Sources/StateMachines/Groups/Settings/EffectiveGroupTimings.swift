@@ -41,7 +41,8 @@ struct EffectiveGroupTimings {
             ?? settings.assignmentInterval
     }
 
-    /// Returns the time until the next target assignment is allowed, given that the last was computed at `last`.
+    /// Returns the time until the next target assignment may be computed. `last` is the time of the previous
+    /// computation.
     func timeUntilNextAssignment(after last: Timestamp?, at time: Timestamp) -> Duration {
         guard let last, last <= time else { return .zero }
         return max(assignmentInterval - (time - last), .zero)

@@ -10,17 +10,19 @@ internal import Model
 struct DeletedShareGroups: Sendable {
     /// The minimum number of recently deleted groups whose epochs are retained. At most twice as many are retained.
     static let rememberedMin = 1_000
-    /// The epochs at which a group may start if the last epoch of the deleted group was compacted away.
+    /// The range of initial epochs for a recreated share group whose previous epoch is unknown because of log
+    /// compaction.
     private static let fallbackEpochs: Range<Int32> = (1 << 20)..<(1 << 22)
-    /// The epoch limit for a recreated group. If the deleted group had reached it, the new group starts again at epoch
-    /// 1.
+    /// The limit up to which a recreated share group continues the epochs of the deleted group. If the deleted group
+    /// had reached this epoch, the new group starts at epoch 1.
     private static let continuedMax: Int32 = 1 << 23
 
     /// The last epoch of each recently deleted group, or 0 if unknown. When this map is full, it replaces `older`.
     private var recent: [Identifier: Int32] = [:]
     private var older: [Identifier: Int32] = [:]
 
-    /// Records a deletion. `lastEpoch` is 0 if only the group's tombstone is left in the log.
+    /// Remembers the last epoch of a deleted share group. `lastEpoch` is 0 if only the group's tombstone is left in the
+    /// log.
     mutating func add(_ id: Identifier, lastEpoch: Int32) {
         if recent.count >= Self.rememberedMin { (older, recent) = (recent, [:]) }
         recent[id] = lastEpoch

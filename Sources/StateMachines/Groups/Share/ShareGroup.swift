@@ -8,7 +8,8 @@ internal import Model
 /// delivery state of records, and a partition is assigned only after that state is initialized (see
 /// `ShareStatePartitionMetadata`).
 ///
-/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareGroupDraft`).
+/// The coordinator makes every change on a working copy of the group, and the cost of copying does not depend on the
+/// number of members (see `ShareGroupDraft`).
 struct ShareGroup: ModernGroup {
     let id: Identifier
     var epoch: Int32 = 0
@@ -25,13 +26,13 @@ struct ShareGroup: ModernGroup {
 
     // MARK: Queries
 
-    /// The group state as Kafka names it: `Empty` or `Stable`.
+    /// Kafka's name for the group state: `Empty` or `Stable`.
     var state: String { members.isEmpty ? "Empty" : "Stable" }
 
     /// The sorted names of the topics that any member subscribes to.
     var subscribedTopics: [Identifier] { Set(members.values.flatMap(\.topics)).sorted() }
 
-    /// True if the target assigns no partitions, so a new target would disrupt no member.
+    /// True if the target assignment contains no partitions, so replacing it would disrupt no member.
     var hasEmptyTarget: Bool { target.allSatisfy { $0.value.isEmpty } }
 
     /// Returns the subscribed partitions whose share state is initialized.
@@ -65,8 +66,8 @@ struct ShareGroup: ModernGroup {
         return Int64(bitPattern: hash)
     }
 
-    /// Returns the member moved to the target epoch and assignment. Topics that it no longer subscribes to are left
-    /// out, because the target may predate the subscription change.
+    /// Returns a copy of the member with the target epoch and target assignment. Topics that the member no longer
+    /// subscribes to are left out, because the target may predate the subscription change.
     func reconciled(_ member: ShareMember, _ image: MetadataImage) -> ShareMember {
         var next = member
         let named = Set(member.topics)

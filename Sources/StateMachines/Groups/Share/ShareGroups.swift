@@ -88,11 +88,12 @@ struct ShareGroups: ModernGroupTable, Sendable {
         }
     }
 
-    /// Returns true if the group has a share coordinator request in flight. A second request could be applied in either
-    /// order relative to it.
+    /// Returns true if the group has a share coordinator request in flight. A second request is unsafe then, because
+    /// the two could be applied in either order.
     func hasRequestInFlight(_ group: Identifier) -> Bool { inFlight[group] != nil }
 
-    /// Returns true if a request in flight started at or after `time`, and is therefore expected to complete soon.
+    /// Returns true if the group has a share coordinator request in flight that started at or after `time`, and is
+    /// therefore expected to complete soon.
     func expectsShareState(for group: Identifier, since time: Instant) -> Bool {
         inFlight[group]?.contains { $0.began >= time } ?? false
     }

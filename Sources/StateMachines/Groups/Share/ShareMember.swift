@@ -14,7 +14,7 @@ struct ShareMember: Equatable, Sendable {
 
     init(id: Identifier) { self.id = id }
 
-    /// Applies the fields that the heartbeat sets.
+    /// Updates the member with the fields that are present in the heartbeat request.
     mutating func update(_ request: ShareHeartbeat) {
         if let rack = request.rackID { rackID = rack }
         if let names = request.topics { topics = Set(names).sorted() }

@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A share group's record of which partitions have state in the share coordinators (KIP-932). It is stored as
+/// Tracks which of a share group's partitions have state in the share coordinators (KIP-932). It is stored as
 /// `ShareGroupStatePartitionMetadata`.
 ///
 /// ```
@@ -16,7 +16,7 @@ struct ShareStatePartitionMetadata: Equatable, Sendable {
     private(set) var initialized = PartitionSet()
     /// The topics whose share state is being deleted for all partitions.
     private(set) var deleting: Set<TopicID> = []
-    /// The topic names, stored to make the log readable.
+    /// The topic names by ID. They are stored only to make the log records readable for operators.
     private var names: [TopicID: Identifier] = [:]
 
     init() {}
@@ -56,9 +56,10 @@ struct ShareStatePartitionMetadata: Equatable, Sendable {
     /// All partitions that are initialized or initializing.
     var all: PartitionSet { initialized.union(initializing) }
 
-    /// Returns start offset zero for partitions that were added to a topic that the group already consumes. With
-    /// `share.auto.offset.reset`, the group could skip records produced before it discovered them (KAFKA-20742). Only
-    /// partitions above the highest initialized one count as added; lower ones failed an earlier initialization.
+    /// Returns a start offset of 0 for each partition that was added to a topic that the group already consumes.
+    /// Applying `share.auto.offset.reset` instead could skip records produced before the group discovered the partition
+    /// (KAFKA-20742). Only partitions numbered above the highest initialized one count as added; lower ones failed an
+    /// earlier initialization.
     func startOffsets(of partitions: PartitionSet) -> [PartitionKey: Offset] {
         var offsets: [PartitionKey: Offset] = [:]
         for key in partitions.keys {

@@ -23,7 +23,8 @@ extension StreamsGroup {
         }
     }
 
-    /// The epoch that members advance to. Before the first target assignment, members have epoch 1 and no tasks.
+    /// The member epoch that reconciling members advance to. Before the first target assignment, members have epoch 1
+    /// and no tasks.
     private var reachableEpoch: Int32 { max(targetEpoch, 1) }
 
     private func reconcileStep(_ member: StreamsMember, _ owned: StreamsTasks?) -> StreamsMember {

@@ -18,7 +18,8 @@ internal import Model
 ///
 /// Invariant: a task is active on at most one member. A task counts as active until its revocation is confirmed.
 ///
-/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `StreamsGroupDraft`).
+/// The coordinator makes every change on a working copy of the group, and the cost of copying does not depend on the
+/// number of members (see `StreamsGroupDraft`).
 struct StreamsGroup: ReconcilingGroup {
     typealias RecordFactory = StreamsGroupRecordFactory
 
@@ -32,9 +33,10 @@ struct StreamsGroup: ReconcilingGroup {
     var epoch: Int32 = 0
     /// The hash of the topology's topic metadata at this epoch.
     var metadataHash: Int64 = 0
-    /// The topology epoch if the topology's topics were all valid at this group epoch; otherwise -1.
+    /// The epoch of the topology whose topics were validated at this group epoch, or -1 if any of its topics was
+    /// invalid.
     var validatedEpoch: Int32 = -1
-    /// The assignment configuration at this epoch, in its stored form.
+    /// The task assignment configuration at this group epoch, as stored in the group metadata record.
     var assignmentConfig: [Identifier: Identifier] = [:]
     private(set) var topology: StreamsGroupTopologyValue?
     /// The topology's source, repartition and changelog topics.
@@ -54,7 +56,7 @@ struct StreamsGroup: ReconcilingGroup {
 
     // MARK: Queries
 
-    /// The group state as Kafka names it, such as `Reconciling` or `Stable`.
+    /// Kafka's name for the group state, such as `Reconciling` or `Stable`.
     var state: String {
         if members.isEmpty { return "Empty" }
         guard let topology, topology.epoch == validatedEpoch else { return "NotReady" }
@@ -62,7 +64,7 @@ struct StreamsGroup: ReconcilingGroup {
         return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
     }
 
-    /// True if the target assigns no tasks, so a new target would disrupt no member.
+    /// True if the target assignment contains no tasks, so replacing it would disrupt no member.
     var hasEmptyTarget: Bool { target.allSatisfy { $0.value.isEmpty } }
 
     /// Returns an FNV-1a hash of the names, IDs and partition counts of the topology's topics.

@@ -18,7 +18,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     /// The member that requested an application shutdown, by group. Kept in memory only, because a member that fails
     /// again repeats the request.
     private(set) var shutdowns: [Identifier: Identifier] = [:]
-    /// The members of each group that have not sent a heartbeat since the partition was loaded. It only shrinks.
+    /// The members of each group that were loaded from the log and have not sent a heartbeat to this coordinator yet.
     private var inheritedMembers: [Identifier: Set<Identifier>] = [:]
 
     func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
@@ -62,7 +62,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     /// Discards the group's cached `ConfiguredTopology` after its topics have changed.
     mutating func invalidateTopology(of group: Identifier) { configuredTopologies[group] = nil }
 
-    /// Marks the group stale, so that the next heartbeat bumps its epoch.
+    /// Marks the group's topic metadata as stale, so that the next heartbeat bumps the group epoch.
     mutating func markStale(_ group: Identifier) { stale.insert(group) }
 
     func isMarkedStale(_ group: Identifier) -> Bool { stale.contains(group) }
@@ -97,8 +97,8 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         }
     }
 
-    /// Handles the endpoint epoch in a member's heartbeat. The group's epoch moves past one that a previous coordinator
-    /// issued, so that the two are never equal and the member receives the current endpoints.
+    /// Handles the endpoint information epoch in a member's first heartbeat after a coordinator failover. Raises the
+    /// group's endpoint epoch above the member's if necessary, so that the member receives the current endpoints.
     mutating func endpointEpochReceived(
         _ epoch: Int32, from member: Identifier, in group: Identifier
     ) {

@@ -29,7 +29,7 @@ struct StreamsMember: ReconcilingMember, Equatable {
 
     var isReplaceable: Bool { hasLeftTemporarily }
 
-    /// Applies the fields that the heartbeat sets.
+    /// Updates the member with the fields that are present in the heartbeat request.
     mutating func update(_ request: StreamsHeartbeat) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }

@@ -63,7 +63,8 @@ struct ConfiguredTopology: Equatable, Sendable {
         }
     }
 
-    /// Throws if an internal topic has the wrong partition count or does not exist. Records absent ones in `missing`.
+    /// Throws if an internal topic has the wrong partition count or does not exist. Adds nonexistent topics to
+    /// `missing`.
     private mutating func checkInternalTopics(
         _ subtopologies: [StreamsGroupTopologyValue.Subtopology], _ image: MetadataImage
     ) throws(StreamsStatus) {

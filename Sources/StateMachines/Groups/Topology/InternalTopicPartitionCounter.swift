@@ -86,7 +86,8 @@ struct InternalTopicPartitionCounter {
 
     // MARK: Copartitioned topics
 
-    /// Gives copartitioned topics the same partition count by adjusting flexible ones. Throws if fixed counts differ.
+    /// Gives copartitioned topics the same partition count, by adjusting the repartition topics whose count the
+    /// application did not specify. Throws if the counts of the other topics differ.
     mutating func copartition() throws(StreamsStatus) {
         for part in parts {
             for group in part.copartitionGroups {

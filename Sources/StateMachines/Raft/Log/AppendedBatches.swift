@@ -1,6 +1,6 @@
 public import Model
 
-/// A summary of consecutive batches that the driver has appended to the log, as reported to the state machine.
+/// A summary of consecutive batches that were appended to the metadata log, as reported to the Raft state machine.
 public struct AppendedBatches: Equatable, Sendable {
     public let base: Offset
     /// The offset after the last appended record.
@@ -24,8 +24,8 @@ public struct AppendedBatches: Equatable, Sendable {
     }
 }
 
-/// The log position up to which an fsync makes records durable. The driver gets this value from the state machine when
-/// the fsync starts and passes it back when the fsync completes.
+/// The log position up to which an fsync makes records durable. The caller gets this value from the Raft state machine
+/// when the fsync starts and passes it back when the fsync completes.
 public struct SyncMark: Hashable, Sendable {
     public let end: Offset
     public let generation: UInt64

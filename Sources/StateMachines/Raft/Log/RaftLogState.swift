@@ -166,8 +166,8 @@ public struct RaftLogState: Equatable, Sendable {
         generation += 1
     }
 
-    /// Records that the log below `newStart` and the old snapshots were deleted. `anchor` is the id of the oldest
-    /// remaining snapshot.
+    /// Advances the log start offset to `newStart` after older records and snapshots were deleted. `anchor` is the id
+    /// of the oldest remaining snapshot.
     public mutating func advanceStart(to newStart: Offset, oldest anchor: OffsetAndEpoch) {
         precondition(newStart <= anchor.offset, "a snapshot must cover the deleted records")
         precondition(newStart >= start, "the log start offset must not decrease")
@@ -194,7 +194,7 @@ extension RaftLogState {
     public enum Comparison: Equatable, Sendable {
         /// The follower's log is a prefix of this log, so the leader can send records.
         case isPrefix
-        /// The logs diverge. The payload is the largest epoch that they may share, with its end offset.
+        /// The logs diverge. The associated value is the largest epoch that they may share, with its end offset.
         case diverges(OffsetAndEpoch)
         /// This log no longer contains the follower's fetch offset, so the follower must fetch the snapshot.
         case needsSnapshot(OffsetAndEpoch)

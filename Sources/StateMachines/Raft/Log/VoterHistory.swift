@@ -93,6 +93,6 @@ public struct SnapshotMembership: Equatable, Sendable {
         self.kraftVersion = kraftVersion
     }
 
-    /// The value for a quorum with static voters.
+    /// The membership of a static quorum, whose snapshots store neither a voter set nor a `kraft.version`.
     public static let none = SnapshotMembership(voters: nil, kraftVersion: nil)
 }

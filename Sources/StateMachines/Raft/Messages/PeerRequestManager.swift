@@ -10,7 +10,7 @@ struct PeerRequestManager: Equatable, Sendable {
         var sentAt: Instant
         let timeout: Duration
         var deadline: Instant
-        /// True once the driver has reported that the request left on an established connection.
+        /// True once the request has been written to an established connection.
         var isTransmitted = false
     }
 
@@ -82,7 +82,7 @@ struct PeerRequestManager: Equatable, Sendable {
         set(peer, .awaitingResponse(inFlight))
     }
 
-    /// Excludes `duration` from the age of all requests in flight.
+    /// Extends the timeouts of all requests in flight by `duration`.
     mutating func postpone(by duration: Duration) {
         for index in peers.indices {
             guard case .awaitingResponse(var inFlight) = peers[index].state else { continue }
@@ -92,7 +92,7 @@ struct PeerRequestManager: Equatable, Sendable {
         }
     }
 
-    /// Resets the request timeout for `peer`.
+    /// Resets the request timeout for `peer` to its initial value after a timely response.
     mutating func respondedInTime(_ peer: RaftPeer) {
         for index in peers.indices where peers[index].peer == peer { peers[index].timeouts = 0 }
     }

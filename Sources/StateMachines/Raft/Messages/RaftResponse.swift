@@ -57,11 +57,11 @@ public enum RaftResponse: Equatable, Sendable {
 
         /// The result of a Fetch.
         public enum Outcome: Equatable, Sendable {
-            /// Zero or more batches, starting at the fetch offset. The leader's state machine leaves the bytes
-            /// empty, and its effect specifies the range for the driver to read.
+            /// Zero or more batches, starting at the fetch offset. On the leader, the Raft state machine leaves the
+            /// bytes empty, and its caller reads them from the log.
             case records(SharedBytes)
-            /// The logs diverge. The payload is the largest epoch that they may share and its end offset on the
-            /// leader.
+            /// The logs diverge. The associated value is the largest epoch that they may share and its end offset on
+            /// the leader.
             case diverging(OffsetAndEpoch)
             /// The follower must fetch this snapshot first.
             case snapshot(OffsetAndEpoch)
@@ -86,8 +86,8 @@ public enum RaftResponse: Equatable, Sendable {
         /// The total size of the snapshot in bytes.
         public let size: Int64
         public let position: Int64
-        /// The snapshot bytes in this response. The leader's state machine leaves them empty, and its effect specifies
-        /// the range for the driver to read.
+        /// The snapshot bytes in this response. On the leader, the Raft state machine leaves them empty, and its caller
+        /// reads them from the snapshot file.
         public let bytes: SharedBytes
 
         public init(

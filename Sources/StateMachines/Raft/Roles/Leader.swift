@@ -15,7 +15,7 @@ struct Leader: Equatable, Sendable {
     var recentFetchers: [BrokerID] = []
     /// The leader resigns unless a majority fetches by this time. `.distantFuture` if it is the only voter.
     var checkQuorumDeadline: Instant
-    /// When a majority of the voters had last fetched.
+    /// The last time by which a majority of the voters had fetched from this leader.
     var lastQuorumContact: Instant?
     var beginDeadline: Instant
     /// The voters that still need a BeginQuorumEpoch request.

@@ -14,7 +14,7 @@ struct VoterChange: Equatable, Sendable {
         case written(at: Offset)
     }
 
-    /// The request to respond to, or nil if the leader initiated the change.
+    /// The token of the request that asked for this voter set change, or nil if the leader initiated the change.
     let token: RaftRequestToken?
     /// Whether the response waits for the commit. If false, the response is sent once the record is appended.
     let waitsForCommit: Bool

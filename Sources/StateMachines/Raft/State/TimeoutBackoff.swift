@@ -36,8 +36,8 @@ struct TimeoutBackoff: Equatable, Sendable {
 
     mutating func syncCompleted(in duration: Duration) { syncs.record(duration) }
 
-    /// Records a fetch cycle that took `delay` longer than the leader may hold a Fetch request. A full window of
-    /// cycles ends the backoff, because the measurement replaces it.
+    /// Adds a fetch latency sample. `delay` is the time by which the fetch exceeded the leader's maximum wait. Once a
+    /// full window of samples is collected, the measured latency replaces the exponential backoff.
     mutating func fetchCompleted(delay: Duration) {
         fetches.record(delay)
         guard failures > 0 else { return }
@@ -47,8 +47,9 @@ struct TimeoutBackoff: Equatable, Sendable {
         backoff = .zero
     }
 
-    /// Doubles the backoff, starting from `step`. The backoff stays below half of the time since the first failure,
-    /// so that a quick series of terms, as in a rolling restart, does not cause long timeouts.
+    /// Doubles the timeout backoff after a failed election round, starting from `step`. The backoff stays below half of
+    /// the time since the first failure, so that a quick series of terms, as in a rolling restart, does not cause long
+    /// timeouts.
     mutating func roundFailed(now: Instant, step: Duration) {
         if failures == 0 { firstFailure = now }
         failures += 1

@@ -11,8 +11,8 @@ internal import ToolKit
 
 /// The `add-controller` and `remove-controller` subcommands (KIP-853).
 extension MetadataQuorumCommand {
-    /// Adds a controller to the quorum. `--command-config` names the controller's configuration file, which provides
-    /// its node ID, its listeners, and the metadata directory that holds its directory ID.
+    /// Adds a controller to the quorum. `--command-config` specifies the controller's configuration file, which
+    /// provides its node ID, its listeners, and the metadata directory that holds its directory ID.
     static func addController(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) {

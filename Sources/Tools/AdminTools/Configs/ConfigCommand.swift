@@ -169,8 +169,8 @@ package enum ConfigCommand: Tool {
         if arguments.isJSON { host.output.json(["entities": entities]) }
     }
 
-    /// Returns the sorted IDs of the groups that exist or have dynamic configs. `isComplete` is false if the broker
-    /// cannot list the latter (KIP-1142) or the user is not authorized to.
+    /// Returns the sorted IDs of the groups that exist or have dynamic configs. `isComplete` is false if listing the
+    /// groups with dynamic configs (KIP-1142) is unsupported by the broker or not authorized.
     private static func groupNames(
         _ admin: Admin
     ) async throws(ToolFailure) -> (names: [Identifier], isComplete: Bool) {

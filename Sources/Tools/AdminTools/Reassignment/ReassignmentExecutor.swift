@@ -10,7 +10,7 @@ struct ReassignmentExecutor {
     let output: ToolOutput
     let plan: ReassignmentPlan
 
-    /// The replicas for which the reassignment plan specifies a log directory.
+    /// The replicas for which the reassignment plan specifies a target log directory.
     private var logDirMoves: [(partition: TopicPartition, broker: BrokerID, path: String)] {
         plan.entries.flatMap { entry in
             zip(entry.replicas, entry.directories).compactMap { broker, path in

@@ -174,7 +174,8 @@ package enum DelegationTokenCommand: Tool {
 
     private static let widths = [15, 30, 15, 15, 25, 15, 15, 15]
 
-    /// Formats tokens as Kafka does, with a blank line between rows and column widths that suit shorter HMACs.
+    /// Formats delegation tokens as a table in Kafka's layout, with a blank line between rows. The column widths suit
+    /// shorter HMACs.
     static func table(_ tokens: [DelegationToken]) -> [String] {
         let head = [
             "TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE",

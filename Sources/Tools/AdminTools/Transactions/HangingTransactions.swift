@@ -97,7 +97,7 @@ extension TransactionsCommand {
         }
     }
 
-    /// Returns the open transactions that no coordinator tracks for their partition. Such transactions never complete.
+    /// Returns the open transactions whose coordinator does not list their partition. Such transactions never complete.
     private static func untrackedByCoordinator(
         _ suspects: [HangingCandidate], _ admin: Admin
     ) async throws(ToolFailure) -> [HangingCandidate] {

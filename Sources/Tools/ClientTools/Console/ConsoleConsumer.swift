@@ -195,8 +195,8 @@ private struct ConsoleRecordPrinter {
 
     private var isDone: Bool { limit.map { count >= $0 } ?? false }
 
-    /// Prints records until the limit is reached, no record arrives within `timeout`, or the user
-    /// interrupts the tool. Returns the exit code.
+    /// Prints records until `--max-messages` is reached, no record arrives within `timeout`, or the user interrupts the
+    /// tool. Returns the exit code.
     mutating func run(_ consumer: Consumer, timeout: Duration?) async -> Int32 {
         while !isDone {
             do {

@@ -189,7 +189,8 @@ package enum ConsoleProducer: Tool {
     }
 }
 
-/// A counter of the records that were read but not acknowledged: buffered, in flight or failed.
+/// A counter of the records that the console producer has read from its input but no broker has acknowledged. These
+/// records are buffered, in flight or failed.
 private final class UnackedRecordCounter: Sendable {
     private let state = Mutex<Int>(0)
 

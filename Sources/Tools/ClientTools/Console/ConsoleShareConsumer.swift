@@ -97,8 +97,8 @@ private struct ShareRecordPrinter {
         self.output = output
     }
 
-    /// Prints records until the limit is reached, no record arrives within `timeout`, or the user
-    /// interrupts the tool. Returns an error message if a failure ended the loop.
+    /// Prints records until `--max-messages` is reached, no record arrives within `timeout`, or the user interrupts the
+    /// tool. Returns an error message if a failure ended the loop.
     mutating func run(
         _ consumer: ShareConsumer, _ topic: Identifier, timeout: Duration?
     ) async -> String? {

@@ -136,7 +136,8 @@ struct LineReader: Sendable {
         return record
     }
 
-    /// Removes the text up to and including the first separator, and returns the part before the separator.
+    /// Removes the text up to and including the first `separator` from `text`, and returns the text before the
+    /// separator.
     private func cut(
         _ text: inout SharedBytes, at separator: String, _ what: String, _ line: SharedBytes
     ) throws(ToolFailure) -> SharedBytes? {

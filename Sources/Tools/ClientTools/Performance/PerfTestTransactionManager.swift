@@ -3,8 +3,8 @@ internal import ClientAdmin
 internal import Model
 internal import ToolKit
 
-/// The transaction control of the producer performance test. It initializes the producer ID and commits through the
-/// admin client, separately from the produce path.
+/// The transaction manager of the producer performance test. It initializes the producer ID and commits transactions
+/// through the admin client, separately from the produce path.
 struct PerfTestTransactionManager: Sendable {
     typealias ProducerIDAndEpoch = (id: ProducerID, epoch: Int16)
 

@@ -14,10 +14,11 @@ final class ProducerPerfRun {
     private let output: ToolOutput
     private var keys: PerfKeyGenerator
     private let transactions: PerfTestTransactionManager?
-    /// The producer ID and epoch of the open transaction. `transactionBegan` is nil until its first record.
+    /// The producer ID and epoch of the open transaction.
     private var producer: PerfTestTransactionManager.ProducerIDAndEpoch?
     private var transactionBegan: Instant?
-    /// True once the transaction has reached its duration. It is committed when all its records are acknowledged.
+    /// True once the open transaction has lasted for its configured duration. The transaction is committed when all its
+    /// records are acknowledged.
     private var isEnding = false
     private var sentCount: Int64 = 0
     private var completedCount: Int64 = 0
@@ -57,8 +58,8 @@ final class ProducerPerfRun {
         driver = ClientDriver(client, producer: settings, runtime: runtime)
     }
 
-    /// Starts sending all records. `completion` receives the number of failed records. The object retains itself until
-    /// then.
+    /// Starts sending all records. `completion` receives the number of failed records. This object keeps itself alive
+    /// until it calls `completion`.
     func start(_ completion: @escaping (Int64) -> Void) {
         self.completion = completion
         start = SystemClock.monotonic()
@@ -104,8 +105,8 @@ final class ProducerPerfRun {
         loop.post { next.take().scheduleSend() }
     }
 
-    /// Flushes after the last record was sent. If every record has already completed or failed, no delivery callback
-    /// will follow, so the run commits immediately.
+    /// Flushes the producer after the last record was sent. If all records have already completed, this method commits
+    /// immediately, because no further delivery callback will run.
     private func flushAfterLastRecord(_ now: Instant) {
         guard completedCount < load.total else { return commit(now) }
         driver.flush()

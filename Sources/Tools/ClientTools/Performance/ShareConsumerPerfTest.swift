@@ -107,7 +107,7 @@ struct ShareConsumerPerfRun: Sendable {
         let records = Atomic<Int64>(0)
     }
 
-    /// The poll timeout. It is short so that a member notices when the group has reached the record count.
+    /// The poll timeout. It is short so that a member soon notices when the group has consumed the target record count.
     private static let pollTimeout = Duration.milliseconds(100)
 
     init(

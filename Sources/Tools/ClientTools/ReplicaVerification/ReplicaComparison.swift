@@ -9,12 +9,13 @@ internal import Records
 /// Replicas of an uncompacted log are byte-identical, so whole batches are compared. Each replica compacts its log
 /// independently, so a compacted log is compared record by record, and a replica may lack records that another has.
 struct ReplicaComparison {
-    /// The fingerprint of a batch or a record, which must be equal on all replicas.
+    /// A summary of a batch or a record that is used to compare replicas. It must be equal on all replicas.
     struct Fingerprint: Hashable, Sendable {
         let offsets: ClosedRange<Offset>
-        /// The leader epoch of a batch, or `.none` for a record.
+        /// The leader epoch if this fingerprint describes a batch, or `.none` if it describes a record.
         var epoch = LeaderEpoch.none
-        /// The timestamp of a record, or `.none` for a batch, whose CRC covers its timestamps.
+        /// The timestamp if this fingerprint describes a record. It is `.none` for a batch, because the batch CRC
+        /// covers the timestamps.
         var timestamp = Timestamp.none
         let checksums: [UInt32]
     }

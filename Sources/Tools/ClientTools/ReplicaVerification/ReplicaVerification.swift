@@ -33,7 +33,8 @@ struct ReplicaVerification: Sendable {
     /// How long to wait for followers to learn the high watermark.
     private static let followerCatchUpTimeout = Duration.seconds(2)
     private static let followerRetryBackoff = Duration.milliseconds(50)
-    /// The maximum number of restarts after retention has deleted offsets that were not compared yet.
+    /// The maximum number of times that a partition's verification restarts because retention has deleted offsets that
+    /// were not compared yet.
     private static let restartsMax = 5
 
     /// Verifies the partitions. Returns exit code 0 if all replicas match, and 1 otherwise.

@@ -105,7 +105,7 @@ struct VerifiableConsumerRun: Sendable {
     let commits: Bool
     let output: ToolOutput
 
-    /// The poll timeout. An empty poll is repeated.
+    /// The poll timeout. The tool polls again if a poll returns no records.
     private static let pollTimeout = Duration.seconds(60)
 
     /// Prints rebalance events and failed commits until the consumer is closed.
@@ -122,8 +122,8 @@ struct VerifiableConsumerRun: Sendable {
         }
     }
 
-    /// Consumes until the limit is reached or the user interrupts the tool. Returns the error that ended the loop, if
-    /// any.
+    /// Consumes until `--max-messages` is reached or the user interrupts the tool. Returns the error that ended the
+    /// loop, if any.
     func read(_ consumer: Consumer) async -> ClientError? {
         var count: Int64 = 0
         while count < limit {
@@ -149,7 +149,8 @@ struct VerifiableConsumerRun: Sendable {
         return nil
     }
 
-    /// Seeks back to the records that were polled beyond `--max-messages`, so that another member consumes them.
+    /// Rewinds the consumer to the first records that were polled beyond `--max-messages`, so that another member
+    /// consumes them.
     private func rewind(_ records: ArraySlice<ConsumerRecord>, to consumer: Consumer) async {
         var partitions: Set<TopicPartition> = []
         for record in records where partitions.insert(record.partition).inserted {

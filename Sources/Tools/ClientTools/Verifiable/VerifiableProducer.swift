@@ -78,7 +78,7 @@ struct VerifiableProducerWorkload: Sendable {
         keyCount = try arguments.number("repeating-keys", in: 1...Int64(Int32.max))
     }
 
-    /// Parses a number of at least `least`. Returns nil if the flag is absent or -1.
+    /// Parses the value of the flag `name` as an integer of at least `least`. Returns nil if the flag is absent or -1.
     private static func atLeast(
         _ least: Int64, _ name: String, _ arguments: Arguments
     ) throws(ToolFailure) -> Int64? {
@@ -117,8 +117,8 @@ struct VerifiableProducerRun: Sendable {
     /// The longest sleep for rate limiting. The loop checks for an interrupt after each sleep.
     private static let maxSleep = Duration.milliseconds(100)
 
-    /// Produces until the limit is reached or the user interrupts the tool, then waits for the records in flight.
-    /// Returns the number of unacknowledged records.
+    /// Produces until `--max-messages` is reached or the user interrupts the tool, then waits for the records in
+    /// flight. Returns the number of unacknowledged records.
     func write(_ producer: Producer, pacedBy admin: Admin) async -> Int64 {
         let acknowledged = AckedRecordCounter()
         output.event("startup_complete")

@@ -127,7 +127,8 @@ struct VerifiableShareConsumerRun {
     let limit: Int64
     let isVerbose: Bool
     let mode: Mode
-    /// The cycle of acknowledgement types, indexed by record offset. If it is empty, all records are accepted.
+    /// The acknowledgement types of `--ack-pattern`, applied cyclically by record offset. If the list is empty, all
+    /// records are accepted.
     let pattern: [AcknowledgeType]
     let output: ToolOutput
     private var acknowledged: Int64 = 0

@@ -126,7 +126,7 @@ package enum ConsumerGroupCommand: Tool {
             admin, host)
     }
 
-    /// Removes members by member ID or group instance ID. Removes all members if the arguments name none.
+    /// Removes group members by member ID or group instance ID. Removes all members if the arguments specify none.
     private static func removeMembers(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) -> Int32 {

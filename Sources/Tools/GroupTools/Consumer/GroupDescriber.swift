@@ -39,7 +39,8 @@ struct GroupDescriber {
         return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 
-    /// Returns the `--describe` view of a group that the flags select, as JSON.
+    /// Returns the JSON output of `--describe` for a consumer group: its offsets, members, state or rebalance history,
+    /// depending on the flags.
     private func json(
         _ group: GroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> JSONOutputValue {

@@ -5,17 +5,17 @@ package import ToolIO
 
 /// The `--json` output of the tools for consumer groups, share groups and streams groups.
 enum GroupJSON {
-    /// Returns the JSON fields common to all `--describe` views of a consumer group has.
+    /// Returns the JSON fields that every `--describe` output of a consumer group contains.
     static func consumerGroup(_ group: GroupDescription) -> JSONOutputValue {
         summary(group, type: group.isClassic ? "Classic" : "Consumer")
     }
 
-    /// Returns the JSON fields common to all `--describe` views of a share group has.
+    /// Returns the JSON fields that every `--describe` output of a share group contains.
     static func shareGroup(_ group: GroupDescription) -> JSONOutputValue {
         summary(group, type: "Share")
     }
 
-    /// Returns the JSON fields common to all `--describe` views of a streams group has.
+    /// Returns the JSON fields that every `--describe` output of a streams group contains.
     static func streamsGroup(_ group: StreamsGroupDescription) -> JSONOutputValue {
         [
             "groupId": group.id, "type": "Streams", "state": group.state,

@@ -4,7 +4,7 @@ internal import Model
 internal import ToolIO
 internal import ToolKit
 
-/// The kind of group that a group tool manages, with the listing and selection that these tools share.
+/// The type of group that a group tool manages. It provides the group listing and selection that the group tools share.
 enum GroupKind: String {
     case consumer
     case share

@@ -12,7 +12,7 @@ extension OffsetResetter {
         try await offsets(of: try await selectedPartitions(committed, admin), committed, admin)
     }
 
-    /// Returns the partitions that `--topic` names or, without that flag, all partitions with a committed offset.
+    /// Returns the partitions that `--topic` specifies or, without that flag, all partitions with a committed offset.
     func selectedPartitions(
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {

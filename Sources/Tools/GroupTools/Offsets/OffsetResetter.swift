@@ -135,8 +135,8 @@ package struct OffsetResetter {
         return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 
-    /// Returns a group's target offsets, from the file's plan or from its committed offsets. Prints an error and
-    /// returns nil if the group cannot be reset.
+    /// Returns a group's target offsets, taken from the `--from-file` plan or computed from the group's committed
+    /// offsets. Prints an error and returns nil if the group cannot be reset.
     private func offsets(
         of group: Identifier, _ plans: [Identifier: [TopicPartition: Offset]]?, _ admin: Admin,
         _ handler: some GroupOffsetResetHandler

@@ -126,7 +126,7 @@ package enum ShareGroupCommand: Tool {
         return code
     }
 
-    /// Returns the `--describe` view of a group that the flags select, as JSON.
+    /// Returns the JSON output of `--describe` for a share group. The flags select which details it contains.
     private static func json(
         _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> JSONOutputValue {

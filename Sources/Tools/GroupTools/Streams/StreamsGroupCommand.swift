@@ -170,8 +170,8 @@ struct StreamsGroupOffsetResetHandler: GroupOffsetResetHandler {
         try await admin.describeStreamsGroup(group).state
     }
 
-    /// With `--all-input-topics`, returns only the offsets of source topics. Internal topics are reset only if the user
-    /// names them.
+    /// Returns the group's committed offsets. With `--all-input-topics`, returns only those of source topics, so that
+    /// internal topics are reset only if the user specifies them.
     func committed(
         by group: Identifier, _ admin: Admin
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {

@@ -39,7 +39,7 @@ struct StreamsGroupDescriber {
         return allSucceeded ? ExitCode.success : ExitCode.failure
     }
 
-    /// Returns the `--describe` view of a group that the flags select, as JSON.
+    /// Returns the JSON output of `--describe` for a streams group. The flags select which details it contains.
     private func json(
         _ group: StreamsGroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> JSONOutputValue {

@@ -4,13 +4,12 @@ internal import Model
 internal import ToolIO
 internal import ToolKit
 
-/// The lookup and deletion of a Kafka Streams application's internal topics, which accompany a group deletion or an
-/// offset reset.
+/// Finds and deletes a Kafka Streams application's internal topics during a group deletion or an offset reset.
 struct StreamsInternalTopics {
     let host: ToolContext
 
-    /// Returns the repartition and changelog topics of the group's topology. A topic whose name lacks the internal
-    /// format is reported and skipped.
+    /// Returns the repartition and changelog topics of the group's topology. A topic whose name does not follow the
+    /// naming convention for internal topics is reported and skipped.
     func all(of group: Identifier, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
         let described: StreamsGroupDescription
         do {
@@ -37,7 +36,8 @@ struct StreamsInternalTopics {
                 + "deleted with the group '\(group)'.")
     }
 
-    /// Deletes internal topics of a group that continues to exist. Returns true if all deletions succeeded.
+    /// Deletes internal topics of a streams group that is not itself being deleted. Returns true if all deletions
+    /// succeeded.
     func delete(_ topics: [Identifier], of group: Identifier, _ admin: Admin) async -> Bool {
         guard let failure = await failure(deleting: topics, admin) else { return true }
         host.output.line(

@@ -16,8 +16,8 @@ extension ContainerConfiguration {
         bitnamiConfigDirectories.map { "\($0)/\(name)" }.first(where: host.exists)
     }
 
-    /// True if the listener settings are specific to Bitnami's image. One Bitnami variable in a compose file for
-    /// another image must not bring in Bitnami's defaults, such as its well-known password.
+    /// True if the listeners are configured with Bitnami's `KAFKA_CFG_` variables. Other Bitnami variables alone must
+    /// not enable Bitnami's defaults, such as its well-known password.
     private var hasBitnamiListeners: Bool {
         environment["KAFKA_CFG_LISTENERS"] != nil
             || environment["KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP"] != nil
@@ -32,7 +32,7 @@ extension ContainerConfiguration {
         }
     }
 
-    /// Translates Bitnami's variables for SASL and TLS.
+    /// Translates the SASL and TLS environment variables of Bitnami's Kafka image to broker settings.
     mutating func applyBitnamiSecurity() throws(ToolFailure) {
         try checkPlaintextListeners()
         if listenerNames.contains(where: { securityProtocol(of: $0)?.isEncrypted == true }) {
@@ -41,7 +41,7 @@ extension ContainerConfiguration {
         try configureSASL()
     }
 
-    /// Throws if the variables specify authentication that no listener would enforce.
+    /// Throws if the container's environment variables configure authentication that no listener would enforce.
     private mutating func checkPlaintextListeners() throws(ToolFailure) {
         guard isBroker else { return }
         let listeners = listenerNames.filter { !controllerListenerNames.contains($0) }
@@ -152,7 +152,8 @@ extension ContainerConfiguration {
         return zip(names, passwords).map { SASLUser(name: $0, password: $1) }
     }
 
-    /// Returns the SASL user that the `PREFIX_USER` and `PREFIX_PASSWORD` variables define, or nil without a password.
+    /// Returns the SASL user that the `PREFIX_USER` and `PREFIX_PASSWORD` environment variables define. Returns nil if
+    /// no password is set and `usesDefaults` is false.
     private mutating func nodeUser(
         _ prefix: String, defaultName: String, clients: [SASLUser], usesDefaults: Bool
     ) throws(ToolFailure) -> SASLUser? {

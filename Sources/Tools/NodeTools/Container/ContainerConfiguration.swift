@@ -3,7 +3,7 @@ internal import Model
 internal import TextFormats
 internal import ToolKit
 
-/// The configuration of a node in a container, derived from its variables and mounted files (decision 70).
+/// The configuration of a node in a container, derived from environment variables and mounted files (decision 70).
 ///
 /// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable
 /// sets gets a default with which a single node starts. Unlike in Apache's image, one variable does not remove the
@@ -17,8 +17,8 @@ struct ContainerConfiguration {
     var scramCredentials: [String] = []
     /// The messages for the container's log that describe automatically applied settings.
     var notices: [String] = []
-    /// The check that this is the only broker of its ZooKeeper ensemble. Nil unless the node was configured for
-    /// ZooKeeper and runs as a single-node KRaft cluster instead.
+    /// The startup check that this broker is the only one that uses its ZooKeeper ensemble. It is set only if the node
+    /// was configured for ZooKeeper and runs as a single-node KRaft cluster instead.
     var zooKeeperClaim: ZooKeeperSingleBrokerGuard?
     /// The topics of `KAFKA_CREATE_TOPICS`.
     let topics: [StartupTopic]

@@ -108,8 +108,8 @@ struct ContainerEnvironment {
 
     // MARK: Variable tables
 
-    /// Variables that name a file in `/etc/kafka/secrets`. The target receives a store's path or a password file's
-    /// content.
+    /// Environment variables that refer to a file in `/etc/kafka/secrets`. The `target` variable is set to the file's
+    /// content if `isRead` is true (passwords), and to the file's path otherwise (key and trust stores).
     private static let secrets: [(variable: String, target: String, isRead: Bool)] = [
         ("KAFKA_SSL_KEYSTORE_FILENAME", "KAFKA_SSL_KEYSTORE_LOCATION", false),
         ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "KAFKA_SSL_KEYSTORE_PASSWORD", true),
@@ -118,7 +118,8 @@ struct ContainerEnvironment {
         ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "KAFKA_SSL_TRUSTSTORE_PASSWORD", true),
     ]
 
-    /// Variables that the start scripts of other images evaluate as shell commands.
+    /// Environment variables that the start scripts of other Kafka images evaluate as shell commands. `instead`
+    /// describes what to set in their place.
     private static let commands: [(name: String, instead: String)] = [
         ("HOSTNAME_COMMAND", "put the host name in KAFKA_ADVERTISED_LISTENERS"),
         ("PORT_COMMAND", "put the port in KAFKA_ADVERTISED_LISTENERS"),
@@ -130,7 +131,8 @@ struct ContainerEnvironment {
         ("CUSTOM_INIT_SCRIPT", "run the script in `command:`, followed by /etc/kafka/docker/run"),
     ]
 
-    /// Variables of Bitnami's start script. Each can also be read from the file that `NAME_FILE` specifies.
+    /// Environment variables of Bitnami's start script. The value of a variable `NAME` can also be read from the file
+    /// that `NAME_FILE` specifies.
     private static let bitnami: Set<String> = [
         "KAFKA_ENABLE_KRAFT", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_INITIAL_CONTROLLERS",
         "KAFKA_MOUNTED_CONF_DIR", "KAFKA_SKIP_KRAFT_STORAGE_INIT",
@@ -153,7 +155,8 @@ struct ContainerEnvironment {
         "KAFKA_JMX_", "KAFKA_LOG4J_", "KAFKA_REST_", "KAFKA_TLS_", "KAFKA_ZOOKEEPER_TLS_",
     ]
 
-    /// Keys for which the start scripts of other images treat an empty variable as unset.
+    /// Configuration keys for which the start scripts of other Kafka images treat an empty environment variable as
+    /// unset.
     private static let unsetIfEmpty: Set<String> = [
         "zookeeper.connect", "process.roles", "listeners", "advertised.listeners", "log.dirs",
         "broker.id", "node.id", "controller.quorum.voters", "advertised.host.name",

@@ -15,7 +15,7 @@ struct ContainerHost {
     /// Returns a new random string that is fit for a password.
     var makeSecret: () -> String
 
-    /// The container, or machine, that this process runs in.
+    /// Returns the host name, mounts and files of the container or machine that this process runs in.
     static func current(_ host: ToolContext) throws(ToolFailure) -> ContainerHost {
         let entropy = LinuxEntropy()
         let mounts = try host.text(ofFile: "/proc/self/mounts").split(separator: "\n")
@@ -28,7 +28,8 @@ struct ContainerHost {
             makeSecret: { UUID.random { entropy.next() }.description })
     }
 
-    /// The default for `log.dirs`: the data directory of the image whose volume path is mounted.
+    /// The default for `log.dirs`. Each Kafka image has its own data directory; this is the one at which a volume is
+    /// mounted.
     ///
     /// The choice depends on the mounts rather than on the variable names, because compose files often mix the
     /// variables of several images.

@@ -32,11 +32,11 @@ package enum ContainerStartCommand: Tool {
             "Only create KAFKA_CREATE_TOPICS on the running node that has this configuration."),
     ]
 
-    /// The cluster ID of Apache's image, for new storage if no variable specifies one.
+    /// The default cluster ID for formatting new storage. It is the same as in Apache's Kafka image.
     static let defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
     private static let header = "# Written by `martlet container-start`.\n"
-    /// The suffix of the marker file that exists while startup topics are pending. The container's health check fails
-    /// until the file is removed.
+    /// The suffix of the marker file that exists until the topics of `KAFKA_CREATE_TOPICS` have been created. The
+    /// container's health check fails while the file exists.
     private static let pendingTopicsSuffix = ".topics-pending"
     private static let initScriptsDirectory = "/docker-entrypoint-initdb.d"
 
@@ -167,7 +167,7 @@ package enum ContainerStartCommand: Tool {
     }
 
     /// Returns the quorum flags for `storage format`. A controller without static voters joins an existing quorum,
-    /// unless the variables specify the initial voters.
+    /// unless the environment variables specify the initial voters.
     private static func quorumFlags(
         _ node: NodeConfiguration, _ configuration: ContainerConfiguration, isFormatted: Bool,
         _ host: ToolContext

@@ -1,4 +1,4 @@
-/// A user name and password that a container's variables specify.
+/// A SASL user name and password from a container's environment variables.
 struct SASLUser: Hashable {
     let name: String
     let password: String

@@ -11,7 +11,8 @@ internal import ToolKit
 struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     /// How long to wait for a ZooKeeper on another host that exists but does not respond yet.
     static let startupTimeout = Duration.seconds(20)
-    /// How long to wait for a ZooKeeper on loopback, or one whose name does not resolve. It probably does not exist.
+    /// How long to wait for a ZooKeeper server whose address is loopback or does not resolve. The timeout is short,
+    /// because such a server probably does not exist.
     static let absenceTimeout = Duration.seconds(2)
     private static let requestTimeout = Duration.seconds(5)
     private static let retryBackoff = Duration.milliseconds(250)
@@ -42,7 +43,7 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
         owner = brokerID.map { "broker \($0)" } ?? "the broker on \(hostName)"
     }
 
-    /// The reason why this broker must not start, or nil if it may.
+    /// Returns the reason why this broker must not start, or nil if it may start.
     ///
     /// - Parameters:
     ///   - holder: the owner that ZooKeeper has recorded, or nil if ZooKeeper was not available.
@@ -105,7 +106,7 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
         case closeSession = -11
     }
 
-    /// Four pipelined requests: open a session, create the znode, read it, and close the session.
+    /// The encoded ZooKeeper requests, sent together: open a session, create the znode, read it, and close the session.
     private var request: SharedBytes {
         var writer = ByteWriter()
         writer.frame(operation: nil) { writer in
@@ -151,7 +152,8 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
 }
 
 extension ByteWriter {
-    /// Writes a length-prefixed ZooKeeper request. The request that opens a session has no operation.
+    /// Writes a length-prefixed ZooKeeper request. `operation` is the opcode, or nil for the request that opens a
+    /// session.
     fileprivate mutating func frame(operation: Int32?, body: (inout ByteWriter) -> Void) {
         let start = count
         int32(0)
@@ -169,7 +171,7 @@ extension ByteWriter {
     }
 }
 
-/// One connection that sends the pipelined requests and collects the responses.
+/// The handler of a ZooKeeper connection. It sends the pipelined requests and collects the responses.
 private final class ZooKeeperConnectionHandler: ConnectionHandler {
     struct Outcome: Sendable {
         let frames: [SharedBytes]

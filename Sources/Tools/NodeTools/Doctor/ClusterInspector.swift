@@ -3,8 +3,8 @@ internal import ClientAdmin
 internal import Model
 internal import ToolKit
 
-/// The collector of the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, its data is omitted or the
-/// failure is recorded in the snapshot.
+/// Collects the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, the snapshot omits its data or
+/// contains the error.
 struct ClusterInspector: Sendable {
     /// The client for topic metadata and for requests to specific brokers.
     let admin: Admin
@@ -16,8 +16,8 @@ struct ClusterInspector: Sendable {
     /// The timeout of one admin operation. An unhealthy cluster may respond late or not at all.
     static let operationTimeout = Duration.seconds(10)
 
-    /// Adds details to the result of a `ClusterProbe`. This method sends no request to a broker or a quorum
-    /// that the probe found unavailable, so an outage does not add further timeouts.
+    /// Adds details to the cluster snapshot from a `ClusterProbe`. This method skips brokers and a quorum that the
+    /// probe found unavailable, so that it does not wait for further timeouts during an outage.
     func snapshot(extending probed: ClusterSnapshot) async -> ClusterSnapshot {
         var snapshot = probed
         let reachesController = HealthAssessment(.snapshot(probed)).suspected.isEmpty
@@ -141,8 +141,8 @@ struct ClusterInspector: Sendable {
 
     // MARK: Topics
 
-    /// Returns the replicas that reassignments are adding. The result is empty if no controller is active, which
-    /// another check reports.
+    /// Returns the replicas that partition reassignments are adding. The result is empty if no controller is active; a
+    /// separate health check reports that problem.
     private func addingReplicas() async -> [TopicPartition: Set<BrokerID>] {
         let found = await result { () async throws(ClientError) in
             try await Self.withTemporaryAdmin(client, host) { admin throws(ClientError) in

@@ -4,7 +4,7 @@ internal import ToolKit
 
 /// The checks that need only a node's configuration. They perform no I/O.
 enum NodeConfigChecks {
-    /// Reports an even number of voters, and replica counts that are inconsistent with each other.
+    /// Reports an even number of quorum voters, and replication settings that are inconsistent with each other.
     static func checkReplicaCounts(_ node: NodeConfiguration) -> [HealthFinding] {
         var findings: [HealthFinding] = []
         let voters = node.staticVoters.count

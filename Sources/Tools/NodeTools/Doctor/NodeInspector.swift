@@ -180,8 +180,8 @@ struct NodeInspector: Sendable {
         return findings
     }
 
-    /// Describes the server at the address, or returns nil if there is none or it is this node. A controller is
-    /// identified by its cluster ID only.
+    /// Returns a description of the server that already occupies a listener's address. Returns nil if the address is
+    /// free or this node itself is listening. Any controller with the same cluster ID counts as this node.
     private func conflictingServer(
         at peer: ProbeTarget, _ node: NodeConfiguration, _ clusterID: String?
     ) async -> String? {

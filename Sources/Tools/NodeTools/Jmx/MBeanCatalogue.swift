@@ -1,5 +1,5 @@
-/// The table of Kafka MBeans that have an equivalent node metric. Metric names are derived from MBean names, so the
-/// table keeps the information that the derivation loses: capitalization, dashes and each meter's event type.
+/// The table of Kafka MBeans that have an equivalent Prometheus metric. The table stores the details that a metric name
+/// does not preserve: the MBean name's capitalization and dashes, and each meter's event type.
 enum MBeanCatalogue {
     /// The metric type of an MBean, which determines its attributes.
     enum MetricType: Hashable, Sendable {
@@ -59,8 +59,8 @@ enum MBeanCatalogue {
     static let byMetric: [String: MBeanMapping] = Dictionary(
         uniqueKeysWithValues: rows.map { ($0.metric, $0) })
 
-    /// The MBean types with individually named attributes, such as `current-leader`, and the prefix of their metrics.
-    /// These metrics are mapped by prefix and need no individual mappings.
+    /// The MBean types whose attributes have individual names, such as `current-leader`, each with the prefix of its
+    /// Prometheus metrics. These metrics are matched by prefix and need no entry in `byMetric`.
     static let types: [(type: String, prefix: String)] = [
         "raft-metrics", "broker-metadata-metrics", "socket-server-metrics",
         "group-coordinator-metrics", "transaction-coordinator-metrics",

@@ -6,9 +6,11 @@ struct MBeanSnapshot {
     private(set) var attributes: [MBeanName: [String: String]] = [:]
     /// The event count of each MBean that has rate attributes.
     private var counts: [MBeanName: Double] = [:]
-    /// The sum of each summary, kept until its count arrives and the mean can be computed.
+    /// The `_sum` value of each Prometheus summary, kept until the `_count` line is parsed and the mean can be
+    /// computed.
     private var sums: [MBeanName: Double] = [:]
-    /// The names of the summaries whose quantiles have been parsed. Their `_sum` and `_count` lines come later.
+    /// The names of the Prometheus summaries whose quantiles have been parsed. Their `_sum` and `_count` lines come
+    /// later.
     private var summaries: Set<String> = []
     private let page: MetricsScrape
     /// The node's start time, in seconds since the Unix epoch.
@@ -99,8 +101,8 @@ struct MBeanSnapshot {
         set(bean, "LatencyUnit", "MILLISECONDS")
     }
 
-    /// Maps a metric to a named attribute, such as `kafka_server_raftmetrics_current_leader` to `current-leader`.
-    /// String attributes are the labels of the metric that has no suffix.
+    /// Converts a metric to an MBean attribute, such as `kafka_server_raftmetrics_current_leader` to `current-leader`.
+    /// If the metric's name is just the type's prefix, each of its labels becomes a string attribute.
     private mutating func ingestAttribute(
         _ line: MetricLine, _ type: (type: String, prefix: String)
     ) {
@@ -161,7 +163,8 @@ struct MBeanSnapshot {
 struct RateHistory {
     private struct Entry {
         let instant: Instant
-        /// The counts, indexed by `indexByBean`. An index beyond the end belongs to an MBean that did not exist yet.
+        /// The event count of each MBean at one scrape, indexed by `indexByBean`. MBeans that appeared later have no
+        /// element.
         let counts: [Double]
     }
     /// The index of each MBean in `Entry.counts`. Entries share this map because a large cluster has many MBeans.

@@ -113,7 +113,8 @@ struct MetricsReader: Sendable {
     }
 }
 
-/// One HTTP request, confined to its event loop. The response ends when the connection closes.
+/// The connection handler for one HTTP metrics request, confined to its event loop. The response ends when the
+/// connection closes.
 private final class MetricsRequestHandler: ConnectionHandler {
     private let address: MetricsAddress
     private let done: (Result<MetricsScrape, MetricsReader.Failure>) -> Void

@@ -48,7 +48,7 @@ package enum ServerStopCommand: Tool {
         return ExitCode.success
     }
 
-    /// Returns the IDs of the node processes whose command line names one of these configuration files.
+    /// Returns the process IDs of the nodes whose command line contains one of these configuration files.
     static func processIDs(configurations: [String], on host: ToolContext) -> [Int32] {
         processes(on: host).compactMap { process -> Int32? in
             guard let path = configurationPath(process.commandLine) else { return nil }
@@ -61,7 +61,7 @@ package enum ServerStopCommand: Tool {
         let commandLine: [String]
     }
 
-    /// Lists the processes whose command line is readable. This tool does not stop any others.
+    /// Lists the other processes on this machine from `/proc`. Processes whose command line is unreadable are omitted.
     private static func processes(on host: ToolContext) -> [RunningProcess] {
         let entries: [DirectoryEntry]
         do { entries = try host.fileSystem.list("/proc") } catch { return [] }

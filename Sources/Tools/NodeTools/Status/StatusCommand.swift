@@ -23,8 +23,8 @@ package enum StatusCommand: Tool {
     /// Moves the terminal's cursor home and clears the screen.
     private static let clearScreen = "\u{1B}[H\u{1B}[2J"
 
-    /// Prints the status. Exits with 0 if the cluster is healthy, 2 if it is degraded, 3 if some of it is unavailable,
-    /// and 1 if no broker can be inspected. `doctor` uses the same codes.
+    /// Prints the cluster status. Exits with 0 if the cluster is healthy, 2 if it is degraded, 3 if part of it is
+    /// unavailable, and 1 if no broker can be inspected. `doctor` uses the same codes.
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {

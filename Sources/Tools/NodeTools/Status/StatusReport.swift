@@ -148,8 +148,8 @@ extension ClusterSnapshot {
         return quorum
     }
 
-    /// The followers that have not fetched recently or whose broker is down. The last fetch of a node that was
-    /// just killed is still recent.
+    /// The quorum followers that have not fetched recently or whose broker is down. The second condition detects a node
+    /// that was just killed, whose last fetch is still recent.
     var inactiveVoters: [BrokerID] {
         guard let active = activeQuorum else { return [] }
         let absent = active.absentVoters

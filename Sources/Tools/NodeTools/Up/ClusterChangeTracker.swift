@@ -23,7 +23,8 @@ struct ClusterChangeTracker: Sendable {
     private var leaders: [PartitionKey: Leadership] = [:]
     private var isKnown = false
 
-    /// Records a probe result and returns one line per change. The first result only sets the baseline.
+    /// Compares a cluster snapshot with the previous one and returns one output line per change. The first snapshot
+    /// only sets the baseline.
     mutating func record(_ snapshot: ClusterSnapshot) -> [String] {
         defer { isKnown = true }
         serving = Set(
@@ -32,7 +33,7 @@ struct ClusterChangeTracker: Sendable {
         return isKnown ? lines : []
     }
 
-    /// Records that no node responded to the probe, and returns the lines to print.
+    /// Handles a probe to which no node responded, and returns the lines to print.
     mutating func recordOutage() -> [String] {
         serving = []
         defer { controller = nil }

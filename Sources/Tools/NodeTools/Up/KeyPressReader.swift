@@ -13,8 +13,8 @@ final class KeyPressReader {
 
     private let mode: TerminalMode
 
-    /// Takes over the terminal and calls `onKey`, on a separate thread, for each byte. If the terminal
-    /// disappears, `onKey` receives `interrupt`.
+    /// Takes over terminal input and calls `onKey`, on a separate thread, for each byte typed. If the terminal is
+    /// closed, `onKey` receives `interrupt`.
     init(onKey: @escaping @Sendable (UInt8) -> Void) throws(Errno) {
         try SystemThread(name: "keyboard") {
             while let key = Self.readKey() { onKey(key) }

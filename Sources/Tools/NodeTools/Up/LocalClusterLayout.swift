@@ -76,8 +76,8 @@ struct LocalClusterLayout: Sendable {
         "nodes=\(nodeCount)\nbase.port=\(basePort)\ndirectory=\(directory)\n"
     }
 
-    /// Throws if the directory was created with a different node count or different ports, because the stored voter set
-    /// refers to those.
+    /// Throws if the cluster's directory was created with a different node count or different ports, because the stored
+    /// voter set depends on both.
     func checkMarkerFile(_ host: ToolContext) throws(ToolFailure) {
         guard host.fileSystem.exists(markerPath) else { return }
         let properties = try host.properties(ofFile: markerPath)

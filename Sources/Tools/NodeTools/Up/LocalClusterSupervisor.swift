@@ -23,11 +23,11 @@ struct LocalClusterSupervisor {
         case exited(code: Int32)
     }
 
-    /// The time after which a cluster that has not started is reported.
+    /// How long `martlet up` waits for the cluster to start before it reports a problem.
     private static let startTimeout = Duration.seconds(60)
     /// The time after which a node that has not finished its controlled shutdown is killed.
     private static let stopTimeout = Duration.seconds(30)
-    /// The intervals between cluster probes, before and after all nodes have started.
+    /// The interval between cluster probes until all nodes have started. `probeInterval` applies afterwards.
     private static let startProbeInterval = Duration.milliseconds(20)
     private static let probeInterval = Duration.milliseconds(200)
     /// The exit code of a process that received SIGKILL.
@@ -54,7 +54,8 @@ struct LocalClusterSupervisor {
         self.runtime = runtime
     }
 
-    /// Runs the cluster until the user stops it, or until all nodes have exited and none of them was killed.
+    /// Runs the local cluster until the user stops it or all nodes have exited on their own. A node that the user
+    /// killed does not count as having exited on its own.
     mutating func run() async throws(ToolFailure) -> Int32 {
         let feed = events.continuation
         InterruptHandler.onSignal { feed.yield(.interrupted) }
@@ -219,7 +220,7 @@ struct LocalClusterSupervisor {
         )
     }
 
-    /// Shuts the nodes down. A second call kills them.
+    /// Shuts the nodes down gracefully. A second call kills them.
     private mutating func stop() {
         guard !isStopping else { return signalAll { process throws(Errno) in try process.kill() } }
         isStopping = true

@@ -60,7 +60,7 @@ struct LogDump {
     private let output: ToolOutput
     /// The problems found, which are printed to stderr after the dump.
     private(set) var problems: [String] = []
-    /// The offset of the last record printed. It starts at -1 in every file, as in Kafka.
+    /// The offset of the last record printed. It starts at -1 in every file, as in Kafka's `DumpLogSegments`.
     private var previousOffset: Int64 = -1
     /// One line for each pair of records whose offsets are not consecutive.
     private var gaps: [String] = []

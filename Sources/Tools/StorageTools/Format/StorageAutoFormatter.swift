@@ -6,11 +6,13 @@ internal import Ports
 internal import ToolIO
 public import ToolKit
 
-/// Formatting at the first start of a single-node development cluster (`controller.quorum.auto.format.enable`).
+/// Formats the storage of a single-node development cluster at its first start
+/// (`controller.quorum.auto.format.enable`).
 ///
 /// The result is the same as that of `martlet storage format --standalone` with a random cluster ID.
 public enum StorageAutoFormatter {
-    /// Formats the node's directories if the setting is enabled and all of them are empty or missing.
+    /// Formats the node's directories if `controller.quorum.auto.format.enable` is set and all of them are empty or
+    /// missing.
     ///
     /// - Returns: false if the node must not start. The reason has then been written to standard error.
     public static func run(for node: NodeConfiguration, on host: ToolContext) -> Bool {

@@ -113,8 +113,8 @@ package enum StorageTool: Tool {
             on: host.fileSystem, entropy: entropy, now: SystemClock.wall())
     }
 
-    /// Accepts any non-empty string of up to 100 bytes without whitespace. Kafka also accepts IDs that are not UUIDs,
-    /// and older clusters use them.
+    /// Returns true if `text` is a valid cluster ID: a non-empty string of up to 100 bytes without whitespace. Kafka
+    /// also accepts IDs that are not UUIDs, and older clusters use them.
     private static func isClusterID(_ text: String) -> Bool {
         !text.isEmpty && text.utf8.count <= 100 && text.allSatisfy { !$0.isWhitespace }
     }

@@ -103,8 +103,8 @@ package enum MetadataShell: Tool {
         }
     }
 
-    /// Returns the tab completion for the typed text `head`: the rest of the candidates' common prefix or, if there is
-    /// none, the list of candidates.
+    /// Returns the tab completion for the typed text `head`. It extends `head` to the common prefix of the candidate
+    /// `lines`, or lists the candidates if that prefix adds nothing.
     static func completion(of head: String, among lines: [String]) -> LineEditor.Completion {
         guard let first = lines.first else { return .noMatch }
         let common = lines.reduce(first) { String(zip($0, $1).prefix { $0 == $1 }.map(\.0)) }

@@ -12,7 +12,7 @@ extension JSONOutputValue: JSONConvertible, ExpressibleByDictionaryLiteral {
 
     package var jsonValue: JSONOutputValue { self }
 
-    /// Creates an object whose members keep the order of the literal.
+    /// Creates a JSON object from a dictionary literal, preserving the order of its members.
     package init(dictionaryLiteral members: (String, any JSONConvertible)...) {
         self = .object(members.map { (name: $0.0, value: $0.1.jsonValue) })
     }
@@ -25,12 +25,12 @@ extension JSONOutputValue: JSONConvertible, ExpressibleByDictionaryLiteral {
         return .object(first + second)
     }
 
-    /// A string, or null if it is empty. The protocol uses the empty string for an unknown value.
+    /// Returns a JSON string, or null if `text` is empty. Kafka's protocol uses the empty string for an unknown value.
     package static func nonEmpty(_ text: String) -> JSONOutputValue {
         .text(text.isEmpty ? nil : text)
     }
 
-    /// A number, or null if it is negative. The protocol uses -1 for an unknown value.
+    /// Returns a JSON number, or null if `value` is negative. Kafka's protocol uses -1 for an unknown value.
     package static func nonNegative(_ value: some SignedInteger) -> JSONOutputValue {
         value < 0 ? .null : .number(Int64(value))
     }
@@ -40,8 +40,8 @@ extension ToolOutput {
     /// Prints the document of a `--json` command on one line of standard output.
     package func json(_ document: JSONOutputValue) { line(document.rendered) }
 
-    /// Prints an error message that Kafka's tool prints on standard output. With `--json` the message goes to
-    /// standard error, so that standard output holds only the document.
+    /// Prints an error message on standard output, as Kafka's equivalent tool does. With `--json`, the message goes to
+    /// standard error instead, so that standard output contains only the JSON document.
     package func failure(_ message: String, isJSON: Bool) {
         if isJSON { error(String(message.drop { $0 == "\n" })) } else { line(message) }
     }

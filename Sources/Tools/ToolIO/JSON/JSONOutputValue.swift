@@ -1,6 +1,6 @@
 internal import TextFormats
 
-/// A builder for the tools' JSON documents, which `TextFormats` writes. Object members keep their insertion order.
+/// A JSON value in a tool's output, serialized by the `TextFormats` module. Object members keep their insertion order.
 package indirect enum JSONOutputValue: Sendable {
     /// A string, or `null` if the value is nil.
     case text(String?)

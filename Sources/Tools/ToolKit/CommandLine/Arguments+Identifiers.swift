@@ -1,6 +1,6 @@
 package import Model
 
-/// Flag values that name a topic, group, user or similar.
+/// Accessors for flag values that are identifiers, such as topic names, group IDs and user names.
 extension Arguments {
     /// The last value of the flag, or nil if the flag is absent.
     package func identifier(_ name: String) -> Identifier? { value(name).map(Identifier.init) }

@@ -93,8 +93,8 @@ package struct Arguments: Sendable {
         }
     }
 
-    /// Finds the flag that `word` names. A long name may also follow a single dash, and may be abbreviated to any
-    /// unambiguous prefix.
+    /// Returns the declared flag that the argument `word` refers to. A long name may also follow a single dash, and may
+    /// be abbreviated to any unambiguous prefix.
     private static func find(_ word: String, _ flags: [Flag]) -> Flag? {
         let name = word.drop { $0 == "-" }
         if !word.hasPrefix("--"), name.count == 1 { return flags.first { $0.letter == name.first } }
@@ -105,7 +105,8 @@ package struct Arguments: Sendable {
         return similar.count == 1 ? similar[0] : nil
     }
 
-    /// Suggests the flags that are similar to `name`. A match with a deprecated name suggests the current one.
+    /// Returns a spelling suggestion for the unknown flag `name`. If `name` resembles a deprecated flag, the suggestion
+    /// is that flag's current name.
     private static func suggestion(for name: String, _ flags: [Flag]) -> String {
         let flags = flags.filter { !$0.isUnavailable }
         let line = SpellingSuggestion.line(for: name, among: flags.map(\.name), prefix: "--")
@@ -116,7 +117,8 @@ package struct Arguments: Sendable {
         return SpellingSuggestion.line(for: flag.name, among: [flag.name], prefix: "--")
     }
 
-    /// Consumes the next word as a flag value. Returns nil if it is a flag. A negative number counts as a value.
+    /// Consumes the next argument as a flag's value. Returns nil if that argument is itself a flag. A negative number
+    /// counts as a value.
     private static func next(_ rest: inout ArraySlice<String>) -> String? {
         guard let word = rest.first else { return nil }
         if word.hasPrefix("-"), word.count > 1, Int64(word) == nil { return nil }

@@ -5,8 +5,8 @@ internal import TextFormats
 
 /// The addresses that a tool connects to first.
 package enum BootstrapServers {
-    /// The environment variable that holds the default. The name does not start with `KAFKA_`, because
-    /// `container-start` maps such variables to broker settings.
+    /// The environment variable that holds the default bootstrap servers. Its name does not start with `KAFKA_`,
+    /// because `container-start` maps such variables to broker settings.
     package static let variable = "MARTLET_BOOTSTRAP_SERVER"
     /// The bootstrap server to use when nothing else is configured.
     package static let fallback = "localhost:9092"

@@ -11,7 +11,7 @@ package struct Flag: Sendable {
         case optional(String)
         /// A flag that takes all following words, up to the next flag, as values.
         case list(String)
-        /// A flag that has been removed. `replacement` names its replacement.
+        /// A flag that has been removed. `replacement` is what the user should use instead.
         case removed(replacement: String)
         /// A Kafka flag for a feature that this version does not implement.
         case unimplemented(requires: String)
@@ -67,7 +67,8 @@ package struct Flag: Sendable {
 }
 
 extension Flag {
-    /// The `--json` flag of a tool. With no `actions`, the tool has a single action.
+    /// Returns the `--json` flag for a tool. `actions` lists the actions that accept the flag; it is empty for a tool
+    /// with a single action.
     package static func json(with actions: String...) -> Flag {
         let help =
             actions.isEmpty
@@ -78,7 +79,8 @@ extension Flag {
         return flag
     }
 
-    /// The `--bootstrap-server` flag, for tools that give it a short form or use `--broker-list` for broker ids.
+    /// Returns a `--bootstrap-server` flag with the given short form and aliases. Tools use it if they need a short
+    /// form or use `--broker-list` for broker IDs.
     package static func bootstrapServerFlag(letter: Character? = nil, aliases: [String] = [])
         -> Flag
     {

@@ -3,7 +3,7 @@
 package struct JavaOnlyProgram: Sendable {
     /// Kafka's script name without `.sh`.
     let name: String
-    /// The program's function that requires Java, as a phrase for the error message.
+    /// A phrase for the error message that describes what the program needs Java for.
     let purpose: String
     /// Typical arguments for the example command, which refer to files in the current directory.
     let arguments: String

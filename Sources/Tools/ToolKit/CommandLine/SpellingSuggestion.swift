@@ -21,8 +21,9 @@ package enum SpellingSuggestion {
         return names.dropLast().joined(separator: ", ") + " or " + last
     }
 
-    /// The candidates with the smallest edit distance or, if none is close, those that contain `word` or that
-    /// `word` starts with. Candidates that start with `word` are always included. Case is ignored.
+    /// Returns the candidates that are spelled like `word`, ignoring case. These are the candidates with the smallest
+    /// edit distance, and those that start with `word`. If no edit distance is small enough, candidates that contain
+    /// `word` or are a prefix of it are used instead.
     static func similar(to word: String, among candidates: [String]) -> [String] {
         let word = word.lowercased()
         guard word.count > 1 else { return [] }

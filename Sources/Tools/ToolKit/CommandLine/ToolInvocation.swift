@@ -1,4 +1,4 @@
-/// The selection of a tool from the command line of a process.
+/// Determines which tool to run from a process's command line.
 package enum ToolInvocation {
     /// Returns the tool's name and its arguments. The program name selects the tool if it is a Kafka script name.
     /// Otherwise the first argument does.

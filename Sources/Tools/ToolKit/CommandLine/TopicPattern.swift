@@ -1,5 +1,5 @@
-/// A topic name regular expression in the syntax of Kafka's tools. Commas separate alternatives, and the whole name
-/// must match.
+/// A regular expression for topic names, in the syntax of Kafka's tools. Commas separate alternatives, and the whole
+/// name must match.
 package struct TopicPattern {
     private let regex: Regex<AnyRegexOutput>
     private let text: String

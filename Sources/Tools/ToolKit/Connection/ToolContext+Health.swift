@@ -3,8 +3,8 @@ package import ClientAdmin
 internal import ToolIO
 
 extension ToolContext {
-    /// The maximum delay before the health monitor starts. It starts earlier if the tool connects. A tool with wrong
-    /// credentials normally fails sooner, so the monitor does not repeat its failed authentication.
+    /// The maximum delay before the health monitor starts; it starts earlier if the tool connects. The delay lets a
+    /// tool with wrong credentials fail first, so that the monitor does not repeat the failed authentication.
     private static let monitorDelay = Duration.milliseconds(500)
     /// How long `doctor` and `status` try to connect, unless `--timeout-ms` is given.
     private static let diagnosticConnectTimeout = Duration.milliseconds(3_500)

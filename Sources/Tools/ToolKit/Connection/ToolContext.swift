@@ -150,8 +150,8 @@ public struct ToolContext: Sendable {
 }
 
 extension Admin {
-    /// Returns the topic's partitions, and triggers auto-creation if the brokers allow it. Otherwise a missing topic
-    /// fails immediately.
+    /// Returns the topic's partitions. A missing topic is auto-created if the brokers allow it, and causes an immediate
+    /// error otherwise.
     @discardableResult
     package func requireTopic(_ topic: Identifier) async throws(ToolFailure) -> [TopicPartition] {
         do { return try await autoCreateTopic(topic) } catch {

@@ -3,9 +3,9 @@ internal import ClientAdmin
 package import Model
 internal import ToolIO
 
-/// The checks for failures that stop clients. Every tool reports these through the `HealthMonitor`.
+/// The health checks for outages that block clients. Every tool reports these outages through the `HealthMonitor`.
 extension ClusterChecks {
-    /// Reports a metadata quorum that has no leader, and names the nodes that are unavailable.
+    /// Reports a metadata quorum that has no leader, and lists the nodes that are unavailable.
     static func quorumLoss(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard snapshot.isQuorumLost else { return [] }
         var evidence: [String] = []
@@ -60,7 +60,8 @@ extension ClusterChecks {
         }
     }
 
-    /// Returns a clause that names the partitions that an unavailable broker still leads, or "" if none.
+    /// Returns a message fragment that lists the partitions that an unavailable broker still leads, or "" if it leads
+    /// none.
     static func staleLeadership(of broker: BrokerID, _ snapshot: ClusterSnapshot) -> String {
         let led = snapshot.partitions.filter { $0.partition.leader == broker }.map {
             TopicPartition($0.topic.description.name, $0.partition.partition)

@@ -5,7 +5,7 @@ internal import ToolIO
 
 /// The checks of partition health. Findings are grouped by root cause rather than reported per partition.
 extension ClusterChecks {
-    /// The maximum number of partitions that a finding names. Further partitions are only counted.
+    /// The maximum number of partitions that a health finding lists by name. Further partitions are only counted.
     private static let maxNamesPerFinding = 5
 
     static func names(_ partitions: [TopicPartition]) -> String {
@@ -73,7 +73,7 @@ extension ClusterChecks {
         case offlineDirectory(BrokerID)
         case behind(BrokerID)
 
-        /// A sort key that makes the order of findings deterministic.
+        /// A sort key that makes the order of health findings deterministic.
         var key: (BrokerID, Int) {
             switch self {
             case .fenced(let id): (id, 0)
@@ -197,7 +197,7 @@ extension ClusterChecks {
                 + "martlet leader-election --election-type unclean")
     }
 
-    /// Returns one finding that lists `topics`, or no finding if `topics` is empty.
+    /// Returns one health finding that lists `topics`, or no finding if `topics` is empty.
     private static func finding(
         _ topics: [Identifier], _ severity: HealthFinding.Severity, _ check: String, _ what: String,
         _ remedy: String
@@ -242,7 +242,8 @@ extension ClusterChecks {
 
     // MARK: Disks
 
-    /// The fractions of free disk space below which the check reports a warning and an error, respectively.
+    /// The fraction of free disk space below which the health check reports a warning. Below `lowSpaceErrorRatio`, it
+    /// reports an error.
     private static let lowSpaceWarningRatio = 0.10
     private static let lowSpaceErrorRatio = 0.03
 

@@ -3,7 +3,7 @@ internal import ClientAdmin
 internal import Model
 
 extension ClusterProbe {
-    /// Adds the watched topics to `snapshot`, as the server at `source` describes them.
+    /// Fetches the descriptions of the topics to check from the server at `source`, and adds them to `snapshot`.
     func addTopics(
         to snapshot: inout ClusterSnapshot, from source: ServerAddress, skipsListing: Bool
     ) async {

@@ -48,7 +48,7 @@ package actor ClusterProbe {
     /// The timeout of DescribeQuorum. The probe retries it once, with `quorumRetryTimeout`.
     static let quorumTimeout = Duration.milliseconds(1_500)
     static let quorumRetryTimeout = Duration.seconds(1)
-    /// How long a failure must last before it is reported. A normal failover is over by then.
+    /// How long a cluster failure must last before the tool reports it. A normal failover completes within this time.
     static let confirmationTime = Duration.seconds(2)
     /// The interval between probe rounds while a suspected failure is not confirmed yet.
     static let confirmationInterval = Duration.milliseconds(200)
@@ -61,7 +61,8 @@ package actor ClusterProbe {
     /// fail.
     private var knownBrokers: [ServerAddress] = []
     private var failingSince: [ServerAddress: Instant] = [:]
-    /// The authorization error of DescribeQuorum, if any. Repeating the request would fill the broker's authorizer log.
+    /// The authorization error of DescribeQuorum, if any. The probe does not repeat a denied request, because that
+    /// would fill the broker's authorizer log.
     private var quorumDenial: ClientError?
     /// The topics that the client is not authorized to describe, which later probe rounds skip so that they do not fill
     /// the broker's authorizer log.

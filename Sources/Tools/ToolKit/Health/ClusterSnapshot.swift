@@ -41,7 +41,7 @@ package struct ClusterSnapshot: Sendable {
         }
     }
 
-    /// One broker's values of the configs that specify a replica count. Their valid range depends on the number of
+    /// One broker's replication configs, such as replication factors. Their valid range depends on the number of
     /// brokers.
     package struct BrokerReplicationConfigs: Sendable {
         package let broker: BrokerID

@@ -64,7 +64,7 @@ package struct DoctorReport: Sendable {
         self.examined = examined
     }
 
-    /// A map from a health check to the less severe checks whose findings can be its root cause.
+    /// Maps a health check's identifier to the less severe checks whose findings can be the root cause of its findings.
     private static let milderCauses = ["below-min-isr": ["under-replicated"]]
 
     /// The findings by descending severity, except that a cause always precedes its consequence. Findings of

@@ -7,9 +7,9 @@ package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover causes these
     /// briefly, so they are reported only if they persist.
     package var suspected: [HealthFinding] = []
-    /// Brokers that the controller has fenced. Clients are not necessarily affected.
+    /// The health findings about brokers that the controller has fenced. Clients are not necessarily affected.
     var fenced: [HealthFinding] = []
-    /// Partitions that are unavailable according to the controller.
+    /// The health findings about partitions that are unavailable according to the controller.
     package var unavailable: [HealthFinding] = []
     var isQuorumLost = false
 
@@ -61,7 +61,8 @@ struct HealthTracker: Sendable {
 
     init(started: Instant) { self.started = started }
 
-    /// Records the findings of a probe round and returns the lines to print. Each finding is printed once per outage.
+    /// Processes the health findings of a probe round and returns the lines to print. Each finding is printed once per
+    /// outage.
     mutating func record(
         _ assessment: HealthAssessment, from start: Instant, to end: Instant
     ) -> [String] {

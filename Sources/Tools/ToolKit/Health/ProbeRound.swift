@@ -12,8 +12,8 @@ package struct ProbeRound: Sendable {
 
     /// The maximum number of brokers that one probe round connects to.
     static let brokersMax = 64
-    /// The margin for liveness. A broker counts as running if it fetched the metadata log at least this long after
-    /// connections to it began to fail. The margin covers the transit time of the DescribeQuorum response.
+    /// An unreachable broker counts as running if it fetched the metadata log at least this long after connections to
+    /// it began to fail. This margin covers the transit time of the DescribeQuorum response.
     static let livenessMargin = Duration.milliseconds(500)
 
     /// True if the servers are controllers (`--bootstrap-controller`).
@@ -25,7 +25,7 @@ package struct ProbeRound: Sendable {
     /// The DescribeQuorum result of each server that described its cluster.
     var quorums: [ServerAddress: Result<QuorumDescription, ClientError>] = [:]
 
-    /// The servers that responded and belong to the same cluster as the first of them.
+    /// The servers that responded, excluding those whose cluster ID differs from that of the first server.
     var responsive: [(address: ServerAddress, cluster: ClusterDescription)] {
         var found: [(address: ServerAddress, cluster: ClusterDescription)] = []
         for address in addresses {
@@ -46,8 +46,8 @@ package struct ProbeRound: Sendable {
         }
     }
 
-    /// The server with the most recent metadata: the quorum's leader if it is a broker, otherwise a server
-    /// that reaches the quorum, otherwise any server.
+    /// The server to read metadata from, because its metadata is the most recent. The order of preference is the quorum
+    /// leader if it is a broker, a server that can reach the quorum, and any other server.
     var source: (address: ServerAddress, cluster: ClusterDescription)? {
         let all = responsive
         let connected = all.filter { leader(through: $0.address) != nil }
@@ -63,7 +63,7 @@ package struct ProbeRound: Sendable {
         (source?.cluster.nodes ?? []).filter { !$0.isFenced }.prefix(Self.brokersMax).map(\.address)
     }
 
-    /// True once the outstanding requests cannot change the result. A frozen bootstrap server that is already
+    /// True once the in-flight requests cannot change the probe round's result. A hung bootstrap server that is already
     /// fenced therefore does not delay the round.
     var isComplete: Bool {
         guard let source else { return false }

@@ -22,7 +22,7 @@ package struct WatchedTopics: Hashable, Sendable {
 }
 
 extension WatchedTopics {
-    /// Selects the topics that a command line names, or all topics if it names none.
+    /// Selects the topics that a command line specifies, or all topics if it specifies none.
     init(_ arguments: Arguments) {
         usesGroups = arguments.has("group") || arguments.has("group-id")
         // `--topic t:0,1` selects partitions of the topic t.

@@ -8,7 +8,7 @@ public enum JavaOptions {
     private static let loginFile = "-Djava.security.auth.login.config="
 
     /// Returns the node's properties, with missing JAAS configurations filled in from the file that
-    /// `-Djava.security.auth.login.config` names.
+    /// `-Djava.security.auth.login.config` specifies.
     ///
     /// - Throws: `ConfigError` if the file cannot be read or parsed.
     public static func applyJAASFile(_ properties: Properties) throws(ConfigError) -> Properties {

@@ -37,7 +37,7 @@ struct MetadataSnapshotTests {
         return image
     }
 
-    @Test func `metadata snapshots start at the byte threshold and never overlap`() {
+    @Test func `a metadata snapshot starts when new log bytes reach the threshold, one snapshot at a time`() {
         let keeper = SnapshotGenerator(
             loop: loop, store: store, bytesMax: 1_000, interval: nil, image: { image(at: 9) })
         keeper.start()
@@ -53,7 +53,7 @@ struct MetadataSnapshotTests {
         #expect(store.writing.isEmpty && store.newestSnapshotEnd == Offset(10))
     }
 
-    @Test func `a snapshot is written after the interval only if there are new records`() {
+    @Test func `a periodic metadata snapshot is written only if there are new records`() {
         let keeper = SnapshotGenerator(
             loop: loop, store: store, bytesMax: 1_000, interval: .seconds(3_600),
             image: { image(at: 9) })
@@ -67,7 +67,7 @@ struct MetadataSnapshotTests {
         #expect(store.writing.isEmpty)
     }
 
-    @Test func `no snapshot is written during a transaction, and a failed write is retried later`()
+    @Test func `no snapshot is written during a metadata transaction, and a failed snapshot is retried`()
     {
         var currentImage: MetadataImage?
         let keeper = SnapshotGenerator(
@@ -86,7 +86,7 @@ struct MetadataSnapshotTests {
         keeper.stop()
     }
 
-    @Test func `retention removes snapshots by size and age but keeps the newest`() {
+    @Test func `retention removes metadata snapshots by size and age but keeps the newest`() {
         let snapshots = (1...4 as ClosedRange<Int64>).map {
             SnapshotRetention.Snapshot(
                 id: OffsetAndEpoch(offset: Offset($0 * 100), epoch: .zero), bytes: 10,

@@ -103,7 +103,7 @@ struct MetadataPublisherTests {
 
     /// The cases are: the topic was deleted while the node was down (0), the topic is deleted now (1), and the replica
     /// is reassigned (2).
-    @Test(arguments: 0..<3) func `an unreadable log is removed with its replica`(scenario: Int)
+    @Test(arguments: 0..<3) func `an unreadable log is deleted when its replica is removed`(scenario: Int)
         throws
     {
         let old = PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
@@ -150,7 +150,7 @@ struct MetadataPublisherTests {
         #expect(left.count == 1 && left.allSatisfy { $0.hasSuffix("-delete") })
     }
 
-    /// The deleted topic's log belongs to another event loop, which renames its directory during the open.
+    /// Another event loop owns the deleted topic's log and renames its directory while the new log is being opened.
     @Test func `opening a log is retried if a deleted log of the same name is renamed meanwhile`()
         throws
     {
@@ -173,7 +173,7 @@ struct MetadataPublisherTests {
         #expect(shard.replicaManager.partitions[new] != nil && !directory.isOffline)
     }
 
-    @Test func `a registered node immediately removes a log that a new snapshot does not list`() {
+    @Test func `a registered broker immediately removes a log that a new metadata snapshot does not list`() {
         publisher.committed(topic, endingAt: position(2))
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))

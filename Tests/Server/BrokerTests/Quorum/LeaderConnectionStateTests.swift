@@ -21,7 +21,7 @@ struct LeaderContactTests {
         #expect(contact.takeLost() == nil)
     }
 
-    @Test func `the quorum leader is not lost if it responds on another connection`() {
+    @Test func `the quorum leader is not reported as lost if it responds on another connection`() {
         var contact = Self.contactAfterResponse()
         contact.connectionBroke(to: 2, at: .zero)
         contact.recordResponse(from: 2)

@@ -46,7 +46,7 @@ final class VirtualLoop: EventLoop, @unchecked Sendable {
     }
 }
 
-/// A flusher that defers the work of a disk thread and runs it on the virtual loop.
+/// A fake flusher that runs disk operations later on the virtual event loop, instead of on a disk thread.
 final class VirtualFlusher: Flusher, @unchecked Sendable {
     private let loop: VirtualLoop
     private let disk: any FileSystem

@@ -2,8 +2,8 @@ import Model
 import Raft
 import Testing
 
-/// A checker for the Raft safety invariants over a whole run. A failure message starts with a label such as Q1, and the
-/// comment of the method that reports it states the invariant with that label.
+/// A checker of the Raft safety invariants throughout a test. Each failure message starts with an invariant label, such
+/// as Q1, which is explained in the comment of the method that checks it.
 struct RaftSafetyChecker {
     /// All entries that any node has ever committed.
     private(set) var committed: [TestLogEntry] = []
@@ -39,7 +39,8 @@ struct RaftSafetyChecker {
         wiped.append(node)
     }
 
-    /// Checks that a voter change affects at most one voter, overlaps no other and follows a commit in the term (Q10).
+    /// Checks that a voter set change affects at most one voter, starts after the previous change is committed, and
+    /// starts after the leader has committed an entry in its term (Q10).
     mutating func proposed(_ set: VoterSet, by node: TestRaftNode) {
         guard let before = node.raft?.voters else { return }
         changes += 1

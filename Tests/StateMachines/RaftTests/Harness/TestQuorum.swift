@@ -35,13 +35,13 @@ struct TestQuorum {
     private var nextToken: UInt64 = 0
     private var seed: UInt64
     var check = RaftSafetyChecker()
-    /// The supported kraft.version levels of the nodes that do not support all levels.
+    /// The supported `kraft.version` range by node. A node without an entry supports all versions.
     var supported: [Int: ClosedRange<Int16>] = [:]
     /// The nodes whose disks are full.
     var full: Set<Int> = []
     /// The responses to admin requests, by request token.
     var adminResponses: [UInt64: Raft.Response.VoterChangeResponse] = [:]
-    /// The log of effects, which scenario tests compare.
+    /// The Raft effects so far as lines of text, which scenario tests compare with the expected transcript.
     var transcript: [String] = []
 
     /// - Parameter joiners: how many of the observers are controllers, which may become voters.

@@ -9,7 +9,7 @@ struct TestRaftNode {
     var disk = TestRaftDisk()
     /// The node's Raft state machine, or nil while the node is down.
     var raft: Raft?
-    /// Effects not performed yet.
+    /// The effects that the Raft state machine has emitted and the node has not performed yet.
     var pending: [Raft.Effect] = []
     /// The fsyncs in progress.
     var syncs: [SyncMark] = []

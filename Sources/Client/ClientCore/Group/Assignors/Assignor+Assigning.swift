@@ -42,9 +42,9 @@ extension Assignor {
         let count: Int32
     }
 
-    /// Assigns each member a contiguous range of each topic's partitions; the first members get one extra. Topics with
-    /// the same partition count and subscribers are split identically, regardless of racks, so that co-partitioned data
-    /// goes to the same member.
+    /// Assigns each member a contiguous range of each topic's partitions. If the partitions do not divide evenly, the
+    /// first members get one extra. Topics with the same partition count and subscribers are split identically,
+    /// regardless of racks, so that co-partitioned data goes to the same member.
     private static func assignRanges(
         _ members: [MemberSubscription], _ counts: [Identifier: Int32],
         _ racks: [Identifier: [Set<Identifier>]]

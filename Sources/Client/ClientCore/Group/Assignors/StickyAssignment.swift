@@ -44,8 +44,8 @@ struct StickyAssignment {
         Dictionary(uniqueKeysWithValues: members.enumerated().map { ($1.id, owned[$0]) })
     }
 
-    /// Returns the current owner of each partition. Among conflicting claims, the highest generation wins. If two
-    /// members claim a partition in that generation, it has no owner.
+    /// Returns the current owner of each partition. If several members claim a partition, the member with the highest
+    /// generation owns it. If two members tie for the highest generation, the partition has no owner.
     static func owners(of members: [MemberSubscription]) -> [TopicPartition: Identifier] {
         var claims: [TopicPartition: (generation: Int32, member: Identifier?)] = [:]
         for member in members {
