@@ -14,7 +14,8 @@ struct IdentifierFieldTests {
         "UnknownStateFilters", "Value",
     ]
 
-    @Test func `every protocol schema field that contains a name or an ID is typed as identifier`() {
+    @Test func `every protocol schema field that contains a name or an ID is typed as identifier`()
+    {
         let schemas = SourceTree.shared.files.filter { $0.path.hasSuffix(".schema") }
         #expect(!schemas.isEmpty)
         for schema in schemas {

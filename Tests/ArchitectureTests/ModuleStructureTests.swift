@@ -60,7 +60,9 @@ struct ModuleStructureCheckTests {
         "let x = \"\"\"\n    \" A\n    \"\"\"", "let x = #\"\" A \\(A)\"#", "let x = AB + bA",
         "struct B {\n    enum A {}\n    let a: A\n}",
     ])
-    func `the dependency scanner ignores type names in comments, strings, members and local types`(text: String) {
+    func `the dependency scanner ignores type names in comments, strings, members and local types`(
+        text: String
+    ) {
         #expect(!TypeNames(text).used.contains("A"))
     }
 
@@ -68,7 +70,9 @@ struct ModuleStructureCheckTests {
         "extension A {}", "let x = \"\\(A.name)\"", "let x = \"//\" + A.name", "// B\nlet x: A",
         "let x = \"\" + A.name", "let x = #\"\\\"# + A.name", "let x = \"\\(f(\"(\"))\" + A.name",
     ])
-    func `the dependency scanner finds type references in code and string interpolations`(text: String) {
+    func `the dependency scanner finds type references in code and string interpolations`(
+        text: String
+    ) {
         #expect(TypeNames(text).used.contains("A"))
     }
 

@@ -21,7 +21,8 @@ struct AssignorTests {
     }
 
     @Test
-    func `the range assignor assigns contiguous partitions and gives the remainder to the first members`()
+    func
+        `the range assignor assigns contiguous partitions and gives the remainder to the first members`()
     {
         let assignments = Assignor.range.assign(
             [member("b"), member("a", ["t", "u"])], counts: ["t": 5, "u": 2])
@@ -65,7 +66,9 @@ struct AssignorTests {
         #expect(second["b"]?.count == 2)
     }
 
-    @Test func `a partition claimed by two members goes to the newer generation, or to neither on a tie`() {
+    @Test
+    func `a partition claimed by two members goes to the newer generation, or to neither on a tie`()
+    {
         let newer = Assignor.sticky.assign(
             [
                 member("a", owns: t(0), generation: 1), member("b", owns: t(0), generation: 2),

@@ -76,7 +76,9 @@ struct ClientAuthenticationTests {
         #expect(!error.isRetriable)
     }
 
-    @Test func `the client re-authenticates before its SASL session expires and queues requests meanwhile`()
+    @Test
+    func
+        `the client re-authenticates before its SASL session expires and queues requests meanwhile`()
         throws
     {
         var harness = ClientTestHarness(ClientTestHarness.Cluster(), configuration: Self.ann)

@@ -181,7 +181,8 @@ struct ConnectionTests {
     }
 
     @Test
-    func `a request meant for a broker fails immediately if the client reaches a controller listener`()
+    func
+        `a request meant for a broker fails immediately if the client reaches a controller listener`()
         throws
     {
         var cluster = ClientTestHarness.Cluster()

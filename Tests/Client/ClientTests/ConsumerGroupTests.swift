@@ -24,7 +24,8 @@ struct ConsumerGroupTests {
         return harness
     }
 
-    @Test func `a member's first heartbeat has all fields and later heartbeats have only changed fields`()
+    @Test
+    func `a member's first heartbeat has all fields and later heartbeats have only changed fields`()
         throws
     {
         var harness = try makeHarness { $0.remoteAssignor = "range" }
@@ -47,7 +48,10 @@ struct ConsumerGroupTests {
         #expect(harness.core.position(of: Self.t1) == 5)
     }
 
-    @Test func `a member acknowledges a revoked partition in a heartbeat and keeps its other partitions`() throws {
+    @Test
+    func `a member acknowledges a revoked partition in a heartbeat and keeps its other partitions`()
+        throws
+    {
         var harness = try makeHarness()
         try harness.respondToConsumerGroupHeartbeat(epoch: 1, assigned: [0, 1])
         try harness.respondToConsumerGroupHeartbeat(epoch: 1)

@@ -188,7 +188,9 @@ struct ConsumerTests {
     }
 
     @Test(arguments: [ErrorCode.corruptMessage, .unknownServerError])
-    func `the consumer reports a retriable fetch error only if the error persists`(code: ErrorCode) throws {
+    func `the consumer reports a retriable fetch error only if the error persists`(code: ErrorCode)
+        throws
+    {
         var harness = makeHarness()
         harness.core.assign([(Self.t0, .offset(7))])
         try harness.run()

@@ -98,7 +98,9 @@ struct GroupTests {
         #expect(try harness.core.take().isEmpty)
     }
 
-    @Test func `an offset commit excludes records that the application has not yet consumed`() throws {
+    @Test func `an offset commit excludes records that the application has not yet consumed`()
+        throws
+    {
         var harness = ClientTestHarness.group()
         try harness.becomeStable()
         try harness.respondToFetch([ClientTestHarness.batch(at: 5, ["a", "b", "c"])], only: 0)
@@ -272,7 +274,9 @@ struct GroupTests {
         #expect(harness.notifications.contains("left"))
     }
 
-    @Test func `a member sends LeaveGroup on a new connection while its JoinGroup is pending`() throws {
+    @Test func `a member sends LeaveGroup on a new connection while its JoinGroup is pending`()
+        throws
+    {
         var harness = ClientTestHarness.group()
         try harness.core.subscribe(.topics(["t"]), now: harness.now)
         try harness.run()

@@ -57,7 +57,9 @@ struct PeerIdentityTests {
     }
 
     @Test(arguments: [1, 2] as [Int32])
-    func `a bootstrap connection is reused for a broker only if the peer has that node ID`(node: Int32) throws {
+    func `a bootstrap connection is reused for a broker only if the peer has that node ID`(
+        node: Int32
+    ) throws {
         var network = makeNetwork()
         #expect(try connect(&network, to: .bootstrap(0), reaching: node))
         network.update(nodes: [(BrokerID(1), address)], now: .zero)

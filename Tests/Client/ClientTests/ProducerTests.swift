@@ -142,7 +142,10 @@ struct ProducerTests {
 
     /// A broker remembers only a producer's latest batches, so a sequence error does not prove that a batch was not
     /// written.
-    @Test func `OUT_OF_ORDER_SEQUENCE_NUMBER fails a retried batch that may already have been written`() throws {
+    @Test
+    func `OUT_OF_ORDER_SEQUENCE_NUMBER fails a retried batch that may already have been written`()
+        throws
+    {
         var harness = makeHarness()
         _ = try harness.send("t", 0, token: 9)
         try harness.advanceTime(by: .milliseconds(5))
@@ -163,7 +166,8 @@ struct ProducerTests {
         #expect(harness.deliveries.last?.outcome == .written(baseOffset: 7, appendTime: .none))
     }
 
-    @Test func `the producer retries without backoff when an error response identifies the new leader`()
+    @Test
+    func `the producer retries without backoff when an error response identifies the new leader`()
         throws
     {
         var harness = makeHarness()
@@ -254,7 +258,11 @@ struct ProducerTests {
             ])
     }
 
-    @Test func `the producer rejects records while its buffer is full and signals when space is available`() throws {
+    @Test
+    func
+        `the producer rejects records while its buffer is full and signals when space is available`()
+        throws
+    {
         var harness = makeHarness { $0.bufferBytes = 500 }
         let value = String(repeating: "x", count: 300)
         #expect(try harness.send("t", 0, value: value) == .appended)
@@ -357,7 +365,11 @@ struct ProducerTests {
         #expect(harness.deliveries.last?.outcome == .written(baseOffset: 13, appendTime: .none))
     }
 
-    @Test func `after the producer splits an oversized batch, it resends later batches after both halves`() throws {
+    @Test
+    func
+        `after the producer splits an oversized batch, it resends later batches after both halves`()
+        throws
+    {
         var harness = makeHarness { $0.batchBytes = 220 }
         _ = try harness.send("t", 0)
         try harness.advanceTime(by: .milliseconds(5))
@@ -413,7 +425,8 @@ struct ProducerTests {
         #expect(harness.pendingRequests.count == 1)
     }
 
-    @Test func `a fatal InitProducerId error fails queued records, and a later send retries the request`()
+    @Test
+    func `a fatal InitProducerId error fails queued records, and a later send retries the request`()
         throws
     {
         var harness = makeHarness()

@@ -91,7 +91,9 @@ struct ShareConsumerTests {
         #expect(harness.hasPendingRequest(.shareGroupHeartbeat))
     }
 
-    @Test func `a share consumer reports that share groups are disabled if its heartbeat is unsupported`() throws
+    @Test
+    func `a share consumer reports that share groups are disabled if its heartbeat is unsupported`()
+        throws
     {
         for isSilent in [false, true] {
             var harness = ClientTestHarness.share()
@@ -158,7 +160,9 @@ struct ShareConsumerTests {
         #expect(harness.outcomes == ["t-0:0-1=accept"])
     }
 
-    @Test func `a share consumer acknowledges acquired offsets that have no records as gaps`() throws {
+    @Test func `a share consumer acknowledges acquired offsets that have no records as gaps`()
+        throws
+    {
         var harness = ClientTestHarness.share()
         try harness.joinAndPoll()
         // Compaction removed offsets 1 and 2 and the offsets after the last batch.
@@ -238,7 +242,11 @@ struct ShareConsumerTests {
             ])
     }
 
-    @Test func `a share consumer's next poll returns a record again after its acquisition lock is renewed`() throws {
+    @Test
+    func
+        `a share consumer's next poll returns a record again after its acquisition lock is renewed`()
+        throws
+    {
         var harness = ClientTestHarness.share { $0.acknowledgementMode = .explicit }
         try harness.joinAndPoll()
         try harness.respondToShareFetch([ClientTestHarness.batch(at: 0, ["a", "b"])], [(0, 1, 1)])
@@ -315,7 +323,8 @@ struct ShareConsumerTests {
         #expect(try harness.respondToShareFetch().shareSessionEpoch == 0)
     }
 
-    @Test func `a share consumer switches immediately to the new leader given in an error response`()
+    @Test
+    func `a share consumer switches immediately to the new leader given in an error response`()
         throws
     {
         var harness = ClientTestHarness.share(topics: ["t": [1, 2]])

@@ -15,7 +15,10 @@ struct UnknownOutcomeTests {
             OutgoingRequest(request), to: .node(2), within: .seconds(30), now: harness.now)
     }
 
-    @Test func `the client flags a response as retried if the response to an earlier attempt was lost`() throws {
+    @Test
+    func `the client flags a response as retried if the response to an earlier attempt was lost`()
+        throws
+    {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
         let id = call(CreateTopicsRequest(), on: &harness)
         try harness.run()
@@ -26,7 +29,9 @@ struct UnknownOutcomeTests {
         #expect(harness.callResponses[id]?.isRetry == true)
     }
 
-    @Test func `the client does not flag a response as retried if no earlier attempt was sent`() throws {
+    @Test func `the client does not flag a response as retried if no earlier attempt was sent`()
+        throws
+    {
         var harness = ClientTestHarness(ClientTestHarness.Cluster())
         harness.cluster.unreachable = [2]
         let id = call(CreateTopicsRequest(), on: &harness)
@@ -69,7 +74,8 @@ struct UnknownOutcomeTests {
         #expect(isAttributed(.create, before: .absent, [first, .topicAlreadyExists]))
     }
 
-    @Test func `a CreateTopics retry after a lost response fails only if the topic existed beforehand`() {
+    @Test
+    func `a CreateTopics retry after a lost response fails only if the topic existed beforehand`() {
         let codes = [ErrorCode.topicAlreadyExists]
         #expect(isAttributed(.create, before: .absent, codes, afterLostResponse: true))
         #expect(!isAttributed(.create, before: .partitions(1), codes, afterLostResponse: true))
@@ -88,7 +94,10 @@ struct UnknownOutcomeTests {
         #expect(!isAttributed(.delete, before: .absent, codes))
     }
 
-    @Test func `a CreatePartitions retry after a timeout fails only if the partitions existed beforehand`() {
+    @Test
+    func
+        `a CreatePartitions retry after a timeout fails only if the partitions existed beforehand`()
+    {
         let codes = [ErrorCode.requestTimedOut, .invalidPartitions]
         #expect(isAttributed(.addPartitions(total: 3), before: .partitions(2), codes))
         #expect(!isAttributed(.addPartitions(total: 3), before: .partitions(3), codes))

@@ -4,7 +4,8 @@ import Testing
 
 @Suite("Balanced quotas and range assignment")
 struct AssignmentQuotaTests {
-    @Test func `the quota for a balanced assignment counts the items already assigned to each member`() {
+    @Test
+    func `the quota for a balanced assignment counts the items already assigned to each member`() {
         #expect(taken([3, 1, 2], of: BalancedAssignmentQuota(of: 7, having: [3, 0, 0])) == [1])
         // Five items among three members: only the first two may receive a second item.
         #expect(

@@ -88,7 +88,9 @@ struct CompressionTests {
     }
 
     @Test(arguments: compressingCodecs)
-    func `decompressing corrupt input never traps or exceeds the output size limit`(codec: CompressionCodec)
+    func `decompressing corrupt input never traps or exceeds the output size limit`(
+        codec: CompressionCodec
+    )
         throws
     {
         var random = PRNG(seed: UInt64(codec.rawValue))

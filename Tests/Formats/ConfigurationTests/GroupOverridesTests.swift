@@ -19,7 +19,10 @@ struct GroupOverridesTests {
         }
     }
 
-    @Test func `a group config override is rejected if it is unknown or outside the broker's min and max`() {
+    @Test
+    func
+        `a group config override is rejected if it is unknown or outside the broker's min and max`()
+    {
         #expect(problems(["consumer.session.timeout.ms": "45000"]) == [])
         #expect(
             problems(["consumer.session.timeout.ms": "70000", "share.heartbeat.interval.ms": "1"])
@@ -66,7 +69,10 @@ struct GroupOverridesTests {
         #expect(problems(["consumer.session.timeout.ms": "5001"], lines) == [])
     }
 
-    @Test func `a group config defaults to the broker's value and is clamped to the broker's min and max`() {
+    @Test
+    func
+        `a group config defaults to the broker's value and is clamped to the broker's min and max`()
+    {
         let name = "consumer.session.timeout.ms"
         let broker = broker(["group.consumer.session.timeout.ms": "50000"])
         let fallback = GroupOverrides.resolve(name, overrides: [:], broker: broker)

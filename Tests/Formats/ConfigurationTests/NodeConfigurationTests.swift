@@ -281,7 +281,9 @@ struct NodeConfigurationTests {
         }
     }
 
-    @Test func `a custom authorizer class, or an ACL setup that denies inter-node requests, is rejected`() throws
+    @Test
+    func `a custom authorizer class, or an ACL setup that denies inter-node requests, is rejected`()
+        throws
     {
         let standard =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"

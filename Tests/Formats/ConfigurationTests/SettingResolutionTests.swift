@@ -5,7 +5,9 @@ import Testing
 
 @Suite("Configuration precedence")
 struct SettingResolutionTests {
-    @Test func `a setting takes its highest-precedence value and lists every source as a synonym`() throws {
+    @Test func `a setting takes its highest-precedence value and lists every source as a synonym`()
+        throws
+    {
         var settings = BrokerSettings(fromFile: ["log.segment.bytes": "2000000"])
         let problems = settings.replaceDynamic(
             clusterDefault: ["log.segment.bytes": "3000000"],

@@ -14,7 +14,9 @@ struct SettingsTests {
         }
     }
 
-    @Test func `numeric and Boolean broker settings have defaults unless they are known to be optional`() {
+    @Test
+    func `numeric and Boolean broker settings have defaults unless they are known to be optional`()
+    {
         // Other modules read numeric and Boolean settings without checking for nil, except for the following.
         let mayBeUnset: Set<String> = [
             "log.flush.interval.ms", "log.retention.minutes", "log.retention.ms", "log.roll.ms",

@@ -122,7 +122,8 @@ struct TLSSettingsTests {
                 == .pkcs12File("/new", password: "a"))
     }
 
-    @Test func `a listener-prefixed config is described with its prefix, and password values are hidden`()
+    @Test
+    func `a listener-prefixed config is described with its prefix, and password values are hidden`()
         throws
     {
         let node = try node(

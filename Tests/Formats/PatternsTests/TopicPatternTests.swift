@@ -23,7 +23,9 @@ struct TopicPatternTests {
         #expect(throws: PatternError.self) { _ = try found(text, ["x"]) }
     }
 
-    @Test func `a topic pattern that exceeds the regex length, memory or complexity limit is rejected`() throws
+    @Test
+    func `a topic pattern that exceeds the regex length, memory or complexity limit is rejected`()
+        throws
     {
         let long = String(repeating: "a", count: TopicPattern.lengthMax + 1)
         #expect(throws: PatternError.tooLong(limit: TopicPattern.lengthMax)) {

@@ -233,7 +233,9 @@ struct BatchValidatorTests {
         #expect(rejection(claimed)?.recordRejections.map(\.index) == [0, 1, 2])
     }
 
-    @Test mutating func `batch validation caps the number of invalid records that it reports`() throws {
+    @Test mutating func `batch validation caps the number of invalid records that it reports`()
+        throws
+    {
         var builder = RecordBatchBuilder()
         for _ in 0..<500 { builder.append(timestamp: Self.now, key: nil, value: nil) }
         rules.isCompacted = true

@@ -42,7 +42,9 @@ struct RecordCursorTests {
         #expect(found[1].headers == [])
     }
 
-    @Test func `decoded records get their offsets and log append time from the batch header`() throws {
+    @Test func `decoded records get their offsets and log append time from the batch header`()
+        throws
+    {
         var batch = try RecordBatchView(GoldenBatches.zstd.detached())
         batch.stamp(baseOffset: 500)
         batch.stamp(timestampType: .logAppendTime, maxTimestamp: 77)

@@ -83,7 +83,8 @@ struct LogTests {
         #expect(sink.lines[0].utf8.count < 1200)
     }
 
-    @Test func `repeated log events from a peer are rate-limited and suppressed events are counted`() {
+    @Test
+    func `repeated log events from a peer are rate-limited and suppressed events are counted`() {
         let sink = RecordingLogSink()
         let logging = sink.logging()
         let log = logging.log("net")

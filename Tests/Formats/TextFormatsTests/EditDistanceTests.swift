@@ -9,7 +9,10 @@ struct EditDistanceTests {
         #expect(EditDistance.levenshtein.between("", "ab", limit: 2) == 2)
     }
 
-    @Test func `swapping adjacent letters is two Levenshtein edits but one optimal string alignment edit`() {
+    @Test
+    func
+        `swapping adjacent letters is two Levenshtein edits but one optimal string alignment edit`()
+    {
         #expect(EditDistance.levenshtein.between("topci", "topic", limit: 2) == 2)
         #expect(EditDistance.optimalStringAlignment.between("topci", "topic", limit: 1) == 1)
     }

@@ -32,7 +32,9 @@ struct PropertiesTests {
         }
     }
 
-    @Test func `a property override must have the form key=value and replaces the existing value`() throws {
+    @Test func `a property override must have the form key=value and replaces the existing value`()
+        throws
+    {
         var properties = try Properties(parsing: "a=1")
         try properties.override("a=2=3")
         #expect(properties["a"] == "2=3")

@@ -76,7 +76,9 @@ struct RoundTripTests {
 
     /// If MARTLET_WIRE_DUMP is set to a file path, the test writes random messages there for `independent_codec.py
     /// check`.
-    @Test func `setting MARTLET_WIRE_DUMP exports random messages for the Python reference codec`() throws {
+    @Test func `setting MARTLET_WIRE_DUMP exports random messages for the Python reference codec`()
+        throws
+    {
         guard let path = ProcessInfo.processInfo.environment["MARTLET_WIRE_DUMP"] else { return }
         var lines = ""
         for it in GeneratedMessageTypes.cases {

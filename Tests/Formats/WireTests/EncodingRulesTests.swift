@@ -14,7 +14,8 @@ private func bytes<M: WireMessage>(_ message: M, _ version: Int16) throws -> [UI
 
 @Suite("Encoding rules")
 struct EncodingRulesTests {
-    @Test func `encoding rejects a non-default value for a field that the API version does not have`() {
+    @Test
+    func `encoding rejects a non-default value for a field that the API version does not have`() {
         let replica = FetchRequest(replicaState: .init(replicaID: 3))
         #expect(throws: EncodeError.fieldNotInVersion("FetchRequest.ReplicaState", 14)) {
             _ = try bytes(replica, 14)
@@ -54,7 +55,10 @@ struct EncodingRulesTests {
         #expect(decoded.errorMessage == "x" + String(repeating: "é", count: 16_383))
     }
 
-    @Test func `decoding rejects a string that exceeds 32767 bytes once its invalid UTF-8 is replaced`() throws {
+    @Test
+    func `decoding rejects a string that exceeds 32767 bytes once its invalid UTF-8 is replaced`()
+        throws
+    {
         func decode(invalidBytes count: Int) throws -> String? {
             var writer = ByteWriter()
             writer.int16(Int16(count))

@@ -67,7 +67,9 @@ struct CleaningFailureTests {
     }
 
     /// The event loop that closes the job must not block on the sync of a whole segment.
-    @Test func `a log truncation safely aborts a compaction that is in the middle of an fsync`() throws {
+    @Test func `a log truncation safely aborts a compaction that is in the middle of an fsync`()
+        throws
+    {
         var test = try TestLog()
         try test.append([("a", "1"), ("a", "2")])
         try test.close()

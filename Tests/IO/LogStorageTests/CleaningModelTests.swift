@@ -253,7 +253,9 @@ struct CleaningCrashTests {
     }
 
     @Test(arguments: 0..<6)
-    func `a compacted segment awaiting its swap does not reappear after a truncation and a crash`(seed: Int)
+    func `a compacted segment awaiting its swap does not reappear after a truncation and a crash`(
+        seed: Int
+    )
         throws
     {
         for steps in 0..<24 {

@@ -160,7 +160,8 @@ struct CleaningTests {
         #expect(try test.clean() == nil)
     }
 
-    @Test func `compaction sets a tombstone's delete horizon once and keeps the tombstone until then`()
+    @Test
+    func `compaction sets a tombstone's delete horizon once and keeps the tombstone until then`()
         throws
     {
         var rules = CleanerConfig()
@@ -304,7 +305,8 @@ struct CleaningTests {
     }
 
     @Test
-    func `segments emptied by compaction do not expire early and are merged by the next compaction`()
+    func
+        `segments emptied by compaction do not expire early and are merged by the next compaction`()
         throws
     {
         var configuration = LogConfiguration()

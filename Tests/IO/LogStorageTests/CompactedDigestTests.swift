@@ -51,7 +51,10 @@ struct CompactedDigestTests {
         return marks
     }
 
-    @Test func `comparing replica log digests ignores offset ranges that either replica has compacted`() throws {
+    @Test
+    func `comparing replica log digests ignores offset ranges that either replica has compacted`()
+        throws
+    {
         let whole = try headers(at: [0, 2, 4, 6, 8, 10])
         let compacted = [
             try headers(at: [0, 2, 4, 6, 10]), try headers(at: [6, 8, 10]),

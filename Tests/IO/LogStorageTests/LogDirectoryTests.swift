@@ -131,7 +131,10 @@ struct LogDirectoryTests {
         #expect(try directory.takeContents().logStarts == offsets)
     }
 
-    @Test func `a checkpoint file without a checksum marks the log directory as last written by Kafka`() throws {
+    @Test
+    func `a checkpoint file without a checksum marks the log directory as last written by Kafka`()
+        throws
+    {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         #expect(try !directory.takeContents().wasWrittenByKafka)
@@ -146,7 +149,8 @@ struct LogDirectoryTests {
         #expect(try !directory.takeContents().wasWrittenByKafka)
     }
 
-    @Test func `a partition listed in a checkpoint file is reported as missing if its log has vanished`()
+    @Test
+    func `a partition listed in a checkpoint file is reported as missing if its log has vanished`()
         throws
     {
         let system = try makeSystem()

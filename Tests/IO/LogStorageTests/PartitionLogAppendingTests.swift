@@ -54,7 +54,10 @@ struct PartitionLogAppendingTests {
         #expect(try test.readAll().count == 1)
     }
 
-    @Test func `an empty follower log accepts a replicated batch that straddles its log start offset`() throws {
+    @Test
+    func `an empty follower log accepts a replicated batch that straddles its log start offset`()
+        throws
+    {
         let test = try TestLog()
         try test.log.truncateFully(andStartAt: 5, now: 0)
         let batch = makeBatch([1, 2, 3], at: 4, epoch: 1)
@@ -65,7 +68,10 @@ struct PartitionLogAppendingTests {
         #expect(slice.count == batch.sizeInBytes)
     }
 
-    @Test func `a leader epoch without records stays in the epoch cache until a truncation or restart`() throws {
+    @Test
+    func `a leader epoch without records stays in the epoch cache until a truncation or restart`()
+        throws
+    {
         var test = try TestLog()
         try test.append([1], epoch: 3)
         try test.log.beginEpoch(5)

@@ -268,7 +268,10 @@ struct PartitionLogFilesTests {
         #expect(try test.readAll().map(\.baseOffset) == [0])
     }
 
-    @Test func `a segment deletion's status can be read without blocking while the deletion runs an fsync`() throws
+    @Test
+    func
+        `a segment deletion's status can be read without blocking while the deletion runs an fsync`()
+        throws
     {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
@@ -282,7 +285,9 @@ struct PartitionLogFilesTests {
         #expect(removal.isRenamed)
     }
 
-    @Test func `deleting a partition's log skips the fsyncs of its pending segment deletions`() throws {
+    @Test func `deleting a partition's log skips the fsyncs of its pending segment deletions`()
+        throws
+    {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
         _ = try test.log.renameForDeletion(UUID(high: 1, low: 2))

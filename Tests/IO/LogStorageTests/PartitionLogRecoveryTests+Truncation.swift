@@ -35,7 +35,9 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.recoveryReport.hasLostSyncedData)
     }
 
-    @Test func `a log truncation becomes durable only after an fsync that started after the truncation`() throws
+    @Test
+    func `a log truncation becomes durable only after an fsync that started after the truncation`()
+        throws
     {
         var test = try makeTest()
         let earlier = try #require(test.log.prepareFlush())
@@ -49,7 +51,10 @@ extension PartitionLogRecoveryTests {
             test.log.isTruncationUnsynced, "the process may have been killed after a truncation")
     }
 
-    @Test func `recovery detects a loss of synced data that occurs after a checkpointed truncation`() throws {
+    @Test
+    func `recovery detects a loss of synced data that occurs after a checkpointed truncation`()
+        throws
+    {
         var test = try makeTest()
         try test.checkpoint()
         test.log.recoveryPointWritten(10)

@@ -367,7 +367,9 @@ struct PartitionLogRecoveryTests {
     /// A lagging follower restarts its log at the leader's start offset, and crashes at each disk operation along the
     /// way.
     @Test(arguments: 0..<20, [true, false])
-    func `recovery succeeds after a crash at any step of a full log truncation`(steps: Int, isPowerLost: Bool)
+    func `recovery succeeds after a crash at any step of a full log truncation`(
+        steps: Int, isPowerLost: Bool
+    )
         throws
     {
         var test = try makeTest()

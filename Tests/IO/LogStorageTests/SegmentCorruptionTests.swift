@@ -153,7 +153,10 @@ struct SegmentCorruptionTests {
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `a corrupt segment can be repaired from a lagging replica that has the affected offsets`() throws {
+    @Test
+    func `a corrupt segment can be repaired from a lagging replica that has the affected offsets`()
+        throws
+    {
         let whole = try written()
         let test = try written()
         try flip(3, of: 150, "log", test)
@@ -374,7 +377,8 @@ struct SegmentCorruptionTests {
         return try (0..<bytes.count / 34).map { _ in try AbortedTransaction(from: &reader) }
     }
 
-    @Test func `comparing replica log digests detects a batch with a different CRC or leader epoch`()
+    @Test
+    func `comparing replica log digests detects a batch with a different CRC or leader epoch`()
         throws
     {
         let (scan, _) = try damage(written())
@@ -434,7 +438,8 @@ struct SegmentCorruptionTests {
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `no repair starts for a segment that was truncated after its integrity scan`() throws {
+    @Test func `no repair starts for a segment that was truncated after its integrity scan`() throws
+    {
         let test = try written()
         let (scan, _) = try damage(test)
         #expect(test.log.containsSegment(scan))

@@ -179,7 +179,9 @@ struct ConnectingTests {
         listener.close()
     }
 
-    @Test func `the accept callback can send data on a new connection and close it immediately`() throws {
+    @Test func `the accept callback can send data on a new connection and close it immediately`()
+        throws
+    {
         let server = try LoopbackTestServer(prepare: { _, connection in
             connection.send([.bytes([5])])
             connection.close(discarding: false)

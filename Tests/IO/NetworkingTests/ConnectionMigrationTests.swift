@@ -7,7 +7,8 @@ import Testing
 
 @Suite("Moving a connection between event loops")
 struct ConnectionMigrationTests {
-    @Test func `a connection moved to another event loop keeps working with a new handler`() throws {
+    @Test func `a connection moved to another event loop keeps working with a new handler`() throws
+    {
         let server = try LoopbackTestServer(loops: 2)
         let peer = try BlockingSocketClient(port: server.port)
         let (handle, former) = try server.accepted.take()
@@ -33,7 +34,10 @@ struct ConnectionMigrationTests {
         #expect(try next.events.take() == .closed(.closedByPeer))
     }
 
-    @Test func `a connection that changes event loops after a large frame still receives small frames`() throws {
+    @Test
+    func `a connection that changes event loops after a large frame still receives small frames`()
+        throws
+    {
         let server = try LoopbackTestServer(loops: 2)
         let peer = try BlockingSocketClient(port: server.port)
         let (_, former) = try server.accepted.take()
@@ -52,7 +56,9 @@ struct ConnectionMigrationTests {
         #expect(try next.frames(1) == [[2]])
     }
 
-    @Test func `a connection does not change event loops while a frame is partially received`() throws {
+    @Test func `a connection does not change event loops while a frame is partially received`()
+        throws
+    {
         let server = try LoopbackTestServer(loops: 2)
         let peer = try BlockingSocketClient(port: server.port)
         let (handle, recorder) = try server.accepted.take()

@@ -73,7 +73,9 @@ struct SendingTests {
         }
     }
 
-    @Test func `file data read from disk for sending is verified, and corrupt data is never sent`() throws {
+    @Test func `file data read from disk for sending is verified, and corrupt data is never sent`()
+        throws
+    {
         defer { cleanUp() }
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port)
@@ -146,7 +148,8 @@ struct SendingTests {
         #expect(left?.advanced(70, true) == nil)
     }
 
-    @Test func `verifying a file region uses bounded reads even if it must start far before the region`()
+    @Test
+    func `verifying a file region uses bounded reads even if it must start far before the region`()
         throws
     {
         let size = 100_000
@@ -245,7 +248,8 @@ struct SendingTests {
         #expect(error.reason.contains("short"))
     }
 
-    @Test func `data for a slow peer is queued and the handler is notified when the queue drains`() throws
+    @Test func `data for a slow peer is queued and the handler is notified when the queue drains`()
+        throws
     {
         let server = try LoopbackTestServer()
         let peer = try BlockingSocketClient(port: server.port, receiveBuffer: 4_096)

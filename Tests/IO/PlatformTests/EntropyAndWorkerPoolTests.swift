@@ -11,7 +11,8 @@ struct EntropyAndWorkerPoolTests {
         #expect(seen.count == 10_000)
     }
 
-    @Test func `a worker pool runs tasks concurrently up to its thread limit and queues the rest`() throws
+    @Test func `a worker pool runs tasks concurrently up to its thread limit and queues the rest`()
+        throws
     {
         let pool = WorkerPool(name: "test", threadsMax: 3)
         let begun = BlockingTestQueue<Void>()

@@ -29,7 +29,9 @@ struct EpollLoopTests {
         #expect(seen.withLock { $0 } == [[Int]](repeating: Array(0..<posts), count: threads))
     }
 
-    @Test func `an event loop's cached time stays fixed within an iteration while the clock advances`() throws
+    @Test
+    func `an event loop's cached time stays fixed within an iteration while the clock advances`()
+        throws
     {
         let running = try RunningLoop()
         let loop = running.loop
@@ -93,7 +95,8 @@ struct EpollLoopTests {
         withExtendedLifetime(descriptor) {}
     }
 
-    @Test func `a batched task wakes an event loop when posted by a plain thread or by a stopping loop`()
+    @Test
+    func `a batched task wakes an event loop when posted by a plain thread or by a stopping loop`()
         throws
     {
         let receiver = try RunningLoop()

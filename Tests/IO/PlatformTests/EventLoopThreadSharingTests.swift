@@ -35,14 +35,19 @@ struct EventLoopThreadSharingTests {
         throw BlockingTestQueue<R>.TimedOut()
     }
 
-    @Test func `with thread sharing, a busy event loop's thread runs a task posted to a sleeping loop`() throws {
+    @Test
+    func `with thread sharing, a busy event loop's thread runs a task posted to a sleeping loop`()
+        throws
+    {
         let (helper, helped) = (first.loop, second.loop)
         #expect(try runOnSleepingLoop { helped.isCurrent && !helper.isCurrent })
         #expect(try first.run { helper.isCurrent && !helped.isCurrent })
         #expect(try second.run { helped.isCurrent && !helper.isCurrent })
     }
 
-    @Test func `a timer scheduled on another event loop's thread wakes the thread of the timer's own loop`()
+    @Test
+    func
+        `a timer scheduled on another event loop's thread wakes the thread of the timer's own loop`()
         throws
     {
         let (loop, fired) = (second.loop, BlockingTestQueue<Duration>())
@@ -55,7 +60,9 @@ struct EventLoopThreadSharingTests {
         }
     }
 
-    @Test func `an event loop exits even if its stop request runs on another event loop's thread`() throws {
+    @Test func `an event loop exits even if its stop request runs on another event loop's thread`()
+        throws
+    {
         let loop = second.loop
         try runOnSleepingLoop {}
         _ = try runOnSecondLoop { loop.stop() }
@@ -83,7 +90,8 @@ struct EventLoopThreadSharingTests {
         }
     }
 
-    @Test func `event loops that share threads each run their tasks serially and lose none`() throws {
+    @Test func `event loops that share threads each run their tasks serially and lose none`() throws
+    {
         /// A counter that only its own loop accesses, without a lock.
         final class Count: @unchecked Sendable { var value = 0 }
         let loops = try [first, second, RunningLoop(isInTeam: true), RunningLoop(isInTeam: true)]

@@ -18,7 +18,8 @@ final class FlushQueueTests {
         queue.begin(at: Instant(nanoseconds: nanoseconds))
     }
 
-    @Test func `the flusher syncs up to 16 files concurrently and batches further sync requests`() throws
+    @Test func `the flusher syncs up to 16 files concurrently and batches further sync requests`()
+        throws
     {
         requestSync(0..<15)
         let first = try #require(begin())
@@ -70,7 +71,8 @@ final class FlushQueueTests {
         #expect(begin() == nil)
     }
 
-    @Test func `the flusher reports when its oldest running sync started, excluding blocking tasks`()
+    @Test
+    func `the flusher reports when its oldest running sync started, excluding blocking tasks`()
         throws
     {
         requestSync(0..<1)
@@ -88,7 +90,8 @@ final class FlushQueueTests {
         #expect(queue.busySince == nil)
     }
 
-    @Test func `the flusher reports itself as blocked only while a sync waits behind a blocking task`() {
+    @Test
+    func `the flusher reports itself as blocked only while a sync waits behind a blocking task`() {
         queue.add {}
         #expect(begin(at: 30) != nil)
         queue.markSyncsComplete()

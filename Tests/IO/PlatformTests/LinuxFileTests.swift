@@ -78,7 +78,10 @@ struct LinuxFileTests {
     }
 
     /// Kernels before 6.5 have no `cachestat`, so the fallback check must give the same results.
-    @Test func `the mmap-based fallback for checking page cache residency agrees with the primary check`() throws {
+    @Test
+    func `the mmap-based fallback for checking page cache residency agrees with the primary check`()
+        throws
+    {
         let file = try makeCold()
         let raw = unsafe open(file.path, O_RDONLY)
         defer { close(raw) }
@@ -107,7 +110,8 @@ struct LinuxFileTests {
         return file
     }
 
-    @Test func `a file that tracks its disk reads caches only the requested pages, without read-ahead`()
+    @Test
+    func `a file that tracks its disk reads caches only the requested pages, without read-ahead`()
         throws
     {
         let file = try makeCold()
@@ -118,7 +122,9 @@ struct LinuxFileTests {
         #expect(!file.isResident(at: 8192, count: 4096))
     }
 
-    @Test func `file data read from disk is not reported as cached until it is marked as verified`() throws {
+    @Test func `file data read from disk is not reported as cached until it is marked as verified`()
+        throws
+    {
         let file = try makeCold()
         #expect(try file.read(at: 100, count: 10_000).count == 10_000)
         #expect(!file.isResident(at: 100, count: 10_000))
@@ -134,7 +140,10 @@ struct LinuxFileTests {
         #expect(file.isResident(at: 100, count: 12_000))
     }
 
-    @Test func `closing a file evicts from the page cache the pages that were read but never verified`() throws {
+    @Test
+    func `closing a file evicts from the page cache the pages that were read but never verified`()
+        throws
+    {
         let file = try makeCold()
         _ = try file.read(at: 0, count: 1 << 20)
         file.markVerified(0..<(1 << 19))
@@ -173,7 +182,9 @@ struct LinuxFileTests {
         }
     }
 
-    @Test func `a shared resource is released exactly once when many threads use and close it`() throws {
+    @Test func `a shared resource is released exactly once when many threads use and close it`()
+        throws
+    {
         for _ in 0..<200 {
             let count = AtomicCounter()
             let uses = SharedReferenceCount()

@@ -52,7 +52,8 @@ struct LinuxFlusherTests {
         #expect(isOnLoop)
     }
 
-    @Test(arguments: [1, 3, 100]) func `sync requests that the flusher batches together fail independently`(count: Int)
+    @Test(arguments: [1, 3, 100])
+    func `sync requests that the flusher batches together fail independently`(count: Int)
         throws
     {
         let loop = try RunningLoop()

@@ -4,7 +4,9 @@ import Testing
 
 @Suite("LogWriter")
 struct LogWriterTests {
-    @Test func `the log writer drops and counts the oldest lines while its output is blocked`() throws {
+    @Test func `the log writer drops and counts the oldest lines while its output is blocked`()
+        throws
+    {
         let written = BlockingTestQueue<String>()
         let permits = BlockingTestQueue<Void>()
         let dropped = BlockingTestQueue<Void>()

@@ -54,7 +54,8 @@ struct TimerHeapTests {
         #expect(heap.count == 1)
     }
 
-    @Test func `a timer scheduled while expired timers are firing does not fire in the same pass`() {
+    @Test func `a timer scheduled while expired timers are firing does not fire in the same pass`()
+    {
         var heap = TimerHeap()
         _ = heap.arm(at: .zero) {}
         let mark = heap.nextSequenceNumber

@@ -53,7 +53,10 @@ struct BrokerStorageTests {
         #expect(storage.chooseLogDirectory() == nil)
     }
 
-    @Test func `a removed log's checkpoint entries are cleared only by a checkpoint started after removal`() {
+    @Test
+    func
+        `a removed log's checkpoint entries are cleared only by a checkpoint started after removal`()
+    {
         let directory = storage.directories[0]
         let (first, next) = (TopicPartition("first", 0), TopicPartition("next", 0))
         let before = directory.beginCheckpointRound()

@@ -82,7 +82,8 @@ struct ClientConnectionTests {
         #expect(try !isRead(after: [Self.consumerFetch]))
     }
 
-    @Test func `a connection without the ClusterAction ACL is not read when request memory is exhausted`()
+    @Test
+    func `a connection without the ClusterAction ACL is not read when request memory is exhausted`()
         throws
     {
         let rule = AclBinding(
@@ -153,7 +154,8 @@ struct ConnectionBackpressureTests {
 
     /// Without a memory budget for partial frames, a few unauthenticated clients that never finish sending a request
     /// could exhaust the node's memory.
-    @Test func `a large request is not read while partly received requests use up the memory budget`() {
+    @Test
+    func `a large request is not read while partly received requests use up the memory budget`() {
         let budget = node.partialFrameBudget
         let (first, holder) = connect()
         holder.frameStarted(frameOf: budget.limit, on: first)
@@ -168,7 +170,9 @@ struct ConnectionBackpressureTests {
         #expect(budget.used == 0)
     }
 
-    @Test func `a connection is closed if its partly received request blocks other connections too long`() {
+    @Test
+    func `a connection is closed if its partly received request blocks other connections too long`()
+    {
         let (first, holder) = connect()
         holder.frameStarted(frameOf: node.partialFrameBudget.limit, on: first)
         let (second, waiter) = connect()
@@ -183,7 +187,9 @@ struct ConnectionBackpressureTests {
     }
 
     @Test
-    func `a client that claims to be a cluster node bypasses the memory budget only for small requests`() {
+    func
+        `a client that claims to be a cluster node bypasses the memory budget only for small requests`()
+    {
         let (transport, connection) = connect()
         connection.identity.software = ClientSoftware(
             name: PeerAPIVersions.softwareName, version: "1")

@@ -8,7 +8,8 @@ import Testing
 
 @Suite("Coordinator commit waits")
 struct DeferredEventQueueTests {
-    @Test func `the controller's write timeout grows after a slow commit and resets after fast commits`()
+    @Test
+    func `the controller's write timeout grows after a slow commit and resets after fast commits`()
         throws
     {
         let replica = try VirtualReplica(1)

@@ -172,7 +172,9 @@ struct FailoverHandlingTests {
         #expect(try affected.leader() == 1)
     }
 
-    @Test func `a delayed Metadata response returns the old leader if no new leader is elected`() throws {
+    @Test func `a delayed Metadata response returns the old leader if no new leader is elected`()
+        throws
+    {
         shard.context.node.disconnectedLeaders.disconnected(2, now: loop.now)
         let client = TestClient(of: shard)
         try client.requestMetadata(of: "remote")
@@ -239,7 +241,8 @@ struct FailoverHandlingTests {
     }
 
     @Test
-    func `a forced metadata refresh disconnects a client only after its in-flight requests complete`()
+    func
+        `a forced metadata refresh disconnects a client only after its in-flight requests complete`()
         throws
     {
         let client = TestClient(of: shard)

@@ -47,7 +47,10 @@ struct FetchSessionTests {
         #expect(it.readOrder() == [0, 1, 2])
     }
 
-    @Test func `a fetch session tracks the high watermark it last sent to a fetcher that reports its own`() {
+    @Test
+    func
+        `a fetch session tracks the high watermark it last sent to a fetcher that reports its own`()
+    {
         let it = session(0..<1)
         var fetchTarget = target(1, from: 9)
         fetchTarget.knownHighWatermark = 3
@@ -112,7 +115,8 @@ struct FetchSessionTests {
         }
     }
 
-    @Test func `a full fetch session cache evicts only old sessions, unless a follower needs the slot`() {
+    @Test
+    func `a full fetch session cache evicts only old sessions, unless a follower needs the slot`() {
         var cache = FetchSessionCache(slots: 2)
         var next: UInt64 = 0
         func open(_ isFollower: Bool, _ seconds: Int64) -> Int32? {

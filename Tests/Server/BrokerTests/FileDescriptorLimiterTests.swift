@@ -47,7 +47,10 @@ struct FileDescriptorLimiterTests {
         #expect(FileDescriptorPressure(inUse: inUse, limit: 20_000) == supply)
     }
 
-    @Test func `a shortage of file descriptors triggers an early checkpoint at most once per second`() throws {
+    @Test
+    func `a shortage of file descriptors triggers an early checkpoint at most once per second`()
+        throws
+    {
         #expect(try produce() == .none)
         replica.loop.run(.milliseconds(10))
         #expect(log.recoveryPoint == 1)
@@ -62,7 +65,9 @@ struct FileDescriptorLimiterTests {
         #expect(log.recoveryPoint == 5)
     }
 
-    @Test func `with no free file descriptors, requests get a retriable error except fetches at the log end`()
+    @Test
+    func
+        `with no free file descriptors, requests get a retriable error except fetches at the log end`()
         throws
     {
         replica.disk.descriptorPressure = .exhausted
@@ -88,7 +93,9 @@ struct FileDescriptorLimiterTests {
         #expect(!replica.disk.exists(path))
     }
 
-    @Test func `closing files to free descriptors keeps a file open if it still needs an fsync`() throws {
+    @Test func `closing files to free descriptors keeps a file open if it still needs an fsync`()
+        throws
+    {
         #expect(try produce() == .none)
         log.releaseFiles()
         let ticket = try #require(log.prepareFlush())

@@ -169,7 +169,10 @@ struct UnrepairedCorruptRangeTests {
 @Suite("Follower on a full disk")
 struct FollowerDiskFullTests {
     /// DeleteRecords moved the log start offset into the middle of a batch, and the follower fetches the whole batch.
-    @Test func `a follower whose log start is mid-batch can append that batch after a full disk clears`() throws {
+    @Test
+    func `a follower whose log start is mid-batch can append that batch after a full disk clears`()
+        throws
+    {
         let replica = try VirtualReplica(0)
         replica.lead(by: 2, in: 1)
         let batch = try VirtualReplica.batch(of: 10, from: 0)

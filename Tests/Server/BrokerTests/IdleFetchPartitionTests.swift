@@ -137,7 +137,10 @@ struct IdleFetchPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    @Test func `an incremental fetch returns the same records again if the fetch offset did not advance`() throws {
+    @Test
+    func `an incremental fetch returns the same records again if the fetch offset did not advance`()
+        throws
+    {
         let reader = try open()
         try write(to: 7)
         for _ in 0..<2 {
@@ -156,7 +159,8 @@ struct IdleFetchPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    @Test func `only writes to partitions that are still in the fetch session complete a delayed fetch`()
+    @Test
+    func `only writes to partitions that are still in the fetch session complete a delayed fetch`()
         throws
     {
         let reader = try open()
@@ -226,7 +230,10 @@ struct IdleFetchPartitionTests {
 
     /// Regression test for simulation seed 1362. The follower has truncated its log but may not send its new fetch
     /// offset until its checkpoint is written.
-    @Test func `the leader ignores a diverged follower's fetch offset even after the log start reaches it`() throws
+    @Test
+    func
+        `the leader ignores a diverged follower's fetch offset even after the log start reaches it`()
+        throws
     {
         let reader = try open(replica: 2)
         let partition = try partition(7)
@@ -243,7 +250,8 @@ struct IdleFetchPartitionTests {
         #expect(partition.leader?.acknowledgedEnd(of: 2) == nil)
     }
 
-    @Test func `a fetch session opened as a consumer still returns new records when used by a follower`()
+    @Test
+    func `a fetch session opened as a consumer still returns new records when used by a follower`()
         throws
     {
         let reader = try open(isr: [1, 2])

@@ -12,7 +12,9 @@ final class MetadataBarrierTests {
     private lazy var barrier = MetadataBarrier(
         loop: loop, logEndOffset: { Offset(6) }, appliedOffset: { [unowned self] in applied })
 
-    @Test func `a request waiting for metadata resumes once the last appended metadata record is applied`()
+    @Test
+    func
+        `a request waiting for metadata resumes once the last appended metadata record is applied`()
     {
         barrier.wait { self.isReleased = true }
         barrier.release()
@@ -22,7 +24,8 @@ final class MetadataBarrierTests {
         #expect(isReleased)
     }
 
-    @Test func `a request waiting for metadata times out if the appended records are never committed`() {
+    @Test
+    func `a request waiting for metadata times out if the appended records are never committed`() {
         barrier.wait { self.isReleased = true }
         loop.run(MetadataBarrier.timeout + .milliseconds(1))
         #expect(isReleased)

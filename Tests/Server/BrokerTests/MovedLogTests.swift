@@ -46,7 +46,9 @@ struct FutureReplicaResumeTests {
 
 @Suite("Moving a compacted log")
 struct MovedCompactedLogTests {
-    @Test func `a compacted log moved to another directory keeps its marker file until the next checkpoint`()
+    @Test
+    func
+        `a compacted log moved to another directory keeps its marker file until the next checkpoint`()
         throws
     {
         let replica = try VirtualReplica(6, ["log.cleanup.policy=compact"])

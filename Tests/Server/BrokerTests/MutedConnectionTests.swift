@@ -25,7 +25,9 @@ struct MutedConnectionTests {
         func close(discarding: Bool) {}
     }
 
-    @Test func `a throttled connection is not read, and its buffered requests wait until the throttle ends`()
+    @Test
+    func
+        `a throttled connection is not read, and its buffered requests wait until the throttle ends`()
         throws
     {
         let loop = ManualLoop()

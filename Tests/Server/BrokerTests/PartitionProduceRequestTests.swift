@@ -26,7 +26,8 @@ struct ProducePartTests {
         #expect(weight(of: records) == records.count * factor)
     }
 
-    @Test func `the estimated processing cost of produce data shorter than a batch header is its size`() {
+    @Test
+    func `the estimated processing cost of produce data shorter than a batch header is its size`() {
         #expect(weight(of: [7, 7, 7]) == 3)
     }
 }

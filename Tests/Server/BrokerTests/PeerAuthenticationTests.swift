@@ -88,7 +88,10 @@ struct PeerAuthenticationTests {
         }
     }
 
-    @Test func `a peer connection authenticates first and re-authenticates before its SASL session expires`() throws
+    @Test
+    func
+        `a peer connection authenticates first and re-authenticates before its SASL session expires`()
+        throws
     {
         let fixture = try PeerAuthenticationFixture(password: "secret")
         let login = [ApiKey.saslHandshake, .saslAuthenticate]

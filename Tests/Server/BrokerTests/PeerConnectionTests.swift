@@ -92,7 +92,9 @@ struct PeerConnectionTests {
         #expect(connection.isOpen)
     }
 
-    @Test func `a peer connection sends no request to the wrong node or cluster and reconnects on the next`()
+    @Test
+    func
+        `a peer connection sends no request to the wrong node or cluster and reconnects on the next`()
     {
         server.identity = NodeIdentity(nodeID: BrokerID(3), clusterID: "ours")
         #expect(
@@ -144,7 +146,10 @@ struct PeerConnectionTests {
         }
     }
 
-    @Test func `retries eventually succeed against a peer that responds more slowly than the request timeout`() {
+    @Test
+    func
+        `retries eventually succeed against a peer that responds more slowly than the request timeout`()
+    {
         delayResponses(by: .seconds(3))
         var outcomes: [Bool] = []
         while outcomes.count < 10, outcomes.last != true {
@@ -158,7 +163,8 @@ struct PeerConnectionTests {
         #expect(outcomes.last == true)
     }
 
-    @Test func `a peer connection starts a new connection attempt if its handshake gets no response`() {
+    @Test
+    func `a peer connection starts a new connection attempt if its handshake gets no response`() {
         network.servers[9092] = { _, _ in }
         #expect(send(AllocateProducerIdsRequest(), 0...0) == .timedOut)
         delayResponses(by: .zero)

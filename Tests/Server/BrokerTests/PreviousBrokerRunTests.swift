@@ -24,13 +24,16 @@ struct PreviousRunTests {
         #expect(PreviousBrokerRun([nil]).epoch == .none)
     }
 
-    @Test func `a restarted broker resumes a registration that its previous process left unconfirmed`() {
+    @Test
+    func `a restarted broker resumes a registration that its previous process left unconfirmed`() {
         let run = PreviousBrokerRun([stored(5, dead), stored(5, dead)])
         #expect(run.epoch == 5)
         #expect(run.pendingIncarnationID == dead)
     }
 
-    @Test func `a stored broker registration attempt is discarded if the log directories disagree on it`() {
+    @Test
+    func `a stored broker registration attempt is discarded if the log directories disagree on it`()
+    {
         #expect(PreviousBrokerRun([stored(5, dead), stored(5)]).pendingIncarnationID == nil)
         let run = PreviousBrokerRun([stored(5, dead), stored(6)])
         #expect(run.pendingIncarnationID == nil)

@@ -63,7 +63,9 @@ struct ProvisionalConnectionsTests {
         #expect(impostor.isClosed)
     }
 
-    @Test func `a connection over the connection limit times out unless it sends an inter-broker request`()
+    @Test
+    func
+        `a connection over the connection limit times out unless it sends an inter-broker request`()
         throws
     {
         let (follower, announced) = (try connect(as: "broker-2"), try connect(as: "broker-3"))

@@ -44,7 +44,10 @@ struct ReadBarrierTests {
         return result
     }
 
-    @Test func `a consumer read waits for the fsync of an acknowledged write, but the producer does not`() throws {
+    @Test
+    func `a consumer read waits for the fsync of an acknowledged write, but the producer does not`()
+        throws
+    {
         try shard.applyTopic(named: "t", key.topicID, isr: [1])
         #expect(try produce().isAcknowledged)
         let result = read()
@@ -61,13 +64,17 @@ struct ReadBarrierTests {
         #expect(read().highWatermark == 0)
     }
 
-    @Test func `a consumer read does not wait for followers to replicate an acknowledged write`() throws {
+    @Test func `a consumer read does not wait for followers to replicate an acknowledged write`()
+        throws
+    {
         try shard.applyTopic(named: "t", key.topicID, isr: [1, 2])
         try produce()
         #expect(read().highWatermark == 0)
     }
 
-    @Test func `a consumer read uses the old high watermark if the fsync that it waits for stalls`() throws {
+    @Test func `a consumer read uses the old high watermark if the fsync that it waits for stalls`()
+        throws
+    {
         try shard.applyTopic(named: "t", key.topicID, isr: [1])
         for flusher in replica.flushers { flusher.isDead = true }
         try produce()
@@ -77,7 +84,8 @@ struct ReadBarrierTests {
         #expect(shard.replicaManager.partitions[key]?.readBarriers.isEmpty == true)
     }
 
-    @Test func `a consumer read stops waiting for an fsync when the partition goes offline`() throws {
+    @Test func `a consumer read stops waiting for an fsync when the partition goes offline`() throws
+    {
         try shard.applyTopic(named: "t", key.topicID, isr: [1])
         try produce()
         let result = read()

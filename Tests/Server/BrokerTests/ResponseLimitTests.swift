@@ -105,7 +105,10 @@ struct ResponseLimitTests {
         withExtendedLifetime((filler, holder, waiter)) {}
     }
 
-    @Test func `a client that is reading its response stays connected while another one waits for memory`() {
+    @Test
+    func
+        `a client that is reading its response stays connected while another one waits for memory`()
+    {
         let (reading, holder) = connect(sending: [large])
         let filler = budget.charge(budget.limit)
         let (_, waiter) = connect(sending: [large])
@@ -197,7 +200,9 @@ struct RequestEntriesTests {
         #expect(throws: DecodeError.self) { try entries(in: request) }
     }
 
-    @Test func `a very long topic name lowers the number of entries that a request may have`() throws {
+    @Test func `a very long topic name lowers the number of entries that a request may have`()
+        throws
+    {
         let limit = RequestEntryLimits.flattenedBytesMax / 32_000
         #expect(try entries(in: election(nameLength: 32_000, entries: limit)) == limit)
         #expect(throws: DecodeError.tooManyElements) {

@@ -37,20 +37,29 @@ struct RetriableErrorTrackerTests {
                 == Array(repeating: .notLeaderOrFollower, count: 4) + [gap])
     }
 
-    @Test mutating func `OUT_OF_ORDER_SEQUENCE_NUMBER is returned again once the retried batch has been appended`() {
+    @Test
+    mutating func
+        `OUT_OF_ORDER_SEQUENCE_NUMBER is returned again once the retried batch has been appended`()
+    {
         _ = reportedErrors(.notLeaderOrFollower)
         tracker.recordAppend(key)
         #expect(tracker.isEmpty)
         #expect(reportedErrors(.outOfOrderSequenceNumber) == [.outOfOrderSequenceNumber])
     }
 
-    @Test mutating func `OUT_OF_ORDER_SEQUENCE_NUMBER is returned for a sequence gap after a non-retriable error`() {
+    @Test
+    mutating func
+        `OUT_OF_ORDER_SEQUENCE_NUMBER is returned for a sequence gap after a non-retriable error`()
+    {
         #expect(
             reportedErrors(.notLeaderOrFollower, .messageTooLarge, .outOfOrderSequenceNumber)
                 == [.notLeaderOrFollower, .messageTooLarge, .outOfOrderSequenceNumber])
     }
 
-    @Test mutating func `out-of-order batches that arrive before a producer's first batch get a retriable error`() {
+    @Test
+    mutating func
+        `out-of-order batches that arrive before a producer's first batch get a retriable error`()
+    {
         let gap = ErrorCode.outOfOrderSequenceNumber
         let reported = (0..<5).map { _ in
             tracker.recordRejection(key, for: gap, isBehindFirst: true)
@@ -59,7 +68,9 @@ struct RetriableErrorTrackerTests {
     }
 
     @Test
-    mutating func `the retriable error tracker clears all producers when its entry limit is exceeded`() {
+    mutating func
+        `the retriable error tracker clears all producers when its entry limit is exceeded`()
+    {
         for number in 0...RetriableErrorTracker.limit {
             let other = RetriableErrorTracker.Key(
                 partition: key.partition, producer: ProducerID(Int64(1000 + number)))

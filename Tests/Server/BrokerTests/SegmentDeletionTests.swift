@@ -52,7 +52,10 @@ struct SegmentDeletionTests {
 @Suite("Recovery point after truncation")
 struct RecoveryPointTests {
     /// Two checkpoint writes are in flight when the log is truncated.
-    @Test func `after a truncation, only a newly started checkpoint persists the lowered recovery point`() throws {
+    @Test
+    func `after a truncation, only a newly started checkpoint persists the lowered recovery point`()
+        throws
+    {
         let replica = try VirtualReplica(1)
         let (shard, log) = (replica.shard, replica.partition.log)
         let id = replica.directories[0].id

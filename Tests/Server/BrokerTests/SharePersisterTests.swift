@@ -51,7 +51,10 @@ struct SharePersisterTests {
         #expect(shard.coordinatorManager.sharePersister.waitingCount == 0)
     }
 
-    @Test func `the share coordinator can store one state batch for every in-flight record of a partition`() {
+    @Test
+    func
+        `the share coordinator can store one state batch for every in-flight record of a partition`()
+    {
         #expect(SharePartition.inFlightRecordsMax <= ShareCoordinatorShard.batchesMax)
     }
 

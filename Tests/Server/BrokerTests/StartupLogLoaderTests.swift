@@ -88,9 +88,11 @@ struct LogLoadingTests {
 
     /// Regression test for simulation seed 771. No directory has a checkpoint entry for the log.
     @Test(arguments: [true, false])
-    func `recovery keeps the offset gaps of a moved compacted log only if its move marker file exists`(
-        isMarked: Bool
-    ) throws {
+    func
+        `recovery keeps the offset gaps of a moved compacted log only if its move marker file exists`(
+            isMarked: Bool
+        ) throws
+    {
         for open in directories { _ = try open.directory.takeContents() }
         let id = TopicID(UUID(high: 3, low: 4))
         let path = "/other/events-0"
@@ -197,7 +199,10 @@ struct LogLoadingTests {
     }
 
     @Test(arguments: 0...1)
-    func `of two duplicate logs, the one in the assigned directory is loaded and the other is stray`(selected: Int)
+    func
+        `of two duplicate logs, the one in the assigned directory is loaded and the other is stray`(
+            selected: Int
+        )
         throws
     {
         let (chosen, other) = (directories[selected].handle, directories[1 - selected].handle)

@@ -8,7 +8,9 @@ import Testing
 
 @Suite("Cache of recently appended batches")
 struct TailBatchCacheTests {
-    @Test func `the tail batch cache returns a batch only in the same leader epoch and until it is evicted`()
+    @Test
+    func
+        `the tail batch cache returns a batch only in the same leader epoch and until it is evicted`()
         throws
     {
         let replica = try VirtualReplica(1)

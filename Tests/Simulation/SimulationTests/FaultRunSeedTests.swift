@@ -13,7 +13,9 @@ struct FaultRunSeedTests {
     }
 
     @Test
-    func `a fault injection simulation repeats its trace for the same seed but not for another seed`() {
+    func
+        `a fault injection simulation repeats its trace for the same seed but not for another seed`()
+    {
         let first = FaultInjectionScenario(seed: 21)
         first.execute()
         let again = FaultInjectionScenario(seed: 21)

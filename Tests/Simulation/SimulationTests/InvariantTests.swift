@@ -13,7 +13,8 @@ struct PartitionInvariantTests {
         fixture.commit(isr: [1, 2])
     }
 
-    @Test func `the checker accepts a committed record that is durable on all ISR members`() throws {
+    @Test func `the checker accepts a committed record that is durable on all ISR members`() throws
+    {
         for node in 1...2 { try fixture.write(node, 0) }
         fixture.observeReplica(1, end: 1, highWatermark: 1)
         fixture.observeReplica(2, leads: false, end: 1, highWatermark: 1)
@@ -80,7 +81,10 @@ struct PartitionInvariantTests {
         #expect(fixture.violated == [.candidatesAreComplete])
     }
 
-    @Test func `the checker tolerates data loss on a node with a replaced disk until it rejoins the ISR`() throws {
+    @Test
+    func `the checker tolerates data loss on a node with a replaced disk until it rejoins the ISR`()
+        throws
+    {
         for node in 1...2 { try fixture.write(node, 0) }
         fixture.observeReplica(1, end: 1, highWatermark: 1)
         fixture.replaceDisk(of: 2)
@@ -140,7 +144,8 @@ struct PartitionInvariantTests {
         #expect(fixture.violated.isEmpty)
     }
 
-    @Test func `the checker reports a leader epoch entry that remains after its records were truncated`()
+    @Test
+    func `the checker reports a leader epoch entry that remains after its records were truncated`()
         throws
     {
         for offset in 0...1 as ClosedRange<Int64> { try fixture.write(2, offset, epoch: 1) }
@@ -182,7 +187,8 @@ struct PartitionInvariantTests {
     }
 
     @Test
-    func `the checker reports a log start offset beyond uncommitted records or what retention allows`()
+    func
+        `the checker reports a log start offset beyond uncommitted records or what retention allows`()
         throws
     {
         for offset in 0...1 as ClosedRange<Int64> {
@@ -435,7 +441,10 @@ struct QuorumInvariantTests {
         #expect(fixture.violated.isEmpty)
     }
 
-    @Test func `the checker does not attribute a vote stored on a node's old disk to its replacement disk`() {
+    @Test
+    func
+        `the checker does not attribute a vote stored on a node's old disk to its replacement disk`()
+    {
         fixture.replaceDisk(of: 3)
         fixture.checker.recordVote(3, fixture.directoryIDs[2], votesFor: 3, in: 7)
         fixture.observeQuorum(3, incarnation: 2, leads: false, term: 0, highWatermark: nil)

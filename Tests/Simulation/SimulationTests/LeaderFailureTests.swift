@@ -9,9 +9,11 @@ struct LeaderFailureTests {
     /// Pauses node A, crashes B, isolates C, and then rotates the roles. This sequence has lost acknowledged writes in
     /// a system that acknowledges before it fsyncs.
     @Test(arguments: [[1, 2, 3], [3, 2, 1]])
-    func `no acknowledged record is lost as each node in turn is paused, loses power and is isolated`(
-        order: [Int]
-    ) {
+    func
+        `no acknowledged record is lost as each node in turn is paused, loses power and is isolated`(
+            order: [Int]
+        )
+    {
         let fixture = ScenarioFixture(UInt64(200 + order[0] * 10 + order[1]))
         for turn in 0..<3 {
             let (paused, crashed, cutOff) = (
@@ -82,7 +84,10 @@ struct LeaderFailureTests {
 
     /// A broker that acknowledges before fsync may have lost data. Here the setting appears only in the brokers' static
     /// configuration.
-    @Test func `if brokers acknowledge before fsync, an offline partition waits for its last leader to return`() throws
+    @Test
+    func
+        `if brokers acknowledge before fsync, an offline partition waits for its last leader to return`()
+        throws
     {
         var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
         plan.brokerSettings = ["log.flush.before.ack=false"]

@@ -87,7 +87,8 @@ struct LogRewriteInvariantTests {
         try fixture.writeRecoveryPoint(2, 1)
     }
 
-    @Test func `the checker tolerates a replica with a flipped bit only until it is repaired`() throws
+    @Test func `the checker tolerates a replica with a flipped bit only until it is repaired`()
+        throws
     {
         try commitSealed()
         let batch = try #require(fixture.checker.repairableBatches(topicPartition, on: 2).first)

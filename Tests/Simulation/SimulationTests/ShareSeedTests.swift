@@ -84,7 +84,9 @@ struct ShareGroupHistoryTests {
     }
 
     @Test
-    func `the share checker reports a record that one leader delivers again before its lock expires`() {
+    func
+        `the share checker reports a record that one leader delivers again before its lock expires`()
+    {
         let (history, violated) = begin()
         acquire(history, to: "a", at: 0, deliveries: 1, by: tenure)
         acquire(history, to: "b", at: 20, deliveries: 1, by: .init(node: 2, epoch: 4))

@@ -61,9 +61,11 @@ struct LeaseTests {
     }
 
     @Test(arguments: 220...225 as ClosedRange<UInt64>)
-    func `a leader's lease ends before it is fenced, even if it is isolated with the old controller`(
-        seed: UInt64
-    ) {
+    func
+        `a leader's lease ends before it is fenced, even if it is isolated with the old controller`(
+            seed: UInt64
+        )
+    {
         let (cluster, workload) = begin(seed)
         guard let old = cluster.controller else {
             Issue.record("the cluster has no active controller")
@@ -80,7 +82,9 @@ struct LeaseTests {
     }
 
     @Test(arguments: 230...235 as ClosedRange<UInt64>)
-    func `an isolated leader's lease ends before it is fenced, even after a connection reset`(seed: UInt64) {
+    func `an isolated leader's lease ends before it is fenced, even after a connection reset`(
+        seed: UInt64
+    ) {
         let (cluster, workload) = begin(seed)
         let victim = victim(cluster)
         isolate(victim, in: cluster)

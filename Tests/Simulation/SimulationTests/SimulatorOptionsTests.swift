@@ -20,7 +20,8 @@ struct SimulatorOptionsTests {
         #expect(SimulatorOptions(["--groups", "4"])?.configs == [SimulationConfig(4, .groups)])
     }
 
-    @Test func `the --nodes and --seconds options set a fault simulation's node count and duration`() {
+    @Test
+    func `the --nodes and --seconds options set a fault simulation's node count and duration`() {
         let order = SimulatorOptions(["5", "--nodes", "7", "--seconds", "60"])
         #expect(
             order?.configs == [

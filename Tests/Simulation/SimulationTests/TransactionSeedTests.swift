@@ -13,7 +13,9 @@ struct TransactionSeedTests {
         #expect(run.history.abortCount > 5)
     }
 
-    @Test func `the transaction checker reports a partially read transaction and a read of an aborted one`()
+    @Test
+    func
+        `the transaction checker reports a partially read transaction and a read of an aborted one`()
     {
         var causes: [String] = []
         let history = TransactionHistory { rule, cause in

@@ -86,7 +86,9 @@ struct ConfigAlterationTests {
 
     /// Setting a config to the same value makes a broker reload the file that it refers to, such as a keystore
     /// (KIP-226).
-    @Test func `a broker config change writes a metadata record even if the value is unchanged`() throws {
+    @Test func `a broker config change writes a metadata record even if the value is unchanged`()
+        throws
+    {
         var cluster = try cluster()
         let entry = ConfigAlteration.Entry("ssl.keystore.location", .set, "/k")
         #expect(alter(&cluster, one, [entry]) == nil)

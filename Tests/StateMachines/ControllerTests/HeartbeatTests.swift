@@ -20,7 +20,9 @@ struct HeartbeatTests {
         #expect(cluster.image.broker(1)?.isFenced == false)
     }
 
-    @Test func `a fenced broker is unfenced only after it has replayed the record that fenced it`() throws {
+    @Test func `a fenced broker is unfenced only after it has replayed the record that fenced it`()
+        throws
+    {
         var cluster = ControllerFixture()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])

@@ -38,7 +38,9 @@ struct LeadershipTests {
         #expect(cluster.controller.lastPendingOffset == nil)
     }
 
-    @Test func `a standby controller becomes active with the metadata image that it replayed`() throws {
+    @Test func `a standby controller becomes active with the metadata image that it replayed`()
+        throws
+    {
         var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "2")])
@@ -83,7 +85,10 @@ struct LeadershipTests {
     }
 
     /// An invalid record in the metadata log would be replayed by every later controller.
-    @Test func `the controller rejects metadata records that violate an invariant before appending them`() throws {
+    @Test
+    func `the controller rejects metadata records that violate an invariant before appending them`()
+        throws
+    {
         var cluster = ControllerFixture()
         try cluster.start([1, 2, 3])
         let topic = try cluster.create("t", [[1, 2, 3]])

@@ -62,7 +62,10 @@ struct AlterPartitionTests {
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
-    @Test func `an AlterPartition that removes the leader from the ISR elects the first new ISR member`() throws {
+    @Test
+    func `an AlterPartition that removes the leader from the ISR elects the first new ISR member`()
+        throws
+    {
         var cluster = try cluster()
         // The leader is unchanged if the successor is outside the ISR, is absent or has a stale broker epoch.
         try cluster.alter("t", isr: [1, 3])
@@ -214,7 +217,8 @@ struct EligibleReplicaTests {
         return cluster
     }
 
-    @Test func `the ELR is maintained while the ISR is below min ISR and cleared when the ISR recovers`()
+    @Test
+    func `the ELR is maintained while the ISR is below min ISR and cleared when the ISR recovers`()
         throws
     {
         var cluster = try cluster()
@@ -274,8 +278,7 @@ struct EligibleReplicaTests {
 
     /// If the ELR were kept, one of its members could be elected next although it lacks records that the new leader
     /// committed alone.
-    @Test func `with a min ISR of one, electing a leader from the ELR clears the ELR`() throws
-    {
+    @Test func `with a min ISR of one, electing a leader from the ELR clears the ELR`() throws {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.heartbeat(broker, fence: true) }
         let change = ConfigAlteration(

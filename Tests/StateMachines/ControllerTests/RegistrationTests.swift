@@ -8,7 +8,10 @@ import Testing
 
 @Suite("Broker registration")
 struct RegistrationTests {
-    @Test func `a newly registered broker is fenced, and its epoch is its registration record's offset`() throws {
+    @Test
+    func `a newly registered broker is fenced, and its epoch is its registration record's offset`()
+        throws
+    {
         var cluster = ControllerFixture()
         let offset = cluster.nextOffset
         let epoch = try cluster.register(cluster.request(1))
@@ -227,9 +230,10 @@ struct RegistrationTests {
 
     /// The argument is the controller's own `log.flush.before.ack` value, which must not affect the result.
     @Test(arguments: ["true", "false"])
-    func `whether a killed broker stays in the ELR depends on its flush config, not the controller's`(
-        ownFile: String
-    )
+    func
+        `whether a killed broker stays in the ELR depends on its flush config, not the controller's`(
+            ownFile: String
+        )
         throws
     {
         var cluster = ControllerFixture(fileSettings: ["log.flush.before.ack": ownFile], elr: true)

@@ -26,7 +26,11 @@ struct SlowBrokerTests {
         #expect(isFenced(cluster))
     }
 
-    @Test func `a broker is fenced when its connection closes, even while its heartbeat response is delayed`() throws {
+    @Test
+    func
+        `a broker is fenced when its connection closes, even while its heartbeat response is delayed`()
+        throws
+    {
         var cluster = ControllerFixture()
         try cluster.start([1])
         cluster.controller.heartbeatResponseDelayed(to: 1)

@@ -137,7 +137,10 @@ struct TokenTests {
         #expect(rejection { try issue("t", in: &new) } == nil)
     }
 
-    @Test func `the controller limits the renewers per delegation token and the tokens per requester`() throws {
+    @Test
+    func `the controller limits the renewers per delegation token and the tokens per requester`()
+        throws
+    {
         var cluster = cluster()
         let many = (0..<1_000).map { "User:somebody-with-a-long-name-\($0)" }
         #expect(

@@ -285,7 +285,8 @@ struct PlacementTests {
         }
     }
 
-    @Test func `replica placement uses each broker at most once, even with more replicas than racks`() {
+    @Test
+    func `replica placement uses each broker at most once, even with more replicas than racks`() {
         var random = PRNG(seed: 4)
         var placer = ReplicaPlacer(brokers(["a", "a", "a", "b", nil]), random: &random)
         for _ in 0..<50 {

@@ -4,7 +4,8 @@ import Testing
 
 @Suite("DeadlineQueue")
 struct DeadlineQueueTests {
-    @Test func `the deadline queue pops expired entries in time order, with ties in insertion order`() {
+    @Test
+    func `the deadline queue pops expired entries in time order, with ties in insertion order`() {
         var queue = DeadlineQueue<String>()
         for (name, at) in [("c", 30), ("a", 10), ("b", 20), ("a2", 10), ("d", 40)] {
             queue.add(name, at: Instant(nanoseconds: Int64(at)))

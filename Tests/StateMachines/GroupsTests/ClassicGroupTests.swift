@@ -6,7 +6,9 @@ import Testing
 
 @Suite("Classic group")
 struct ClassicGroupTests {
-    @Test func `a new member gets MEMBER_ID_REQUIRED, and its rejoin waits for the initial rebalance delay`()
+    @Test
+    func
+        `a new member gets MEMBER_ID_REQUIRED, and its rejoin waits for the initial rebalance delay`()
     {
         let fixture = GroupCoordinatorFixture()
         let first = fixture.joined(fixture.join())
@@ -50,7 +52,9 @@ struct ClassicGroupTests {
         #expect(fixture.rebalances.map(\.cause) == [.memberJoined])
     }
 
-    @Test func `a new member triggers a rebalance, and the group's rebalance history records the cause`() {
+    @Test
+    func `a new member triggers a rebalance, and the group's rebalance history records the cause`()
+    {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         let ticket = fixture.join(requiresKnownMemberID: false)
@@ -166,7 +170,8 @@ struct ClassicGroupTests {
     /// If the member ID were returned before its record is committed, a new coordinator might not know it and would
     /// fence the static member.
     @Test
-    func `a static member that restarts mid-rebalance gets its new member ID once the ID is persisted`()
+    func
+        `a static member that restarts mid-rebalance gets its new member ID once the ID is persisted`()
     {
         let fixture = GroupCoordinatorFixture()
         let tickets = ["one", "two"].map { fixture.join("g", instance: $0) }
@@ -188,7 +193,8 @@ struct ClassicGroupTests {
         #expect(next.joined(again)?.memberID == id)
     }
 
-    @Test func `a JoinGroup with no assignor in common with the group is rejected without a rebalance`() {
+    @Test
+    func `a JoinGroup with no assignor in common with the group is rejected without a rebalance`() {
         let fixture = GroupCoordinatorFixture()
         let ids = fixture.makeStableGroup()
         let other = fixture.join(protocols: ["mine alone"])

@@ -34,7 +34,8 @@ struct ConsumerAssignorTests {
         }
     }
 
-    @Test func `the uniform assignor balances partitions as evenly as differing subscriptions allow`() {
+    @Test
+    func `the uniform assignor balances partitions as evenly as differing subscriptions allow`() {
         let (one, two) = (topic(1, 6), topic(2, 2))
         let result = ConsumerAssignor.uniform.assign(
             [member("a", [one, two]), member("b", [one]), member("c", [two])], [one, two])
@@ -141,7 +142,10 @@ struct ConsumerAssignorTests {
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func `the uniform and range assignors assign each subscribed partition to exactly one subscriber`(seed: UInt64)
+    func
+        `the uniform and range assignors assign each subscribed partition to exactly one subscriber`(
+            seed: UInt64
+        )
     {
         var random = PRNG(seed: seed)
         let topics = (1...4).map { topic(UInt64($0), Int32(1 + random.nextInt(20))) }

@@ -375,7 +375,9 @@ struct ConsumerGroupTests {
     }
 
     /// The member may commit before it has received the response with its new epoch (KIP-1251).
-    @Test func `an offset commit with an old member epoch is accepted for partitions owned since that epoch`()
+    @Test
+    func
+        `an offset commit with an old member epoch is accepted for partitions owned since that epoch`()
         throws
     {
         let fixture = try fixture()

@@ -68,7 +68,10 @@ struct ConsumerGroupTimingTests {
         #expect([one, two].map(\.interval) == [.seconds(5), .seconds(5)])
     }
 
-    @Test func `the first consumer to join a group that became empty gets its partitions immediately`() throws {
+    @Test
+    func `the first consumer to join a group that became empty gets its partitions immediately`()
+        throws
+    {
         let fixture = try fixture()
         var (one, two) = (FakeConsumer(id: "1"), FakeConsumer(id: "2"))
         fixture.sendHeartbeat(&one)

@@ -219,7 +219,8 @@ struct MixedGroupTests {
         #expect(fixture.heartbeat("g", "3", members[2].epoch) == .unknownMemberId)
     }
 
-    @Test func `a KIP-848 consumer can replace a classic static member that has the same instance ID`()
+    @Test
+    func `a KIP-848 consumer can replace a classic static member that has the same instance ID`()
         throws
     {
         let fixture = try fixture()
@@ -250,7 +251,10 @@ struct MixedGroupTests {
         #expect(another.error == .unreleasedInstanceId)
     }
 
-    @Test func `a rejected upgrade to the KIP-848 protocol does not affect waiting classic members`() throws {
+    @Test
+    func `a rejected upgrade to the KIP-848 protocol does not affect waiting classic members`()
+        throws
+    {
         let fixture = try fixture()
         let old = classicGroup(fixture, 2)
         let waiting = fixture.join("g", old[0].id)
@@ -263,7 +267,9 @@ struct MixedGroupTests {
         #expect([waiting, other].compactMap { fixture.joined($0)?.error } == [.none, .none])
     }
 
-    @Test func `an OffsetFetch with a wrong epoch gets the error code that fits the member's group protocol`()
+    @Test
+    func
+        `an OffsetFetch with a wrong epoch gets the error code that fits the member's group protocol`()
         throws
     {
         let fixture = try fixture()
@@ -341,7 +347,11 @@ struct MixedGroupTests {
         #expect(own.shard.describeClassic("g")?.state == "Stable")
     }
 
-    @Test func `a migration between the classic and KIP-848 group protocols survives coordinator failovers`() throws {
+    @Test
+    func
+        `a migration between the classic and KIP-848 group protocols survives coordinator failovers`()
+        throws
+    {
         let fixture = try fixture()
         var old = classicGroup(fixture, 2)
         var new = FakeConsumer(id: "new")
@@ -359,7 +369,11 @@ struct MixedGroupTests {
         #expect(last.shard.describeConsumer("g") == nil)
     }
 
-    @Test func `an empty group keeps its offsets when it switches between the classic and KIP-848 protocols`() throws {
+    @Test
+    func
+        `an empty group keeps its offsets when it switches between the classic and KIP-848 protocols`()
+        throws
+    {
         let fixture = try fixture()
         _ = fixture.commit()
         var new = FakeConsumer(id: "new")

@@ -175,7 +175,10 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [1, 1])
     }
 
-    @Test func `a background assignment is discarded if a newer one was computed on the event loop`() throws {
+    @Test
+    func `a background assignment is discarded if a newer one was computed on the event loop`()
+        throws
+    {
         let fixture = try fixture()
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         fixture.sendHeartbeat(&members[0])
@@ -232,7 +235,10 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [1, 1])
     }
 
-    @Test func `a new group coordinator restarts a background assignment that a failover interrupted`() throws {
+    @Test
+    func `a new group coordinator restarts a background assignment that a failover interrupted`()
+        throws
+    {
         let fixture = try fixture()
         var one = FakeConsumer(id: "1")
         fixture.sendHeartbeat(&one)
@@ -284,7 +290,9 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [2, 2])
     }
 
-    @Test func `a background assignment does not start until the assignment interval has elapsed`() throws {
+    @Test func `a background assignment does not start until the assignment interval has elapsed`()
+        throws
+    {
         let fixture = try fixture(interval: .seconds(1))
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         fixture.sendHeartbeat(&members[0])
@@ -299,9 +307,11 @@ struct OffloadedAssignmentTests {
     /// In the first case, the group's size (two members times six partitions) is just below the offload threshold of
     /// 13. In the second case, the group's config disables offloading.
     @Test(arguments: [(13, nil), (0, "false")])
-    func `the assignor runs on the event loop if the group is small or disables background assignment`(
-        _ offloadMin: Int, _ own: String?
-    ) throws {
+    func
+        `the assignor runs on the event loop if the group is small or disables background assignment`(
+            _ offloadMin: Int, _ own: String?
+        ) throws
+    {
         let fixture = try fixture(offloadMin: offloadMin, own: own)
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         for index in members.indices { fixture.sendHeartbeat(&members[index]) }
@@ -309,7 +319,10 @@ struct OffloadedAssignmentTests {
         #expect(epochs(fixture) == [2, 2])
     }
 
-    @Test func `a group config can enable background assignment when the broker config disables it`() throws {
+    @Test
+    func `a group config can enable background assignment when the broker config disables it`()
+        throws
+    {
         let fixture = try fixture(own: "true")
         fixture.shard.settings.consumer.isOffloadEnabled = false
         var one = FakeConsumer(id: "1")

@@ -42,7 +42,10 @@ struct ShareGroupTests {
         #expect(fixture.shareCoordinator.waiting.count == 1)
     }
 
-    @Test func `a share group assigns a partition to several members if members outnumber partitions`() throws {
+    @Test
+    func `a share group assigns a partition to several members if members outnumber partitions`()
+        throws
+    {
         let fixture = try fixture()
         var members = (0..<6).map { FakeShareConsumer(id: "m\($0)") }
         for _ in 0..<2 { for index in members.indices { fixture.sendHeartbeat(&members[index]) } }
@@ -141,7 +144,9 @@ struct ShareGroupTests {
         #expect(fixture.shard.describeShare("s")?.state == "Empty")
     }
 
-    @Test func `a share group waits for the assignment interval only if it already has an assignment`() throws
+    @Test
+    func `a share group waits for the assignment interval only if it already has an assignment`()
+        throws
     {
         var settings = GroupSettings.withoutAssignmentDelay
         settings.share.assignmentInterval = .seconds(1)

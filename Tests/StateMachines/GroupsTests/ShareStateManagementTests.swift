@@ -149,7 +149,10 @@ struct ShareStateManagementTests {
     }
 
     @Test(arguments: [false, true])
-    func `a start offset set by AlterShareGroupOffsets is kept if a member joins during the request`(isReversed: Bool)
+    func
+        `a start offset set by AlterShareGroupOffsets is kept if a member joins during the request`(
+            isReversed: Bool
+        )
         throws
     {
         fixture.shareCoordinator.isPaused = true
@@ -183,9 +186,11 @@ struct ShareStateManagementTests {
     }
 
     @Test(arguments: [false, true])
-    func `share state initialization succeeds whether the original request or its retry arrives first`(
-        isReversed: Bool
-    ) throws {
+    func
+        `share state initialization succeeds whether the original request or its retry arrives first`(
+            isReversed: Bool
+        ) throws
+    {
         fixture.shareCoordinator.isPaused = true
         var one = FakeShareConsumer(id: "one")
         fixture.sendHeartbeat(&one)
@@ -202,7 +207,8 @@ struct ShareStateManagementTests {
         #expect(fixture.shareCoordinator.states["s"]?.count == 3)
     }
 
-    @Test func `the group coordinator sends no share state request if its log append fails`() throws {
+    @Test func `the group coordinator sends no share state request if its log append fails`() throws
+    {
         var one = fixture.shareConsumer("one")
         fixture.sendHeartbeat(&one) { $0.epoch = -1 }
         fixture.failure = .notCoordinator

@@ -25,13 +25,16 @@ struct SimpleAssignorTests {
         #expect(SimpleAssignor([member("a", 1)], topics(3)).result == [PartitionSet()])
     }
 
-    @Test func `the simple assignor gives each partition one member if there are enough partitions`() {
+    @Test
+    func `the simple assignor gives each partition one member if there are enough partitions`() {
         let shares = SimpleAssignor([member("a", 0, 1), member("b", 0, 1)], topics(3, 2)).result
         #expect(shares.map(\.count) == [3, 2])
         #expect(shares[0].intersection(shares[1]).isEmpty)
     }
 
-    @Test func `the simple assignor gives members only partitions of the topics that they subscribe to`() {
+    @Test
+    func `the simple assignor gives members only partitions of the topics that they subscribe to`()
+    {
         let shares = SimpleAssignor(
             [member("a", 0), member("b", 1), member("c", 0, 1)], topics(2, 2)
         ).result

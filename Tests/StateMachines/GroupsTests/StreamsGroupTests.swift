@@ -200,7 +200,10 @@ struct StreamsGroupTests {
         #expect(one.owned.isEmpty)
     }
 
-    @Test func `a streams member's heartbeat is accepted when it owns tasks whose partitions no longer exist`() throws
+    @Test
+    func
+        `a streams member's heartbeat is accepted when it owns tasks whose partitions no longer exist`()
+        throws
     {
         let fixture = try fixture()
         var one = FakeStreamsThread("one")
@@ -313,7 +316,8 @@ struct StreamsGroupTests {
     }
 
     @Test
-    func `after a failover the coordinator resends the streams endpoints with a small endpoint epoch`()
+    func
+        `after a failover the coordinator resends the streams endpoints with a small endpoint epoch`()
         throws
     {
         let fixture = try fixture()
@@ -396,7 +400,9 @@ struct StreamsGroupTests {
         #expect(two.error == .groupIdNotFound)
     }
 
-    @Test func `an offset commit with an old member epoch is accepted only for tasks the member still owns`()
+    @Test
+    func
+        `an offset commit with an old member epoch is accepted only for tasks the member still owns`()
         throws
     {
         let fixture = try fixture()

@@ -103,8 +103,7 @@ struct TransactionalOffsetTests {
                 == .error(.invalidProducerIdMapping))
     }
 
-    @Test func `a TxnOffsetCommit is accepted while a classic group waits for its assignment`()
-    {
+    @Test func `a TxnOffsetCommit is accepted while a classic group waits for its assignment`() {
         let fixture = GroupCoordinatorFixture()
         let ticket = fixture.join(requiresKnownMemberID: false)
         fixture.advanceTime(.seconds(10))
@@ -134,7 +133,9 @@ struct TransactionalOffsetTests {
     // MARK: Expiration and deletion
 
     @Test
-    func `a pending transactional offset prevents expiry of the partition's offset and of the group`() {
+    func
+        `a pending transactional offset prevents expiry of the partition's offset and of the group`()
+    {
         var settings = GroupSettings.withoutAssignmentDelay
         settings.offsetRetention = .seconds(100)
         settings.expiryInterval = .seconds(10)
@@ -150,7 +151,8 @@ struct TransactionalOffsetTests {
         #expect(!fixture.shard.exists("g"))
     }
 
-    @Test func `group deletion, OffsetDelete and topic deletion remove pending transactional offsets`() {
+    @Test
+    func `group deletion, OffsetDelete and topic deletion remove pending transactional offsets`() {
         let fixture = GroupCoordinatorFixture()
         commit(fixture)
         #expect(fixture.shard.exists("g"))

@@ -7,7 +7,9 @@ import Testing
 @Suite("MetadataImage")
 struct MetadataImageTests {
     @Test(arguments: 0..<30 as Range<UInt64>)
-    func `a snapshot plus the rest of the log gives the same metadata image as the whole log`(seed: UInt64)
+    func `a snapshot plus the rest of the log gives the same metadata image as the whole log`(
+        seed: UInt64
+    )
         throws
     {
         var generator = MetadataRecordGenerator(seed: seed)
@@ -24,7 +26,8 @@ struct MetadataImageTests {
         }
     }
 
-    @Test func `a copy of a metadata image is unaffected by later changes to the original`() throws {
+    @Test func `a copy of a metadata image is unaffected by later changes to the original`() throws
+    {
         var generator = MetadataRecordGenerator(seed: 3)
         _ = try generator.log(500)
         let retained = generator.image
@@ -34,7 +37,8 @@ struct MetadataImageTests {
         #expect(generator.image != retained)
     }
 
-    @Test func `an ISR change bumps the partition epoch, and a leader change bumps the leader epoch`()
+    @Test
+    func `an ISR change bumps the partition epoch, and a leader change bumps the leader epoch`()
         throws
     {
         var image = try withOnePartition()
@@ -77,7 +81,8 @@ struct MetadataImageTests {
         #expect(partition.directory(on: BrokerID(2)) == nil)
     }
 
-    @Test func `an inconsistent record throws a replay error and leaves the metadata image unchanged`()
+    @Test
+    func `an inconsistent record throws a replay error and leaves the metadata image unchanged`()
         throws
     {
         let image = try withOnePartition()
@@ -140,7 +145,9 @@ struct MetadataImageTests {
         #expect(image.advertisedBrokers.map(\.id) == [BrokerID(2)])
     }
 
-    @Test func `a metadata image stores a topic with a thousand partitions and iterates over them in order`()
+    @Test
+    func
+        `a metadata image stores a topic with a thousand partitions and iterates over them in order`()
         throws
     {
         var image = try withOnePartition()

@@ -60,7 +60,8 @@ struct PersistentMapTests {
         }
     }
 
-    @Test func `PersistentMap.modify updates a value in place without affecting copies of the map`() {
+    @Test func `PersistentMap.modify updates a value in place without affecting copies of the map`()
+    {
         var map: PersistentMap<String, [Int]> = ["a": [1], "b": []]
         let before = map
         #expect(map.modify("a") { $0.append(2) } != nil)

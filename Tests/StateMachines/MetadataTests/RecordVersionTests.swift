@@ -22,7 +22,9 @@ struct RecordVersionTests {
     }
 
     @Test(arguments: MetadataVersion.lowest.level...MetadataVersion.newest.level)
-    func `metadata records round-trip through encoding at every metadata version`(level: Int16) throws {
+    func `metadata records round-trip through encoding at every metadata version`(level: Int16)
+        throws
+    {
         let versions = MetadataRecordVersions(metadata: MetadataVersion(level))
         for record in try records() {
             let stripped = versions.strippingUnsupportedFields(record)
@@ -32,7 +34,8 @@ struct RecordVersionTests {
         }
     }
 
-    @Test func `a metadata record's version increases at the metadata version that changed its schema`() {
+    @Test
+    func `a metadata record's version increases at the metadata version that changed its schema`() {
         func versions(_ record: MetadataRecord) -> [Int16] {
             ([7, 8, 16, 17, 22, 23, 29, 30] as [Int16]).map {
                 MetadataRecordVersions(metadata: MetadataVersion($0)).version(of: record)

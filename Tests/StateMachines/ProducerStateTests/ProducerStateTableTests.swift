@@ -59,7 +59,8 @@ struct ProducerStateTableTests {
         #expect(first == .append)
     }
 
-    @Test mutating func `a retry of any of a producer's last five batches returns the original offset`()
+    @Test
+    mutating func `a retry of any of a producer's last five batches returns the original offset`()
         throws
     {
         for i in 0..<7 as Range<Int32> {
@@ -116,7 +117,10 @@ struct ProducerStateTableTests {
         #expect(try check(dataBatch(epoch: 3, sequence: 1)) == .append)
     }
 
-    @Test mutating func `the producer table applies replicated and recovered batches without validation`() throws {
+    @Test
+    mutating func `the producer table applies replicated and recovered batches without validation`()
+        throws
+    {
         table.apply(dataBatch(epoch: 2, at: 0, sequence: 0))
         for origin in [AppendOrigin.replication, .recovery] {
             #expect(try check(dataBatch(epoch: 1, sequence: 99), origin: origin) == .append)
@@ -176,7 +180,10 @@ struct ProducerStateTableTests {
         #expect(table.lastStableOffset(highWatermark: 2, logStartOffset: 0) == 2)
     }
 
-    @Test mutating func `a transaction marker without an open transaction only fences older epochs`() throws {
+    @Test
+    mutating func `a transaction marker without an open transaction only fences older epochs`()
+        throws
+    {
         table.apply(dataBatch(1, at: 0, sequence: 0))
         let ended = try table.apply(markerBatch(1, epoch: 1, at: 1, coordinatorEpoch: 5))
         #expect(ended == nil)

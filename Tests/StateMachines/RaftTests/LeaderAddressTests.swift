@@ -7,7 +7,10 @@ import Testing
 /// and before it fetched the voter set.
 @Suite("Leader with an unknown address")
 struct LeaderAddressTests {
-    @Test func `a Raft replica emits another leadership change event when it learns the leader's address`() {
+    @Test
+    func
+        `a Raft replica emits another leadership change event when it learns the leader's address`()
+    {
         let configuration = Raft.Configuration(
             clusterID: "c", id: 2, directoryID: DirectoryID(UUID(high: 2, low: 2)),
             isController: true,

@@ -25,7 +25,8 @@ struct PeerRequestManagerTests {
         #expect(backoffs(&requests, 6) == [20, 40, 80, 160, 160, 160])
     }
 
-    @Test func `a message from a Raft peer resets the backoff caused by failed requests to that peer`() {
+    @Test
+    func `a message from a Raft peer resets the backoff caused by failed requests to that peer`() {
         var requests = PeerRequestManager()
         _ = backoffs(&requests, 4)
         let now = Instant.zero
@@ -35,7 +36,8 @@ struct PeerRequestManagerTests {
         #expect(backoffs(&requests, 1) == [20])
     }
 
-    @Test func `a message from a Raft peer does not cancel the backoff caused by an error response`() {
+    @Test
+    func `a message from a Raft peer does not cancel the backoff caused by an error response`() {
         var requests = PeerRequestManager()
         let until = Instant.zero + Self.backoff
         requests.backOff(Self.peer, until: until)

@@ -54,7 +54,9 @@ struct RaftLogStateTests {
         #expect(log.position == id)
     }
 
-    @Test func `an fsync that started before a truncation does not advance the log's durable end offset`() {
+    @Test
+    func `an fsync that started before a truncation does not advance the log's durable end offset`()
+    {
         var log = log([(1, 0)], end: 4)
         log.append(run(from: 4, [(1, 4)], end: 8))
         let mark = log.syncMark
@@ -66,7 +68,8 @@ struct RaftLogStateTests {
         #expect(log.isDurable)
     }
 
-    @Test func `the Raft log accepts only batches that start at its end offset with valid epochs`() {
+    @Test func `the Raft log accepts only batches that start at its end offset with valid epochs`()
+    {
         let log = log([(1, 0), (3, 5)], end: 10)
         #expect(log.accepts(run(from: 10, [(3, 10)], end: 12), in: Term(3)))
         #expect(log.accepts(run(from: 10, [(3, 10), (5, 11)], end: 12), in: Term(5)))

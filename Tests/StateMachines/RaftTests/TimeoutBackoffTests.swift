@@ -17,8 +17,8 @@ struct TimeoutBackoffTests {
         }
     }
 
-    @Test func `the Raft timeout backoff starts doubling at the third failed election, up to a limit`()
-    {
+    @Test
+    func `the Raft timeout backoff starts doubling at the third failed election, up to a limit`() {
         var backoff = TimeoutBackoff()
         #expect(
             fail(&backoff, count: 11, every: .seconds(20))

@@ -57,7 +57,8 @@ struct VoluntaryLeaderChangeTests {
         return now
     }
 
-    @Test func `a voter records when the leader resigned even if EndQuorumEpoch is its first contact`() {
+    @Test
+    func `a voter records when the leader resigned even if EndQuorumEpoch is its first contact`() {
         var effects: [Raft.Effect] = []
         var raft = Self.voter(&effects)
         let end = Raft.Request.EndEpochRequest(

@@ -27,7 +27,8 @@ func leader(
 @Suite("Log start offsets of replicas")
 struct LowestLogStartTests {
     @Test
-    func `the leader knows the lowest log start offset only after every live follower reports one`() {
+    func `the leader knows the lowest log start offset only after every live follower reports one`()
+    {
         var it = leader(end: 9)
         #expect(it.lowestLogStart(own: 5) { _ in true } == .none)
         it.followerReported(2, logStart: 5)
@@ -78,7 +79,9 @@ struct PreferredReadReplicaTests {
         #expect(leader(end: 20).preferredReadReplica(holding: 0) { _ in true } == nil)
     }
 
-    @Test func `ties for preferred read replica go to the most recently caught-up follower, then lowest ID`()
+    @Test
+    func
+        `ties for preferred read replica go to the most recently caught-up follower, then lowest ID`()
     {
         var it = makeLeader()
         _ = it.followerFetched(3, brokerEpoch: 10, from: 20, isEligible: true, now: at(1))
@@ -191,7 +194,9 @@ struct LeaderHighWatermarkTests {
 
     /// The controller may have a higher `min.insync.replicas`, and would then keep the removed replica as an eligible
     /// leader.
-    @Test func `the high watermark waits for a replica removed from the ISR until metadata shows the removal`()
+    @Test
+    func
+        `the high watermark waits for a replica removed from the ISR until metadata shows the removal`()
     {
         var it = shrinking()
         let shrunk = state(partitionEpoch: 8, isr: [1, 2])
@@ -281,7 +286,9 @@ struct LeaderISRTests {
     }
 
     @Test
-    func `a leader that transfers leadership stays in the ISR until the controller confirms the change`() {
+    func
+        `a leader that transfers leadership stays in the ISR until the controller confirms the change`()
+    {
         var it = leader(end: 5)
         for id in [2, 3] as [BrokerID] {
             _ = it.followerFetched(id, brokerEpoch: 10, from: 5, isEligible: true, now: at(1))

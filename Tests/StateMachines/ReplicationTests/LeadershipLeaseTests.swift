@@ -45,7 +45,8 @@ struct LeadershipLeaseTests {
     }
 
     @Test
-    func `the leadership lease is shorter if a replaced controller could still respond to heartbeats`()
+    func
+        `the leadership lease is shorter if a replaced controller could still respond to heartbeats`()
     {
         // The deposed controller responds for 1.5 s. Its successor is elected after 1 s and fences 0.5 s later.
         var it = lease(idleMax: .milliseconds(1_500))
@@ -54,7 +55,9 @@ struct LeadershipLeaseTests {
     }
 
     @Test
-    func `losing the heartbeat connection cuts the leadership lease to half the fencing grace period`() {
+    func
+        `losing the heartbeat connection cuts the leadership lease to half the fencing grace period`()
+    {
         var it = held()
         it.connectionLost(at: ms(1_050))
         #expect(it.expiry == ms(1_200))
@@ -73,7 +76,9 @@ struct LeadershipLeaseTests {
     }
 
     @Test
-    func `if the controller is down, the leadership lease lasts for a new controller's grace period`() {
+    func
+        `if the controller is down, the leadership lease lasts for a new controller's grace period`()
+    {
         var it = held()
         it.connectionLost(at: ms(1_050))
         it.controllerIsDown()
@@ -109,7 +114,10 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(2_200))
     }
 
-    @Test func `the leadership lease ends immediately when the broker is fenced or loses its registration`() {
+    @Test
+    func
+        `the leadership lease ends immediately when the broker is fenced or loses its registration`()
+    {
         var it = held()
         it.revoke()
         #expect(!it.isHeld(at: ms(1_000)))

@@ -41,7 +41,8 @@ struct AuthorizerTests {
         }
     }
 
-    @Test func `a DENY ACL takes precedence over an ALLOW ACL regardless of its resource pattern`() {
+    @Test func `a DENY ACL takes precedence over an ALLOW ACL regardless of its resource pattern`()
+    {
         for denied in [
             AclBinding(.deny, ann, .write, on: .topic, "orders"),
             AclBinding(
@@ -91,7 +92,9 @@ struct AuthorizerTests {
     }
 
     @Test
-    func `allow.everyone.if.no.acl.found grants CLUSTER_ACTION unless an ACL restricts that operation`() {
+    func
+        `allow.everyone.if.no.acl.found grants CLUSTER_ACTION unless an ACL restricts that operation`()
+    {
         func may(_ operation: AclOperation, _ rules: AclBinding...) -> Bool {
             authorizer(rules, isOpen: true).allows(
                 AclBinding.anonymous, from: here, to: operation, .cluster, "kafka-cluster")

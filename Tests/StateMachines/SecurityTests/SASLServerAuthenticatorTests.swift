@@ -63,7 +63,8 @@ struct SASLServerAuthenticatorTests {
     }
 
     @Test(arguments: ["GSSAPI", "SCRAM-SHA-512", "plain", ""])
-    mutating func `a SASL handshake for a mechanism that is not enabled is rejected`(_ name: String) {
+    mutating func `a SASL handshake for a mechanism that is not enabled is rejected`(_ name: String)
+    {
         #expect(handshake(name) == .unsupportedSaslMechanism)
         #expect(login.mechanismNames == ["PLAIN", "SCRAM-SHA-256"])
     }

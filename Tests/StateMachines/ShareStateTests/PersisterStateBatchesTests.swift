@@ -11,7 +11,9 @@ struct PersisterStateBatchesTests {
         return ShareCoordinatorFixture.text(batches)
     }
 
-    @Test func `adjacent share state batches with the same delivery state and delivery count are merged`() {
+    @Test
+    func `adjacent share state batches with the same delivery state and delivery count are merged`()
+    {
         #expect(merged("0-9:0x1", "10-19:0x1") == "0-19:0x1")
         #expect(merged("10-19:0x1", "0-9:0x1") == "0-19:0x1")
         #expect(merged("0-9:0x1", "20-29:0x1", "10-19:0x1") == "0-29:0x1")
@@ -20,7 +22,8 @@ struct PersisterStateBatchesTests {
         #expect(merged("0-9:0x1", "5-14:0x1") == "0-14:0x1")
     }
 
-    @Test func `overlapping share state batches keep the most advanced delivery state of each record`() {
+    @Test
+    func `overlapping share state batches keep the most advanced delivery state of each record`() {
         #expect(merged("0-9:0x1", "3-5:2x1") == "0-2:0x1 3-5:2x1 6-9:0x1")
         #expect(merged("0-9:2x1", "3-5:0x1") == "0-9:2x1")
         #expect(merged("0-9:2x1", "3-5:0x2") == "0-2:2x1 3-5:0x2 6-9:2x1")
@@ -52,7 +55,8 @@ struct PersisterStateBatchesTests {
     }
 
     /// Compares `PersisterStateBatches` with a model that stores the state of each offset in an array.
-    @Test(arguments: 1...200) func `merging random share state batches matches a per-offset reference model`(
+    @Test(arguments: 1...200)
+    func `merging random share state batches matches a per-offset reference model`(
         seed: UInt64
     ) {
         var random = PRNG(seed: seed)

@@ -65,7 +65,8 @@ struct ShareCoordinatorShardTests {
         #expect(next.formattedState() == fixture.formattedState())
     }
 
-    @Test func `initializing share state with a higher state epoch resets it and fences other epochs`() {
+    @Test
+    func `initializing share state with a higher state epoch resets it and fences other epochs`() {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize(epoch: 1)
         fixture.read(leader: 4)
@@ -94,7 +95,8 @@ struct ShareCoordinatorShardTests {
     }
 
     /// The scenario comes from Kafka: no member acknowledges the middle batch, and its state must survive later writes.
-    @Test(arguments: [0, 1, 500]) func `a share state write keeps the stored batches for offsets outside its range`(
+    @Test(arguments: [0, 1, 500])
+    func `a share state write keeps the stored batches for offsets outside its range`(
         _ updates: Int
     ) {
         var settings = ShareStateSettings()
@@ -131,7 +133,8 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.initialize(epoch: 0) == .done)
     }
 
-    @Test func `a share state write that exceeds the maximum number of state batches is rejected`() {
+    @Test func `a share state write that exceeds the maximum number of state batches is rejected`()
+    {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize()
         let many = (0...ShareCoordinatorShard.batchesMax).compactMap { number in
@@ -170,7 +173,10 @@ struct ShareStateLogTests {
         #expect(fixture.prunedBelow == fixture.end)
     }
 
-    @Test func `idle share partitions are snapshotted only when they block pruning of the share state log`() {
+    @Test
+    func
+        `idle share partitions are snapshotted only when they block pruning of the share state log`()
+    {
         var settings = ShareStateSettings()
         settings.updatesPerSnapshot = 10
         let fixture = ShareCoordinatorFixture(settings)
@@ -187,7 +193,10 @@ struct ShareStateLogTests {
         #expect(fixture.failOver().formattedState(2) == "0/0 39+-1 ")
     }
 
-    @Test func `the share state of a deleted partition is removed, even if it was deleted during a failover`() {
+    @Test
+    func
+        `the share state of a deleted partition is removed, even if it was deleted during a failover`()
+    {
         let fixture = ShareCoordinatorFixture()
         for partition in 0..<250 as Range<Int32> { fixture.initialize(partition) }
         fixture.deletedPartitions = Set(
@@ -201,7 +210,10 @@ struct ShareStateLogTests {
         #expect(fixture.shard.count == 10)
     }
 
-    @Test func `the share coordinator loads a ShareUpdate record even if its ShareSnapshot is missing`() throws {
+    @Test
+    func `the share coordinator loads a ShareUpdate record even if its ShareSnapshot is missing`()
+        throws
+    {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize(epoch: 2)
         fixture.write(epoch: 2, start: 10, "12:2x1")

@@ -24,7 +24,9 @@ struct AcknowledgementTests {
     }
 
     @Test
-    func `the share start offset moves past completed records, and state writes omit those records`() {
+    func
+        `the share start offset moves past completed records, and state writes omit those records`()
+    {
         let fixture = SharePartitionFixture(log: [10, 20, 30])
         fixture.fetch("a")
         fixture.acknowledge("a", 10, 19, .accept)
@@ -60,7 +62,10 @@ struct AcknowledgementTests {
         #expect(fixture.acknowledge("a", 0, 9, .accept) == "stored")
     }
 
-    @Test func `records are redelivered if persisting their acknowledgement fails after their lock expired`() {
+    @Test
+    func
+        `records are redelivered if persisting their acknowledgement fails after their lock expired`()
+    {
         let fixture = SharePartitionFixture(log: [10])
         fixture.stores = false
         fixture.fetch("a")
@@ -73,7 +78,10 @@ struct AcknowledgementTests {
         #expect(fixture.fetch("b") == ["0-9×2"])
     }
 
-    @Test func `acknowledging archived records succeeds only once the new share start offset is persisted`() {
+    @Test
+    func
+        `acknowledging archived records succeeds only once the new share start offset is persisted`()
+    {
         let fixture = SharePartitionFixture(log: [10]) { $0.deliveryCountLimit = 2 }
         fixture.fetch("a")
         fixture.advanceTime(.seconds(30))
@@ -90,7 +98,9 @@ struct AcknowledgementTests {
         #expect(fixture.failOver().inFlightRange == 10...10)
     }
 
-    @Test func `acknowledgements that arrive during a share state write are batched into the next write`() {
+    @Test
+    func `acknowledgements that arrive during a share state write are batched into the next write`()
+    {
         let fixture = SharePartitionFixture(log: [10])
         fixture.stores = false
         fixture.fetch("a")
@@ -162,7 +172,8 @@ struct AcknowledgementTests {
         #expect(fixture.inFlightRange == 20...20)
     }
 
-    @Test func `a renew acknowledgement extends the acquisition lock without a share state write`() {
+    @Test func `a renew acknowledgement extends the acquisition lock without a share state write`()
+    {
         let fixture = SharePartitionFixture(log: [10])
         fixture.fetch("a")
         fixture.advanceTime(.seconds(20))

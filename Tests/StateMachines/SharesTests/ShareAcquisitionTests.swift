@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Share record acquisition")
 struct ShareAcquisitionTests {
-    @Test func `a share fetch acquires whole batches even if the last one exceeds the record limit`() {
+    @Test
+    func `a share fetch acquires whole batches even if the last one exceeds the record limit`() {
         let fixture = SharePartitionFixture(log: [10, 25, 40])
         #expect(fixture.fetch("a", 15) == ["0-24×1"])
         #expect(fixture.fetch("b", 15) == ["25-39×1"])
@@ -41,7 +42,8 @@ struct ShareAcquisitionTests {
         #expect(fixture.next == 30)
     }
 
-    @Test func `a share fetch acquires only the available records of a partly acknowledged batch`() {
+    @Test func `a share fetch acquires only the available records of a partly acknowledged batch`()
+    {
         let fixture = SharePartitionFixture(log: [10])
         fixture.fetch("a")
         fixture.acknowledge(
@@ -67,7 +69,9 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a", strict: true) == ["0-99×1"])
     }
 
-    @Test func `a rolled-back acquisition releases its records without increasing their delivery count`() {
+    @Test
+    func `a rolled-back acquisition releases its records without increasing their delivery count`()
+    {
         let fixture = SharePartitionFixture(log: [10, 20])
         fixture.fetch("a", 10)
         fixture.acknowledge("a", 0, 9, .release)
@@ -93,7 +97,9 @@ struct ShareAcquisitionTests {
         #expect(fixture.inFlightRange == 11...15)
     }
 
-    @Test func `a share fetch skips records removed by compaction, and the start offset moves past them`() {
+    @Test
+    func `a share fetch skips records removed by compaction, and the start offset moves past them`()
+    {
         let fixture = SharePartitionFixture(log: [10, 20, 30])
         fixture.fetch("a")
         fixture.acknowledge("a", 0, 29, .release)
@@ -136,7 +142,8 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a") == ["3-3×3"])
     }
 
-    @Test func `non-adjacent failing records of one batch are redelivered in a single share fetch`() {
+    @Test func `non-adjacent failing records of one batch are redelivered in a single share fetch`()
+    {
         let fixture = SharePartitionFixture(log: [16, 20])
         for _ in 1...3 {
             fixture.fetch("a", 16)
@@ -159,7 +166,8 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a", batchSize: 100_000) == ["40000-79999×1"])
     }
 
-    @Test func `the persisted share start offset moves past transaction markers and aborted records`() {
+    @Test
+    func `the persisted share start offset moves past transaction markers and aborted records`() {
         let fixture = SharePartitionFixture(log: [5])
         fixture.fetch("a")
         fixture.acknowledge("a", 0, 4, .accept)

@@ -162,7 +162,9 @@ struct SharePartitionTests {
     /// Members randomly fetch, acknowledge, leave and time out, and the leader changes. In the end every record is
     /// accepted, and no record's acceptance was confirmed twice.
     @Test(arguments: 1...40)
-    func `a share partition accepts every record exactly once under random timeouts and failovers`(seed: UInt64) {
+    func `a share partition accepts every record exactly once under random timeouts and failovers`(
+        seed: UInt64
+    ) {
         var random = PRNG(seed: seed)
         var fixture = SharePartitionFixture(log: []) {
             $0.inFlightMax = 50; $0.deliveryCountLimit = 1000

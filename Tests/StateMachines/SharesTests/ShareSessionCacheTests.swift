@@ -10,7 +10,9 @@ struct ShareSessionCacheTests {
     private let bob = ShareSessionKey(group: "g", id: "bob")
     private let orders = (0..<4).map { PartitionKey(TopicID(UUID(high: 1, low: 2)), $0) }
 
-    @Test func `a share session keeps its partitions and rotates their order with each fetch`() throws {
+    @Test func `a share session keeps its partitions and rotates their order with each fetch`()
+        throws
+    {
         let sessions = SessionCacheBox(countMax: 2)
         #expect(
             try sessions.all.begin(ann, with: [orders[0], orders[1], orders[0]], on: 7)
@@ -27,7 +29,9 @@ struct ShareSessionCacheTests {
         #expect(sessions.all.partitionCount == 2)
     }
 
-    @Test func `acknowledge-only requests do not rotate the partition order of a share session`() throws {
+    @Test func `acknowledge-only requests do not rotate the partition order of a share session`()
+        throws
+    {
         let sessions = SessionCacheBox(countMax: 1)
         var firsts = [try sessions.all.begin(ann, with: Array(orders[0...1]), on: 7).first]
         for epoch in 1...6 as ClosedRange<Int32> {
@@ -52,7 +56,9 @@ struct ShareSessionCacheTests {
         #expect(try sessions.all.advance(ann, 2, adding: [many[1200]]).count == 1005)
     }
 
-    @Test func `a request with an unknown share session or a wrong session epoch is rejected`() throws {
+    @Test func `a request with an unknown share session or a wrong session epoch is rejected`()
+        throws
+    {
         let sessions = SessionCacheBox(countMax: 2)
         #expect(throws: ShareSessionError.unknown) { try sessions.all.advance(ann, 1) }
         _ = try sessions.all.begin(ann, with: orders, on: 7)

@@ -33,8 +33,9 @@ struct TransactionLifecycleTests {
     }
 
     @Test(arguments: [true, false])
-    func `a new transaction coordinator completes a prepared commit or abort with the same outcome`(_ isCommit: Bool)
-    {
+    func `a new transaction coordinator completes a prepared commit or abort with the same outcome`(
+        _ isCommit: Bool
+    ) {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         fixture.add([0, 1])
@@ -50,7 +51,8 @@ struct TransactionLifecycleTests {
         #expect(next.end(commit: isCommit) == .producer(ProducerID(100), epoch: 0))
     }
 
-    @Test func `an EndTxn retry is accepted only if it repeats the original commit or abort decision`() {
+    @Test
+    func `an EndTxn retry is accepted only if it repeats the original commit or abort decision`() {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         #expect(fixture.end(commit: true) == .error(.invalidTxnState))
@@ -82,7 +84,9 @@ struct TransactionLifecycleTests {
     }
 
     @Test
-    func `a failed log append leaves a transaction unchanged, and a failed final append is retried`() {
+    func
+        `a failed log append leaves a transaction unchanged, and a failed final append is retried`()
+    {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         fixture.add([0])
@@ -160,7 +164,8 @@ struct TransactionalProducerTests {
     }
 
     @Test
-    func `the coordinator confirms it owns a transactional ID by a log write, except during EndTxn`()
+    func
+        `the coordinator confirms it owns a transactional ID by a log write, except during EndTxn`()
     {
         let fixture = TransactionCoordinatorFixture()
         #expect(fixture.shard.confirmOwnership("t", RequestTicket(0), .error(.none)) == nil)
@@ -184,7 +189,9 @@ struct TransactionalProducerTests {
         #expect(fixture.initProducerID() == .producer(ProducerID(101), epoch: 0))
     }
 
-    @Test func `InitProducerId at the maximum epoch aborts the open transaction and issues a new producer ID`()
+    @Test
+    func
+        `InitProducerId at the maximum epoch aborts the open transaction and issues a new producer ID`()
     {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
@@ -200,7 +207,8 @@ struct TransactionalProducerTests {
     }
 
     @Test(arguments: [false, true])
-    func `transactional requests with producer epoch Int16.max are always fenced`(_ isEnding: Bool) {
+    func `transactional requests with producer epoch Int16.max are always fenced`(_ isEnding: Bool)
+    {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()
         for _ in 0..<Int(TransactionMetadata.epochMax) { fixture.initProducerID() }

@@ -38,7 +38,9 @@ struct SuggestionTests {
             usageError(TopicCommand.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
     }
 
-    @Test func `flag suggestions exclude removed flags and flags that do not resemble the mistyped one`() {
+    @Test
+    func `flag suggestions exclude removed flags and flags that do not resemble the mistyped one`()
+    {
         #expect(
             usageError(TopicCommand.self, "--zookeper") == "zookeper is not a recognized option")
         #expect(usageError(TopicCommand.self, "--banana") == "banana is not a recognized option")
@@ -64,7 +66,9 @@ struct BootstrapServersTests {
         ).map(\.description)
     }
 
-    @Test func `--bootstrap-server overrides bootstrap.servers, the environment variable and the default`()
+    @Test
+    func
+        `--bootstrap-server overrides bootstrap.servers, the environment variable and the default`()
         throws
     {
         #expect(try resolve(flag: "a:1", file: "bootstrap.servers=b:2", variable: "c:3") == ["a:1"])

@@ -77,7 +77,9 @@ struct ContainerCompatibilityTests {
         #expect(node.warnings.isEmpty)
     }
 
-    @Test func `a single-node Bitnami cluster sets the offsets topic's replication factor to 1`() throws {
+    @Test func `a single-node Bitnami cluster sets the offsets topic's replication factor to 1`()
+        throws
+    {
         let key = "offsets.topic.replication.factor"
         let single = bitnami + ["KAFKA_CFG_CONTROLLER_QUORUM_VOTERS": "0@a:9093"]
         #expect(try ContainerConfiguration.validated(single).properties[key] == "1")
@@ -99,7 +101,9 @@ struct ContainerCompatibilityTests {
         }
     }
 
-    @Test func `users in Bitnami environment variables get PLAIN passwords and SCRAM credentials`() throws {
+    @Test func `users in Bitnami environment variables get PLAIN passwords and SCRAM credentials`()
+        throws
+    {
         let variables = bitnami(
             client: "SASL_PLAINTEXT", nodes: "SASL_PLAINTEXT",
             [
@@ -119,7 +123,9 @@ struct ContainerCompatibilityTests {
         #expect(configuration.notices.isEmpty)
     }
 
-    @Test func `Bitnami's default password is used only for Bitnami-style listeners and produces a notice`()
+    @Test
+    func
+        `Bitnami's default password is used only for Bitnami-style listeners and produces a notice`()
         throws
     {
         let own = try ContainerConfiguration.validated(bitnami(client: "SASL_PLAINTEXT"))
@@ -192,7 +198,9 @@ struct ContainerCompatibilityTests {
         #expect(configuration.properties == file.properties)
     }
 
-    @Test func `listener and SASL mechanism names in environment variables keep underscores and dashes`() throws
+    @Test
+    func `listener and SASL mechanism names in environment variables keep underscores and dashes`()
+        throws
     {
         let jaas = "x.ScramLoginModule required;"
         let properties = try ContainerConfiguration.validated(
@@ -243,7 +251,10 @@ struct ContainerCompatibilityTests {
         }
     }
 
-    @Test func `only one of the containers that share a zookeeper.connect address may start as a broker`() throws {
+    @Test
+    func `only one of the containers that share a zookeeper.connect address may start as a broker`()
+        throws
+    {
         func mayStart(_ id: String?, holder: String?, isFormatted: Bool = false) throws -> Bool {
             try ZooKeeperSingleBrokerGuard(connect: "zk", brokerID: id, hostName: "a")
                 .rejection(holder: holder, isFormatted: isFormatted) == nil

@@ -28,7 +28,9 @@ struct ContainerEnvironmentTests {
         }
     }
 
-    @Test func `SSL FILENAME and CREDENTIALS variables resolve to key store paths and passwords`() throws {
+    @Test func `SSL FILENAME and CREDENTIALS variables resolve to key store paths and passwords`()
+        throws
+    {
         let environment = [
             "KAFKA_SSL_KEYSTORE_FILENAME": "keys.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS": "word",
             "KAFKA_SSL_TRUSTSTORE_CREDENTIALS": "", "PATH": "/bin",
@@ -60,7 +62,9 @@ struct ContainerEnvironmentTests {
         #expect(it["controller.quorum.bootstrap.servers"] == "localhost:9093")
     }
 
-    @Test func `setting one environment variable leaves the container's other defaults in place`() throws {
+    @Test func `setting one environment variable leaves the container's other defaults in place`()
+        throws
+    {
         let it = try properties(["KAFKA_NODE_ID": "7", "KAFKA_NUM_PARTITIONS": "5"])
         #expect(it["node.id"] == "7" && it["num.partitions"] == "5")
         #expect(it["controller.quorum.voters"] == "7@localhost:9093")
@@ -129,7 +133,8 @@ struct ContainerEnvironmentTests {
         #expect(try it == properties([:]))
     }
 
-    @Test func `a mounted properties file disables container defaults but not environment overrides`()
+    @Test
+    func `a mounted properties file disables container defaults but not environment overrides`()
         throws
     {
         let mounted = try Properties(

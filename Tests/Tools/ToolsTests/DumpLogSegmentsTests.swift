@@ -54,7 +54,8 @@ struct DumpLogSegmentsTests {
         #expect(try lines(baseSequence: 0, skip, "--deep-iteration") == ["", ""])
     }
 
-    @Test func `dump-log omits the sequence fields for a producer snapshot entry that has no batch`() {
+    @Test
+    func `dump-log omits the sequence fields for a producer snapshot entry that has no batch`() {
         #expect(
             TransactionStateDump.producer(SharedBytes([UInt8](repeating: 0xff, count: 46)))
                 == "producerId: -1 producerEpoch: -1 coordinatorEpoch: -1 "

@@ -62,14 +62,16 @@ struct ProbeRoundTests {
         #expect(found.first?.remedy.contains("node 2, 3") == true)
     }
 
-    @Test func `the health probe reports a lost quorum if fewer than a majority of voters are fetching`()
+    @Test
+    func `the health probe reports a lost quorum if fewer than a majority of voters are fetching`()
         throws
     {
         let round = Self.round(quorum: .success(DoctorTests.quorum([100_000, 98_000, 98_000])))
         #expect(try findings(round).map(\.check) == ["quorum-majority"])
     }
 
-    @Test func `doctor reports a lost quorum first and does not suggest listener fixes for dead nodes`()
+    @Test
+    func `doctor reports a lost quorum first and does not suggest listener fixes for dead nodes`()
         throws
     {
         let round = Self.round(
@@ -96,7 +98,10 @@ struct ProbeRoundTests {
         #expect(try findings(dead).map(\.check) == ["broker-down"])
     }
 
-    @Test func `after quorum loss, doctor says that a broker was fenced before the quorum lost its leader`() {
+    @Test
+    func
+        `after quorum loss, doctor says that a broker was fenced before the quorum lost its leader`()
+    {
         let snapshot = DoctorTests.snapshot {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.timeout)
@@ -105,7 +110,8 @@ struct ProbeRoundTests {
         #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
     }
 
-    @Test func `the health probe does not report quorum loss if DescribeQuorum is denied or unsupported`()
+    @Test
+    func `the health probe does not report quorum loss if DescribeQuorum is denied or unsupported`()
         throws
     {
         let errors: [ClientError] = [
@@ -131,7 +137,8 @@ struct ProbeRoundTests {
         #expect(try findings(round).map(\.check) == ["isolated-broker", "fenced-broker"])
     }
 
-    @Test func `the health probe waits for a response from an unfenced broker but not from a fenced one`()
+    @Test
+    func `the health probe waits for a response from an unfenced broker but not from a fenced one`()
     {
         for isFenced in [false, true] {
             var round = Self.round(fenced: isFenced ? [3] : [])
@@ -164,7 +171,10 @@ struct HealthTrackerTests {
         tracker.record(assessment, from: at(time), to: at(time + 10))
     }
 
-    @Test func `the health monitor does not report a failure that is shorter than its confirmation delay`() {
+    @Test
+    func
+        `the health monitor does not report a failure that is shorter than its confirmation delay`()
+    {
         var tracker = HealthTracker(started: .zero)
         let broken = HealthAssessment(suspected: [finding])
         for (time, assessment) in [
@@ -234,7 +244,8 @@ struct StatusReportTests {
         #expect(killed.nodes[1].quorumRole == "absent")
     }
 
-    @Test func `the martlet status exit code distinguishes healthy, degraded and unavailable clusters`() {
+    @Test
+    func `the martlet status exit code distinguishes healthy, degraded and unavailable clusters`() {
         #expect(report().health.exitCode == 0)
         #expect(report { $0.topics = [DoctorTests.topic(isr: [1, 2])] }.health.exitCode == 2)
         #expect(report { $0.topics = [DoctorTests.topic(isr: [1])] }.health.exitCode == 3)

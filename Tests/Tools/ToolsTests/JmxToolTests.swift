@@ -128,7 +128,8 @@ struct JmxTests {
     /// Metrics with no matching MBean attribute. Kafka exposes an average over recent windows instead.
     private static let withoutBean: Set = ["kafka_server_sharecoordinatormetrics_write_latency_ms"]
 
-    @Test func `every metric with the kafka_ prefix maps to an MBean unless it is explicitly exempt`() {
+    @Test
+    func `every metric with the kafka_ prefix maps to an MBean unless it is explicitly exempt`() {
         for metric in MetricCatalog.all where metric.name.hasPrefix("kafka_") {
             let value: MetricSample.Value
             switch metric.kind {

@@ -75,7 +75,9 @@ struct MetadataShellTests {
             ])
     }
 
-    @Test func `cd in the metadata shell resolves relative paths and rejects missing directories`() throws {
+    @Test func `cd in the metadata shell resolves relative paths and rejects missing directories`()
+        throws
+    {
         var it = try session()
         #expect(it.run("pwd").lines == ["/"])
         #expect(it.run("cd image/topics/byName/orders").lines == [])

@@ -77,7 +77,9 @@ struct PerfKeyGeneratorTests {
         return (0..<5).map { keys.key(of: $0)?.utf8 }
     }
 
-    @Test func `producer-perf-test generates null, sequential or seeded random keys as its options specify`()
+    @Test
+    func
+        `producer-perf-test generates null, sequential or seeded random keys as its options specify`()
         throws
     {
         #expect(try keys() == [nil, nil, nil, nil, nil])

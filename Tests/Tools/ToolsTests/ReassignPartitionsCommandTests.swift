@@ -81,7 +81,8 @@ struct ReassignPartitionsTests {
             ])
     }
 
-    @Test func `a reassignment throttles existing replicas as leaders and added replicas as followers`() {
+    @Test
+    func `a reassignment throttles existing replicas as leaders and added replicas as followers`() {
         let plan = ReassignmentPlan([
             .init(TopicPartition("t", 0), [1, 4]), .init(TopicPartition("t", 1), [2, 1]),
             .init(TopicPartition("u", 0), [3]),

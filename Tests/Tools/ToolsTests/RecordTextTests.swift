@@ -27,7 +27,9 @@ struct CoordinatorRecordTests {
         #expect(tombstone.line == #"{"key":{"type":3,"data":{"groupId":"g"}},"value":null}"#)
     }
 
-    @Test func `the subscriptions in a classic group's metadata record can optionally be decoded`() throws {
+    @Test func `the subscriptions in a classic group's metadata record can optionally be decoded`()
+        throws
+    {
         var subscription = ByteWriter(capacity: 32)
         subscription.int16(0)
         try ConsumerProtocolSubscription(topics: ["t"]).encode(to: &subscription, version: 0)

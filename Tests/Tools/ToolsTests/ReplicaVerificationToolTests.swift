@@ -29,7 +29,8 @@ struct ReplicaComparisonTests {
     }
 
     @Test
-    func `replica verification fetches from the replicas it has read least until all are compared`() {
+    func `replica verification fetches from the replicas it has read least until all are compared`()
+    {
         var it = comparison(4..<20)
         #expect(it.pendingFetches.map(\.from) == [4, 4])
         #expect(it.add([batch(4...9), batch(10...12)], of: 1, upTo: 13) == nil)
@@ -54,7 +55,9 @@ struct ReplicaComparisonTests {
                 + "batch of offsets 4 to 8, leader epoch 3, checksum 9")
     }
 
-    @Test func `replica verification reports batches with equal CRCs but different epochs or last offsets`()
+    @Test
+    func
+        `replica verification reports batches with equal CRCs but different epochs or last offsets`()
     {
         for other in [batch(0...3, epoch: 4), batch(0...2)] {
             var it = comparison(0..<4)
@@ -78,7 +81,8 @@ struct ReplicaComparisonTests {
         #expect(it.pendingFetches.isEmpty)
     }
 
-    @Test func `replica verification lets compacted replicas lack records but compares shared records`() {
+    @Test
+    func `replica verification lets compacted replicas lack records but compares shared records`() {
         var it = comparison(0..<9, isCompacted: true)
         #expect(it.add([record(0, "a"), record(3, "b"), record(8, "c")], of: 1, upTo: 9) == nil)
         #expect(it.add([record(3, "b"), record(5, "x")], of: 2, upTo: 6) == nil)
@@ -113,7 +117,9 @@ struct ReplicaVerificationOutputTests {
         #expect(ReplicaVerification.lines(outcome, of: place) == ["t-0: one", "t-0: two"])
     }
 
-    @Test func `a tool's progress indicator shows the completed count, the rate and the remaining time`() {
+    @Test
+    func `a tool's progress indicator shows the completed count, the rate and the remaining time`()
+    {
         #expect(ProgressIndicator.bar(1, of: 3) == "[##########....................]")
         #expect(ProgressIndicator.bar(0, of: 0).contains(".#") == false)
         #expect(

@@ -47,7 +47,10 @@ struct StorageFormatTests {
         #expect(record.featureLevel == 30)
     }
 
-    @Test func `storage formatting writes kraft.version and the voters in the snapshot header's batch`() throws {
+    @Test
+    func `storage formatting writes kraft.version and the voters in the snapshot header's batch`()
+        throws
+    {
         let found = try batches(Self.format([1, 2, 3]).voters(now: 5))
         #expect(found.map(\.baseOffset.rawValue) == [0, 3])
         let control = try found[0].controlRecords()
@@ -59,7 +62,8 @@ struct StorageFormatTests {
         #expect(voters.voters[0].kRaftVersionFeature.maxSupportedVersion == 1)
     }
 
-    @Test func `storage formatting classifies each directory as data, metadata or dynamic quorum`() {
+    @Test func `storage formatting classifies each directory as data, metadata or dynamic quorum`()
+    {
         #expect(Self.format([]).directoryRole(of: "/d") == .metadata)
         #expect(Self.format([]).directoryRole(of: "/e") == .data)
         #expect(Self.format([1, 2]).directoryRole(of: "/d") == .dynamicVoter)

@@ -89,7 +89,8 @@ struct ToolInputTests {
         }
     }
 
-    @Test func `console producer reader properties set the line format and accept booleans in any case`()
+    @Test
+    func `console producer reader properties set the line format and accept booleans in any case`()
         throws
     {
         func format(_ settings: String...) throws -> LineFormat {
@@ -106,7 +107,11 @@ struct ToolInputTests {
         #expect(throws: ToolFailure.self) { try format("null.marker=:") }
     }
 
-    @Test func `in the console producer, ignore.error allows a missing separator and null.marker means null`() throws {
+    @Test
+    func
+        `in the console producer, ignore.error allows a missing separator and null.marker means null`()
+        throws
+    {
         let found = try records("nokey\nk\tNULL\n") {
             $0.parsesKey = true
             $0.ignoresErrors = true
@@ -124,7 +129,9 @@ struct ToolInputTests {
         #expect(throws: ToolFailure.self) { try ConfigCommand.parseAddedConfigs("a") }
     }
 
-    @Test func `kafka-acls --producer and --consumer select ACLs only on the resources that the role needs`()
+    @Test
+    func
+        `kafka-acls --producer and --consumer select ACLs only on the resources that the role needs`()
         throws
     {
         func parts(_ line: String) throws -> [String] {

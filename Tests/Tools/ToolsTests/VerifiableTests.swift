@@ -48,7 +48,8 @@ struct VerifiableTests {
                 + #""message":"too \"few\"","topic":"orders","key":"2","value":"9.7"}"#)
     }
 
-    @Test func `the verifiable clients report errors with the Java client's exception class names`() {
+    @Test func `the verifiable clients report errors with the Java client's exception class names`()
+    {
         let errors = "org.apache.kafka.common.errors."
         #expect(
             ClientError.rejected(.invalidTopicException, message: nil).javaClass

@@ -94,7 +94,8 @@ struct ControllerDriverTests {
         CreateTopicsHandler.handle(request, version: 7, driver, completion: completion)
     }
 
-    @Test func `a controller that cannot append and has lost its quorum majority rejects heartbeats`()
+    @Test
+    func `a controller that cannot append and has lost its quorum majority rejects heartbeats`()
         throws
     {
         lead()
@@ -169,7 +170,11 @@ struct ControllerDriverTests {
         #expect(loop.armedCount == 0)
     }
 
-    @Test func `a controller that loses leadership fails pending requests and discards uncommitted state`() throws {
+    @Test
+    func
+        `a controller that loses leadership fails pending requests and discards uncommitted state`()
+        throws
+    {
         lead()
         log.commit(to: driver)
         _ = try start(5)
@@ -194,7 +199,9 @@ struct ControllerDriverTests {
         #expect(!driver.isActive)
     }
 
-    @Test func `a controller request that is not committed within its timeout gets REQUEST_TIMED_OUT`() throws
+    @Test
+    func `a controller request that is not committed within its timeout gets REQUEST_TIMED_OUT`()
+        throws
     {
         lead()
         log.commit(to: driver)

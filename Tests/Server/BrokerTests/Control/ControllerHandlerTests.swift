@@ -289,7 +289,9 @@ struct ControllerHandlerTests {
                 == [.none, .unknownTopicOrPartition])
     }
 
-    @Test func `the controller handles AllocateProducerIds, CreatePartitions and node registration requests`()
+    @Test
+    func
+        `the controller handles AllocateProducerIds, CreatePartitions and node registration requests`()
         throws
     {
         var ids = AllocateProducerIdsRequest()

@@ -37,7 +37,10 @@ struct MetadataSnapshotTests {
         return image
     }
 
-    @Test func `a metadata snapshot starts when new log bytes reach the threshold, one snapshot at a time`() {
+    @Test
+    func
+        `a metadata snapshot starts when new log bytes reach the threshold, one snapshot at a time`()
+    {
         let keeper = SnapshotGenerator(
             loop: loop, store: store, bytesMax: 1_000, interval: nil, image: { image(at: 9) })
         keeper.start()
@@ -67,7 +70,8 @@ struct MetadataSnapshotTests {
         #expect(store.writing.isEmpty)
     }
 
-    @Test func `no snapshot is written during a metadata transaction, and a failed snapshot is retried`()
+    @Test
+    func `no snapshot is written during a metadata transaction, and a failed snapshot is retried`()
     {
         var currentImage: MetadataImage?
         let keeper = SnapshotGenerator(

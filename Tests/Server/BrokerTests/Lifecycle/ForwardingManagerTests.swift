@@ -110,7 +110,11 @@ struct ForwardingManagerTests {
         CreateTopicsResponse(topics: [.init(name: "orders", errorCode: .topicAlreadyExists)])
     }
 
-    @Test func `a broker disconnects a Martlet client if a resent CreateTopics gets TOPIC_ALREADY_EXISTS`() throws {
+    @Test
+    func
+        `a broker disconnects a Martlet client if a resent CreateTopics gets TOPIC_ALREADY_EXISTS`()
+        throws
+    {
         try forward(CreateTopicsRequest(), from: "martlet")
         loseResponse()
         #expect(controller.received.count == 2)
@@ -120,7 +124,9 @@ struct ForwardingManagerTests {
     }
 
     @Test(arguments: ["apache-kafka-java", "librdkafka", "unknown"])
-    func `TOPIC_ALREADY_EXISTS from a resent request is relayed to non-Martlet clients`(software: String) throws {
+    func `TOPIC_ALREADY_EXISTS from a resent request is relayed to non-Martlet clients`(
+        software: String
+    ) throws {
         try forward(CreateTopicsRequest(), from: software)
         loseResponse()
         #expect(controller.received.count == 2)
@@ -128,20 +134,27 @@ struct ForwardingManagerTests {
         #expect(outcome == .relayed(response))
     }
 
-    @Test func `TOPIC_ALREADY_EXISTS from the first forwarding attempt is relayed to a Martlet client`() throws {
+    @Test
+    func `TOPIC_ALREADY_EXISTS from the first forwarding attempt is relayed to a Martlet client`()
+        throws
+    {
         try forward(CreateTopicsRequest(), from: "martlet")
         let response = try respond(conflict)
         #expect(outcome == .relayed(response))
     }
 
-    @Test func `a forwarded request is not retried when the controller resigns while processing it`() throws {
+    @Test
+    func `a forwarded request is not retried when the controller resigns while processing it`()
+        throws
+    {
         try forward(CreateDelegationTokenRequest(), from: "martlet")
         let response = try respond(CreateDelegationTokenResponse(), error: .notController)
         #expect(controller.received.count == 1)
         #expect(outcome == .relayed(response))
     }
 
-    @Test func `a broker does not resend a Martlet client's CreateDelegationToken after a lost response`()
+    @Test
+    func `a broker does not resend a Martlet client's CreateDelegationToken after a lost response`()
         throws
     {
         try forward(CreateDelegationTokenRequest(), from: "martlet")
@@ -150,7 +163,10 @@ struct ForwardingManagerTests {
         #expect(outcome == .disconnected)
     }
 
-    @Test func `a broker resends a non-Martlet client's CreateDelegationToken after a lost response`() throws {
+    @Test
+    func `a broker resends a non-Martlet client's CreateDelegationToken after a lost response`()
+        throws
+    {
         try forward(CreateDelegationTokenRequest(), from: "librdkafka")
         loseResponse()
         #expect(controller.received.count == 2)

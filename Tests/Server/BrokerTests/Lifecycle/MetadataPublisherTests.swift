@@ -103,7 +103,9 @@ struct MetadataPublisherTests {
 
     /// The cases are: the topic was deleted while the node was down (0), the topic is deleted now (1), and the replica
     /// is reassigned (2).
-    @Test(arguments: 0..<3) func `an unreadable log is deleted when its replica is removed`(scenario: Int)
+    @Test(arguments: 0..<3) func `an unreadable log is deleted when its replica is removed`(
+        scenario: Int
+    )
         throws
     {
         let old = PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
@@ -173,7 +175,10 @@ struct MetadataPublisherTests {
         #expect(shard.replicaManager.partitions[new] != nil && !directory.isOffline)
     }
 
-    @Test func `a registered broker immediately removes a log that a new metadata snapshot does not list`() {
+    @Test
+    func
+        `a registered broker immediately removes a log that a new metadata snapshot does not list`()
+    {
         publisher.committed(topic, endingAt: position(2))
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))

@@ -218,7 +218,8 @@ struct RaftDriverTests {
         for member in quorum.members { #expect(member.listener.names == ["a", "b"]) }
     }
 
-    @Test func `a voter with a mismatched cluster ID is reported until its cluster ID is corrected`()
+    @Test
+    func `a voter with a mismatched cluster ID is reported until its cluster ID is corrected`()
         throws
     {
         let quorum = try VirtualQuorum(2)
