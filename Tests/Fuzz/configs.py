@@ -12,7 +12,7 @@ SECTIONS = {
     "Brokers and controllers": BROKER,
     "Topics": TOPIC,
     "Groups": GROUP,
-    "Subscriptions to client metrics": CLIENT_METRICS,
+    "Client metrics subscriptions": CLIENT_METRICS,
 }
 INTEGER_TYPES = {"short": "int16", "int": "int32", "long": "int64"}
 STRUCTURED_VALUES = [
@@ -73,8 +73,8 @@ def value(rng, config):
         return repr(rng.choice(mutation.FLOATS)).replace("inf", "Infinity").replace("nan", "NaN")
     if config.type == "boolean":
         return rng.choice(["true", "false"])
-    if config.allowed.startswith(("one of", "made of")):
-        return rng.choice(config.allowed.split(" of ")[1].split(", "))
+    if choices := re.match(r"(?:one of|containing only) (.*)", config.allowed):
+        return rng.choice(choices[1].split(", "))
     return rng.choice(STRUCTURED_VALUES + ["earliest", mutation.long_string(rng)])
 
 
