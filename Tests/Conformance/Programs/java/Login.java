@@ -23,11 +23,12 @@ public class Login {
             settings.put(pair[0], pair[1]);
         }
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
-            // Runs for the requested duration, so that SASL sessions expire meanwhile.
+            producer.send(new ProducerRecord<>(topic, 0, "key", "value")).get();
+            // Runs for the requested duration after the first login, so that SASL sessions expire meanwhile.
             long end = System.nanoTime() + Duration.ofSeconds(Long.getLong("seconds", 0)).toNanos();
-            do {
+            while (System.nanoTime() < end) {
                 producer.send(new ProducerRecord<>(topic, 0, "key", "value")).get();
-            } while (System.nanoTime() < end);
+            }
         } catch (ExecutionException failure) {
             if (!(failure.getCause() instanceof AuthenticationException)) throw failure;
             System.out.println(failure.getCause().getClass().getSimpleName() + " " + failure.getCause().getMessage());
