@@ -12,7 +12,8 @@ IMAGE ?= martlet
 BASE_IMAGE ?= debian:bookworm-slim
 SWIFT_BUILD := Tests/Runner/swift-build $(BUILD)/build.log
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
-RELEASE_FLAGS := -c release --static-swift-stdlib
+# The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
+RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
 # The CPU time of a clean release build. About a third of it is a chain of modules that cannot compile in parallel.
 RELEASE_CPU_SECONDS := 420
 # LIBRARIES are the build dependencies. PACKAGES adds the test dependencies.
@@ -86,7 +87,7 @@ $(ACTIONLINT): | packages
 	  GOBIN=$(abspath $(@D)) go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7; \
 	fi
 
-build: packages ## build the release binary, .build/release/martlet
+build: packages ## build the release binary, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
 	@if [ ! -e $(BUILD)/release/martlet ]; then \
 	  cores=$$(nproc); seconds=$$(($(RELEASE_CPU_SECONDS) * (cores + 2) / (3 * cores))); \
 	  echo "A clean release build takes about $$(((seconds + 59) / 60)) minutes on this machine (cores: $$cores)."; \
