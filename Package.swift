@@ -10,7 +10,7 @@ enum Optimization {
     case speed
     /// The default. It compiles faster than `speed`, and no other module compiles its functions again.
     case size
-    /// No optimization, for code that runs once per command or configuration change.
+    /// No optimization, for code that runs once per command, login or configuration change.
     case buildTime
 
     var flags: [String] {
@@ -115,7 +115,8 @@ let formats: [Target] = [
     module("Cryptography", in: "Formats", uses: ["COpenSSL", "Bytes", "Model"]),
     module(
         "SASL", in: "Formats",
-        uses: ["Bytes", "Model", "TextFormats", "Wire", "WireMessages", "Cryptography"]),
+        uses: ["Bytes", "Model", "TextFormats", "Wire", "WireMessages", "Cryptography"],
+        optimize: .buildTime),
     module("Configuration", in: "Formats", uses: ["Model", "TextFormats"], optimize: .buildTime),
     module("Telemetry", in: "Formats", uses: ["Bytes", "Model", "TextFormats"], optimize: .speed),
 ]
@@ -248,7 +249,7 @@ let server: [Target] = [
             "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
             "LogManager", "RequestPipeline", "Replicas", "ClusterMembership", "RequestDispatch",
             "KafkaAPIs",
-        ]),
+        ], optimize: .buildTime),
 ]
 
 let tools: [Target] = [
