@@ -4,23 +4,27 @@ public import InternalRecords
 public enum BootstrapRecords {
     /// The feature levels that this build finalizes when it formats a cluster. Features that it does not implement stay
     /// at level 0 (docs/decisions/0011).
-    public static let levels = levels(at: .newest)
+    public static let levels = levels(at: .defaultForNewCluster)
 
     /// Returns the default level of each feature for the given `metadata.version`.
     public static func levels(
         at release: MetadataVersion
     ) -> [(name: String, level: Int16)] {
-        let others = defaultLevels.filter { $0.since <= release }.map {
-            (name: $0.name, level: $0.level)
+        var others: [(name: String, level: Int16)] = []
+        for (name, level, since) in defaultLevels where since <= release {
+            others.removeAll { $0.name == name }
+            others.append((name, level))
         }
         return [(name: FeatureName.metadataVersion, level: release.level)] + others
     }
 
-    /// Kafka's default level for each feature, and the `metadata.version` from which that default applies.
+    /// Kafka's default level for each feature, and the `metadata.version` from which that default applies. The levels of
+    /// one feature are in ascending order.
     private static let defaultLevels: [(name: String, level: Int16, since: MetadataVersion)] = [
         (FeatureName.eligibleLeaderReplicas, 1, MetadataVersion(26)),
         (FeatureName.groupVersion, 1, MetadataVersion(22)),
         (FeatureName.shareVersion, 1, MetadataVersion(28)),
+        (FeatureName.shareVersion, 2, MetadataVersion(31)),
         (FeatureName.streamsVersion, 1, MetadataVersion(29)),
         (FeatureName.transactionVersion, 2, MetadataVersion(24)),
     ]
@@ -56,7 +60,7 @@ public enum BootstrapRecords {
         FeatureRange(
             FeatureName.metadataVersion,
             MetadataVersion.lowest.level...MetadataVersion.newest.level),
-        FeatureRange(FeatureName.shareVersion, 0...1),
+        FeatureRange(FeatureName.shareVersion, 0...2),
         FeatureRange(FeatureName.streamsVersion, 0...1),
         FeatureRange(FeatureName.transactionVersion, 0...2),
     ]

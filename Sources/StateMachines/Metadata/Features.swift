@@ -45,8 +45,11 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
 
     /// 3.3-IV3: the lowest level that Kafka 4 supports.
     public static let lowest = MetadataVersion(7)
-    /// The newest supported `metadata.version`, 4.3-IV0, which is the default for a new cluster.
-    public static let newest = MetadataVersion(30)
+    /// The newest supported `metadata.version`, 4.4-IV2.
+    public static let newest = MetadataVersion(33)
+    /// The `metadata.version` of a new cluster, 4.3-IV0. Kafka 4.3 and 4.4 can both run at this level, and a cluster
+    /// cannot be downgraded to it from 4.4-IV1 or later (docs/decisions/0088).
+    public static let defaultForNewCluster = MetadataVersion(30)
 
     /// Whether SCRAM credentials are supported (from 3.5-IV2, KIP-900).
     public var hasScramCredentials: Bool { level >= 11 }
@@ -62,13 +65,17 @@ public struct MetadataVersion: Hashable, Comparable, Sendable {
     public var hasDirectories: Bool { level >= 17 }
     /// Whether log directories can be cordoned (from 4.3-IV0).
     public var hasCordonedDirectories: Bool { level >= 30 }
+    /// Whether the host of an ACL can be a CIDR range (from 4.4-IV1, KIP-1276).
+    public var hasCIDRACLs: Bool { level >= 32 }
+    /// Whether a controller can be unregistered (from 4.4-IV2, KIP-1312).
+    public var hasControllerUnregistration: Bool { level >= 33 }
     /// The first `metadata.version` whose partition records have ELR fields, 4.0-IV1.
     public static let firstWithEligibleLeaderReplicas = MetadataVersion(23)
 
     public var hasEligibleReplicaRecords: Bool { self >= Self.firstWithEligibleLeaderReplicas }
 
     /// The `metadata.version` levels that added record types or fields which the previous level cannot represent.
-    private static let changedMetadata: Set<Int16> = [7, 8, 11, 13, 14, 15, 17, 23, 30]
+    private static let changedMetadata: Set<Int16> = [7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33]
 
     /// Returns whether a downgrade from this level to `lower` could lose metadata (KIP-778).
     public func losesMetadata(at lower: MetadataVersion) -> Bool {

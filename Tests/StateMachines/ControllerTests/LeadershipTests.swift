@@ -78,7 +78,7 @@ struct LeadershipTests {
     @Test func `the first controller of a new cluster writes the bootstrap feature levels`() throws
     {
         let cluster = ControllerFixture(elr: true)
-        #expect(cluster.image.metadataVersion == .newest)
+        #expect(cluster.image.metadataVersion == .defaultForNewCluster)
         #expect(cluster.image.hasEligibleLeaderReplicas)
         // The extra record is the cluster-wide min.insync.replicas.
         #expect(cluster.log.count == BootstrapRecords.levels.count + 1)

@@ -154,7 +154,7 @@ package struct StorageFormatter: Sendable {
 
     private var metadataVersion: Int16 {
         levels.first { $0.name == FeatureName.metadataVersion }?.level
-            ?? MetadataVersion.newest.level
+            ?? MetadataVersion.defaultForNewCluster.level
     }
 
     /// The feature levels to write as records, with `metadata.version` first. `kraft.version` and features at level 0

@@ -3,10 +3,10 @@ package import ToolIO
 
 /// The parsing and printing of feature levels, which the `storage` and `features` tools share.
 package enum FeatureLevels {
-    /// Returns the `metadata.version` level of `--release-version`, or the newest level if the flag is absent.
+    /// Returns the `metadata.version` level of `--release-version`, or that of a new cluster if the flag is absent.
     package static func release(_ arguments: Arguments) throws(ToolFailure) -> Int16 {
         guard let text = arguments.value("release-version") else {
-            return MetadataVersion.newest.level
+            return MetadataVersion.defaultForNewCluster.level
         }
         guard let level = MetadataVersionName.level(text) else {
             throw .failed(

@@ -155,7 +155,7 @@ struct ControllerDriverTests {
     @Test func `the first active controller writes the bootstrap feature levels`() {
         lead()
         log.commit(to: driver)
-        #expect(driver.image.metadataVersion == .newest)
+        #expect(driver.image.metadataVersion == .defaultForNewCluster)
         // The log holds the feature levels plus the cluster-wide `min.insync.replicas` that ELR requires.
         #expect(log.logEndOffset.rawValue == Int64(BootstrapRecords.levels.count) + 1)
     }
