@@ -100,6 +100,7 @@ let core: [Target] = [
 
 let formats: [Target] = [
     module("TextFormats", in: "Formats", uses: ["Bytes", "Model"]),
+    module("Serialization", in: "Formats", uses: ["TextFormats"], optimize: .speed),
     module(
         "Wire", in: "Formats", uses: ["Bytes", "Model", "TextFormats"], optimize: .speed,
         hasSchemas: true),
@@ -335,6 +336,7 @@ let unitTests: [Target] = [
     tests(
         "RecordsTests", in: "Formats",
         uses: ["Bytes", "Model", "Compression", "Records", "TestSupport"]),
+    tests("SerializationTests", in: "Formats", uses: ["Serialization"]),
     tests("PatternsTests", in: "Formats", uses: ["Patterns"]),
     tests("CryptographyTests", in: "Formats", uses: ["Bytes", "Model", "Cryptography"]),
     tests("SASLTests", in: "Formats", uses: ["Bytes", "Model", "Cryptography", "SASL"]),

@@ -1,0 +1,140 @@
+extension Serde where Value == String {
+    /// UTF-8 text. As in Kafka, the deserializer replaces invalid sequences with U+FFFD.
+    public static var string: Serde {
+        Serde(
+            serialize: { value, _ in Array(value.utf8) },
+            deserialize: { bytes, _ in String(decoding: bytes, as: UTF8.self) })
+    }
+}
+
+extension Serde where Value == [UInt8] {
+    /// The bytes unchanged.
+    public static var bytes: Serde {
+        Serde(serialize: { value, _ in value }, deserialize: { bytes, _ in bytes })
+    }
+}
+
+extension Serde where Value == Int16 {
+    /// Two bytes in big-endian order, like Kafka's `Serdes.Short()`.
+    public static var int16: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
+}
+
+extension Serde where Value == Int32 {
+    /// Four bytes in big-endian order, like Kafka's `Serdes.Integer()`.
+    public static var int32: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
+}
+
+extension Serde where Value == Int64 {
+    /// Eight bytes in big-endian order, like Kafka's `Serdes.Long()`.
+    public static var int64: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
+}
+
+extension Serde where Value == Int {
+    /// Eight bytes in big-endian order, like Kafka's `Serdes.Long()`.
+    public static var int: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
+}
+
+extension Serde where Value == Float {
+    /// The four bytes of the IEEE 754 representation in big-endian order.
+    public static var float: Serde {
+        .fixedWidth(toBits: { $0.bitPattern }, fromBits: { Float(bitPattern: $0) })
+    }
+}
+
+extension Serde where Value == Double {
+    /// The eight bytes of the IEEE 754 representation in big-endian order. As in Kafka, every NaN has the same bytes.
+    public static var double: Serde {
+        .fixedWidth(
+            toBits: { ($0.isNaN ? .nan : $0).bitPattern }, fromBits: { Double(bitPattern: $0) })
+    }
+}
+
+extension Serde where Value == Bool {
+    /// One byte, which is 1 for true and 0 for false.
+    public static var bool: Serde {
+        Serde(
+            serialize: { value, _ in [value ? 1 : 0] },
+            deserialize: { bytes, _ in
+                guard bytes.count == 1, bytes[0] <= 1 else {
+                    throw SerializationError("A Bool must be one byte with the value 0 or 1.")
+                }
+                return bytes[0] == 1
+            })
+    }
+}
+
+extension Serde {
+    @inline(__always)
+    private static func fixedWidth<Bits: FixedWidthInteger & Sendable>(
+        toBits: @escaping @Sendable (Value) -> Bits, fromBits: @escaping @Sendable (Bits) -> Value
+    ) -> Serde {
+        let size = Bits.bitWidth / 8
+        var serde = Serde(
+            serialize: { value, _ in
+                var bytes: [UInt8] = []
+                bytes.reserveCapacity(size)
+                bytes.append(bigEndian: toBits(value))
+                return bytes
+            },
+            deserialize: { bytes, _ in
+                guard bytes.count == size else {
+                    throw SerializationError(
+                        "A value of type \(Value.self) must have \(size) bytes, but the data has \(bytes.count)."
+                    )
+                }
+                return fromBits(Bits(bigEndianBytes: bytes[...]))
+            })
+        serde.fixedSize = size
+        return serde
+    }
+}
+
+extension [UInt8] {
+    mutating func append<Bits: FixedWidthInteger>(bigEndian bits: Bits) {
+        for shift in stride(from: Bits.bitWidth - 8, through: 0, by: -8) {
+            append(UInt8(truncatingIfNeeded: bits >> shift))
+        }
+    }
+}
+
+extension FixedWidthInteger {
+    init(bigEndianBytes bytes: ArraySlice<UInt8>) {
+        self = bytes.reduce(0) { $0 << 8 | Self(truncatingIfNeeded: $1) }
+    }
+}
+
+extension String: DefaultSerdeProviding {
+    public static var serde: Serde<String> { .string }
+}
+
+extension [UInt8]: DefaultSerdeProviding {
+    public static var serde: Serde<[UInt8]> { .bytes }
+}
+
+extension Int16: DefaultSerdeProviding {
+    public static var serde: Serde<Int16> { .int16 }
+}
+
+extension Int32: DefaultSerdeProviding {
+    public static var serde: Serde<Int32> { .int32 }
+}
+
+extension Int64: DefaultSerdeProviding {
+    public static var serde: Serde<Int64> { .int64 }
+}
+
+extension Int: DefaultSerdeProviding {
+    public static var serde: Serde<Int> { .int }
+}
+
+extension Float: DefaultSerdeProviding {
+    public static var serde: Serde<Float> { .float }
+}
+
+extension Double: DefaultSerdeProviding {
+    public static var serde: Serde<Double> { .double }
+}
+
+extension Bool: DefaultSerdeProviding {
+    public static var serde: Serde<Bool> { .bool }
+}

@@ -1,0 +1,89 @@
+/// A serializer and a deserializer for the keys or values of records, like Kafka's `Serde`.
+///
+/// A serde never handles null. The producer and the consumer represent a null key or value as `nil` and do not call the
+/// serde for it.
+///
+/// ```swift
+/// let upperCase = Serde<String>(
+///     serialize: { value, _ in Array(value.uppercased().utf8) },
+///     deserialize: { bytes, _ in String(decoding: bytes, as: UTF8.self) })
+/// ```
+public struct Serde<Value>: Sendable {
+    @usableFromInline
+    let serializer: @Sendable (Value, SerializationContext) throws -> [UInt8]
+    @usableFromInline
+    let deserializer: @Sendable ([UInt8], SerializationContext) throws -> Value
+    /// The size in bytes of every value, if Kafka's list serde omits the lengths of such elements.
+    var fixedSize: Int?
+
+    /// Creates a serde from two functions, which may be called concurrently.
+    public init(
+        serialize: @escaping @Sendable (Value, SerializationContext) throws -> [UInt8],
+        deserialize: @escaping @Sendable ([UInt8], SerializationContext) throws -> Value
+    ) {
+        serializer = serialize
+        deserializer = deserialize
+    }
+
+    /// Returns the bytes of `value`.
+    ///
+    /// - Throws: The serializer's error. The built-in serdes throw ``SerializationError``.
+    @inlinable
+    public func serialize(_ value: Value, context: SerializationContext) throws -> [UInt8] {
+        try serializer(value, context)
+    }
+
+    /// Returns the value that `bytes` represent.
+    ///
+    /// - Throws: The deserializer's error. The built-in serdes throw ``SerializationError``.
+    @inlinable
+    public func deserialize(_ bytes: [UInt8], context: SerializationContext) throws -> Value {
+        try deserializer(bytes, context)
+    }
+}
+
+/// The record that a key or value belongs to. A schema registry's serde uses it to select the subject.
+public struct SerializationContext: Hashable, Sendable {
+    /// The topic that the record is written to or was read from.
+    public var topic: String
+    /// True for the record's key, and false for its value.
+    public var isKey: Bool
+    /// The record's headers.
+    public var headers: [RecordHeader]
+
+    public init(topic: String, isKey: Bool, headers: [RecordHeader] = []) {
+        self.topic = topic
+        self.isKey = isKey
+        self.headers = headers
+    }
+}
+
+/// A key and a value that an application attaches to a record (KIP-82). Keys may repeat.
+public struct RecordHeader: Hashable, Sendable {
+    public var key: String
+    /// The value, or nil for a null value.
+    public var value: [UInt8]?
+
+    public init(key: String, value: [UInt8]?) {
+        self.key = key
+        self.value = value
+    }
+}
+
+/// A value that a built-in serde cannot serialize, or bytes that it cannot deserialize.
+public struct SerializationError: Error, Hashable, Sendable, CustomStringConvertible {
+    public let description: String
+
+    public init(_ description: String) { self.description = description }
+}
+
+/// A type with a default serde, which APIs use when the caller does not pass one.
+///
+/// ```swift
+/// extension Order: DefaultSerdeProviding {
+///     static var serde: Serde<Order> { .json() }
+/// }
+/// ```
+public protocol DefaultSerdeProviding {
+    static var serde: Serde<Self> { get }
+}
