@@ -38,7 +38,7 @@ ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
-	librdkafka-suite upgrade-drill install install-files dist docker-image docker-test clean help
+	librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -181,6 +181,12 @@ counts: tested-binary python ## count instructions and allocations per request; 
 librdkafka-suite: PACKAGES += rapidjson-dev
 librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (half an hour); TESTS='0081 0113' selects tests
 	MARTLET_BINARY=$(abspath $(TESTED)) $(PYTHON) Tests/Conformance/librdkafka_suite.py $(BUILD)/librdkafka $(TESTS)
+
+# The distribution is checked first, so that a missing one is reported before the build.
+interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mixed clusters, Streams, Connect, tools; TESTS=names
+	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
+	@$(MAKE) --no-print-directory $(if $(BINARY),,tested-binary) python
+	KAFKA_HOME='$(KAFKA_HOME)' Tests/Interop/run $(or $(BINARY),$(TESTED)) $(TESTS)
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
 upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=commit to this build and back, under load

@@ -50,7 +50,14 @@ class BridgedCluster(Cluster):
 
     def cut_off(self, number):
         """Drops all packets between one node and the other nodes, in both directions."""
-        links = [link for other in self.nodes if other != number for link in ((number, other), (other, number))]
         shell(" && ".join(
             f"ip -n n{source} neigh replace {self.host(target)} lladdr {UNUSED_ADDRESS} dev eth0"
-            for source, target in links))
+            for source, target in self.links(number)))
+
+    def reconnect(self, number):
+        """Reverts `cut_off`."""
+        shell(" && ".join(
+            f"ip -n n{source} neigh del {self.host(target)} dev eth0" for source, target in self.links(number)))
+
+    def links(self, number):
+        return [link for other in self.nodes if other != number for link in ((number, other), (other, number))]

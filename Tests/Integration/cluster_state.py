@@ -1,0 +1,72 @@
+"""Reads everything that a cluster stores for its clients, in a form that can be compared and saved as JSON."""
+
+import time
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
+
+TIMEOUT = 120
+DESCRIPTIONS = [
+    "topics --describe --exclude-internal",
+    "get-offsets --exclude-internal-topics --time earliest",
+    "get-offsets --exclude-internal-topics --time latest",
+    "get-offsets --exclude-internal-topics --time max-timestamp",
+    "get-offsets --exclude-internal-topics --time 1700000002500",
+    "groups --list",
+    "consumer-groups --describe --all-groups",
+    "share-groups --describe --all-groups",
+    "acls --list",
+    "configs --describe --entity-type users",
+    "configs --describe --entity-type clients",
+    "configs --describe --entity-type ips",
+    "configs --describe --entity-type brokers --entity-default",
+    "configs --describe --entity-type groups",
+    "client-metrics --describe",
+]
+
+
+def read_partition(client, topic, partition, isolation="read_committed"):
+    """Returns all messages of a partition that are visible at the isolation level. `client` has librdkafka settings."""
+    consumer = Consumer({**client, "group.id": "reader", "enable.auto.commit": False, "enable.partition.eof": True,
+                         "isolation.level": isolation, "check.crcs": True, "fetch.wait.max.ms": 10})
+    try:
+        consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
+        messages = []
+        deadline = time.monotonic() + TIMEOUT
+        while time.monotonic() < deadline:
+            message = consumer.poll(0.5)
+            if message is None:
+                continue
+            if message.error() is None:
+                messages.append(message)
+            elif message.error().code() == KafkaError._PARTITION_EOF:
+                return messages
+            else:
+                raise AssertionError(f"Reading {topic}-{partition} failed: {message.error()}")
+        raise AssertionError(f"The end of {topic}-{partition} was not reached within {TIMEOUT} s.")
+    finally:
+        consumer.close()
+
+
+def read_state(client, tool, more_descriptions=()):
+    """Maps each partition and each description to its lines. `tool(name, *arguments)` returns a tool's output."""
+    state = {}
+    for command in [*DESCRIPTIONS, *more_descriptions]:
+        state[command] = sorted(" ".join(line.split()) for line in tool(*command.split()).splitlines() if line.strip())
+    for line in state["get-offsets --exclude-internal-topics --time latest"]:
+        topic, partition, _ = line.split(":")
+        for isolation in ["read_committed", *(["read_uncommitted"] if "transactions" in topic else [])]:
+            state[f"{topic}-{partition} {isolation}"] = [
+                f"{m.offset()} {m.leader_epoch()} {m.timestamp()} {m.key()} {m.value()} {m.headers()}"
+                for m in read_partition(client, topic, int(partition), isolation)]
+    return state
+
+
+def differences(expected, actual):
+    """Returns a line for each line that only one of two states has."""
+    lines = []
+    for key in sorted(expected.keys() | actual.keys()):
+        before, after = expected.get(key, []), actual.get(key, [])
+        changed = [f"{key}: missing: {line}" for line in before if line not in after]
+        changed += [f"{key}: unexpected: {line}" for line in after if line not in before]
+        lines += changed or ([f"{key}: the order differs, or lines are repeated"] if before != after else [])
+    return lines

@@ -1,0 +1,50 @@
+"""Replaces a Kafka cluster with Martlet node by node under load, and rolls it back."""
+
+from confluent_kafka import Producer
+
+from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedCluster, SecureCluster, progress
+from workload import PARTITIONS, Workload
+
+
+class RollingReplacement(InteropTest):
+    def test_combined_nodes_with_a_static_quorum(self):
+        self.replace_and_roll_back(MixedCluster())
+
+    def test_separate_roles_with_a_dynamic_quorum_and_two_log_directories(self):
+        self.replace_and_roll_back(MixedCluster(controllers=3, dynamic_quorum=True, directories=2))
+
+    def test_tls_scram_and_acls_with_combined_nodes_and_a_dynamic_quorum(self):
+        self.replace_and_roll_back(SecureCluster(dynamic_quorum=True))
+
+    def replace_and_roll_back(self, cluster):
+        self.cluster = self.own(cluster).start(KAFKA)
+        self.workload = Workload(self, cluster)
+        for implementation in MARTLET, KAFKA:
+            # Brokers go first and the active controller last. In the two directions together, each implementation
+            # is therefore the active controller of the other's brokers and the leader of the other's voters.
+            while remaining := [node for node in cluster.nodes.values() if node.implementation != implementation]:
+                active = cluster.active_controller()
+                node = min(remaining, key=lambda node: (not node.is_broker, node is active))
+                progress(f"Replacing {node} with {implementation}. The active controller is {active}.")
+                self.replace(node, implementation)
+        self.workload.verify()
+
+    def replace(self, node, implementation):
+        node.terminate()
+        # The new process must catch up on records that were written while the node was down.
+        self.workload.wait_for_progress()
+        node.restart_as(implementation)
+        self.cluster.wait_in_sync()
+        self.write_to_new_topic(f"after-{node.number}-became-{implementation}")
+        self.workload.wait_for_progress()
+
+    def write_to_new_topic(self, topic):
+        """Checks that every broker can create a replica and lead it, and deletes the topic again."""
+        self.cluster.create_topic(topic, PARTITIONS, min_insync_replicas=3)
+        producer = Producer({**self.cluster.client, "acks": "all", "message.timeout.ms": TIMEOUT * 1000})
+        errors = []
+        for partition in range(PARTITIONS):
+            producer.produce(topic, b"value", partition=partition, on_delivery=lambda error, _: errors.append(error))
+        producer.flush(TIMEOUT)
+        self.assertEqual(errors, [None] * PARTITIONS)
+        self.cluster.tool("topics", "--delete", "--topic", topic)
